@@ -55,8 +55,6 @@ struct Request {
   /// release: how the run ended; nullopt: COMMAND never ran, and no trace of the attempt is to
   /// stay.
   std::optional<RunEnd> end = {};
-  /// acquire, heal, release: the lock's history is to hear of it.
-  bool noted = true;
 };
 
 /// What the server said. `failed` and `unknown` leave open what it has stored: a request that was

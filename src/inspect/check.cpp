@@ -115,13 +115,28 @@ class CheckTalk : public Talk {
     }
   }
 
+  /// A script that declares the keys of an acquire and does nothing.
+  redis::Command declare_keys(redis::HistoryKey history) const {
+    const LockKey key = scratch_key(options_);
+    const std::vector<LockKey> slots =
+        redis::slot_keys(key, static_cast<std::uint32_t>(options_.slot_keys.size()), in_cluster_);
+    redis::Command command{"EVAL", "return 1", "", redis::fence_key(slots.front())};
+    for (const LockKey& slot : slots) command.push_back(slot.get());
+    if (history != redis::HistoryKey::none) command.push_back(redis::history_key(key, history));
+    command[2] = std::to_string(command.size() - 3);
+    return command;
+  }
+
   redis::Query::Batch first_batch(const std::string& channel) const {
     const LockKey key = scratch_key(options_);
     redis::Query::Batch batch{{"INFO"},
                               {"ROLE"},
                               {"CONFIG", "GET", "save"},
                               {"EVAL", redis::scripts::kTry, "3", key.get(), redis::fence_key(key),
-                               redis::waiters_key(key), channel}};
+                               redis::waiters_key(key), channel},
+                              declare_keys(redis::HistoryKey::none),
+                              declare_keys(redis::HistoryKey::standard),
+                              declare_keys(redis::HistoryKey::tagged)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (options_.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
     // A sample shows whose keys they are. It comes last: KeyDB does not answer what follows a SCAN.
@@ -138,7 +153,9 @@ class CheckTalk : public Talk {
     note_failure("role", replies[1]);
     facts.tried = !replies[3].text.starts_with("MOVED");
     note_failure("eval", replies[3]);
-    if (in_cluster_) note_failure("cluster", replies[4]);
+    facts.keys_error = replies[4].text;
+    facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
+    if (in_cluster_) note_failure("cluster", replies[7]);
     if (options_.wait_replicas > 0) note_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
     if (!replies[1].elements.empty()) facts.role = redis::printable(replies[1].elements[0].text);

@@ -51,6 +51,7 @@ class Examination {
     look_at_role();
     look_at_address();
     if (facts_.tried) look_at_rights();
+    if (!facts_.failures.contains("eval")) check_keys();
     if (!facts_.info.empty()) {
       look_at_eviction();
       look_at_persistence();
@@ -141,6 +142,16 @@ class Examination {
     bool comfortable = true;
     for (const Comfort& comfort : kComforts) comfortable = look_at(comfort) && comfortable;
     if (missing.empty() && comfortable) add(Tone::good, "rights", "complete");
+  }
+
+  void check_keys() {
+    if (!facts_.keys_error.empty()) {
+      add(Tone::bad, "keys", redis::judge_error(facts_.keys_error).outcome.reason);
+    } else if (!facts_.history_error.empty()) {
+      add(Tone::doubtful, "history",
+          fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
+                      redis::server_words(facts_.history_error)));
+    }
   }
 
   bool look_at(const Comfort& comfort) {

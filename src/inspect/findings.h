@@ -32,6 +32,10 @@ struct ServerFacts {
   std::optional<bool> serves_others;
   /// Commands that the lock uses and that failed, with the server's words.
   std::map<std::string, std::string> failures;
+  /// The error by which it rejects the keys of a run, and that for the key of the history alone;
+  /// empty if it accepts them.
+  std::string keys_error;
+  std::string history_error;
   /// It does not answer as a server for locks does.
   bool is_odd = false;
   /// Whether the lock's commands could be tried: in a cluster only one node has the keys for that.

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "redis/error_reply.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
 
@@ -69,11 +70,26 @@ void JobTalk::look_up_slot(Job& job, const LockKey& whole, std::uint32_t slot) {
 }
 
 void JobTalk::recall(const LockKey& key, const std::function<void(redis::History)>& take) {
-  ask(redis::recall(key), [this, take](const redis::Reply& reply) {
-    std::optional<redis::History> history = redis::parse_history(reply);
-    if (history) return take(std::move(*history));
-    refusal = redis::judge_instead(reply);
-  });
+  const auto standard = std::make_shared<redis::Reply>();
+  ask(redis::recall(key, redis::HistoryKey::standard),
+      [standard](const redis::Reply& reply) { *standard = reply; });
+  ask(redis::recall(key, redis::HistoryKey::tagged),
+      [this, take, standard](const redis::Reply& tagged) {
+        std::optional<redis::History> history = redis::parse_history(tagged);
+        const std::optional<redis::History> shared = redis::parse_history(*standard);
+        // Runs cannot use a standard key on another node, nor a tagged key without permission.
+        // ASK is the reply for a missing key during a slot migration.
+        const bool unused = redis::is_denied_a_key(tagged.text) || tagged.text.starts_with("ASK ");
+        if (!shared && !(history && standard->text.starts_with("MOVED "))) {
+          refusal = redis::judge_instead(*standard);
+        } else if (!history && !unused) {
+          refusal = redis::judge_instead(tagged);
+        } else {
+          redis::History all = std::move(history).value_or(redis::History());
+          if (shared) all.merge(*shared);
+          take(std::move(all));
+        }
+      });
 }
 
 void JobTalk::look_at(Job& job, const LockKey& key) {

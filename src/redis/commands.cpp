@@ -43,16 +43,16 @@ std::string kept_ms(const core::Request& request) {
 Commands::Commands(const LockIdentity& identity)
     : identity_(identity),
       waiters_key_(waiters_key(identity.key)),
-      history_key_(history_key(identity.key)),
       channel_(wake_channel(identity.key) + identity.run_id) {}
 
-Command Commands::script(const core::Request& request) const {
+Command Commands::script(const Request& request) const {
   const std::string& key = identity_.key_of(request.attempt).get();
   const std::string fence = fence_key(identity_.key_of(request.attempt));
   const std::string token = identity_.token(request.attempt).get();
   const std::string ttl = std::to_string(identity_.ttl.ms());
+  const bool noted = request.history != HistoryKey::none;
   // Without notes a key that we have the right to takes the place of the history.
-  const std::string& history = request.noted ? history_key_ : key;
+  const std::string history = noted ? history_key(identity_.key, request.history) : key;
   switch (request.kind) {
     case core::RequestKind::acquire:
     case core::RequestKind::heal: {
@@ -63,7 +63,7 @@ Command Commands::script(const core::Request& request) const {
                                             : std::to_string(identity_.wall_ms(request.attempt));
       const bool one = identity_.slots.size() == 1;
       std::string take =
-          noting(request.noted, one ? std::string(scripts::kAcquire) : scripts::kAcquireSlot);
+          noting(noted, one ? std::string(scripts::kAcquire) : scripts::kAcquireSlot);
       Command command = command_of("EVAL", std::move(take), "3", key, history, fence);
       add_slots(command);
       Command rest = command_of(token, ttl, least_fence, least_uptime(identity_, heals));
@@ -79,13 +79,17 @@ Command Commands::script(const core::Request& request) const {
                         std::to_string(request.fence.get()));
     case core::RequestKind::release: {
       const std::string end = request.end ? note_of(*request.end) : "";
+      if (request.history_only) {
+        return command_of("EVAL", noting(noted, scripts::kRecordEnd), "2", history, history, token,
+                          end);
+      }
       if (!request.hand_over) {
-        return command_of("EVAL", noting(request.noted, scripts::kRelease), "2", key, history,
-                          token, kept_ms(request), end);
+        return command_of("EVAL", noting(noted, scripts::kRelease), "2", key, history, token,
+                          kept_ms(request), end);
       }
       const std::string slot =
           identity_.slots.size() > 1 ? ":" + std::to_string(slot_of(request)) : "";
-      return command_of("EVAL", noting(request.noted, scripts::kReleaseAndCall), "3", key, history,
+      return command_of("EVAL", noting(noted, scripts::kReleaseAndCall), "3", key, history,
                         waiters_key_, token, kept_ms(request), end, slot);
     }
     case core::RequestKind::queue: {

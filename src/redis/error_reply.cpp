@@ -27,6 +27,9 @@ struct ErrorRow {
 
 constexpr std::string_view kClusterRemedy =
     "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT";
+constexpr std::string_view kCrossSlotRemedy =
+    "for a Redis Cluster write redis+cluster://HOST:PORT; behind a sharding proxy, put a hash tag "
+    "such as {job} into NAME";
 constexpr std::string_view kEvalRemedy =
     "the lock needs EVAL; take it out of rename-command, or allow it by ACL: +eval";
 
@@ -57,7 +60,7 @@ constexpr std::array kErrors = {
     ErrorRow{"REDIRECT", Where::start, Answer::failed, FollowUp::reconnect, ""},
     ErrorRow{"MOVED", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
     ErrorRow{"ASK", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
-    ErrorRow{"CROSSSLOT", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
+    ErrorRow{"CROSSSLOT", Where::start, Answer::misconfigured, FollowUp::none, kCrossSlotRemedy},
     ErrorRow{"NOAUTH", Where::start, Answer::refused, FollowUp::none, kPasswordRemedy},
     ErrorRow{"WRONGPASS", Where::start, Answer::refused, FollowUp::none, ""},
     ErrorRow{"NOPERM", Where::start, Answer::refused, FollowUp::none, "", true},
@@ -165,6 +168,11 @@ Judgement judge_error(std::string_view error) {
 bool is_denied_by_acl(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   return row != nullptr && row->by_acl;
+}
+
+bool is_cross_slot(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row != nullptr && row->text == "CROSSSLOT";
 }
 
 bool is_denied_a_key(std::string_view error) {

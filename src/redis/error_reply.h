@@ -21,6 +21,8 @@ Judgement judge_error(std::string_view error);
 bool is_denied_by_acl(std::string_view error);
 /// Whether that right is one to a key that the request names: nothing was executed.
 bool is_denied_a_key(std::string_view error);
+/// Whether the keys of the request are in different hash slots: nothing was executed.
+bool is_cross_slot(std::string_view error);
 
 /// The server's words without what a script puts around them and without the arguments that an
 /// "unknown command" quotes (token or password may be among them).

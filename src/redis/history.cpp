@@ -41,14 +41,22 @@ std::optional<PastRun> parse_run(std::string_view line, Duration clock) {
 
 }  // namespace
 
+void History::merge(const History& other) {
+  fence = std::max(fence, other.fence);
+  if (other.success_ago && (!success_ago || other.success_ago < success_ago)) {
+    success_ago = other.success_ago;
+  }
+  runs.insert(runs.end(), other.runs.begin(), other.runs.end());
+}
+
 std::string note_of(const core::RunEnd& end) {
   std::string note = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
   if (end.verdict.value != 0) note += ":" + std::to_string(end.verdict.value);
   return end.lost_lock ? note + "!" : note;
 }
 
-Command recall(const LockKey& key) {
-  return {"EVAL", scripts::kRecall, "1", history_key(key)};
+Command recall(const LockKey& key, HistoryKey which) {
+  return {"EVAL", scripts::kRecall, "1", history_key(key, which)};
 }
 
 std::optional<History> parse_history(const Reply& reply) {

@@ -45,13 +45,16 @@ struct History {
   /// Since a run has succeeded. That run may be too old to be among `runs`.
   std::optional<Duration> success_ago;
   std::vector<PastRun> runs;
+
+  /// Adds what the same server stores under the other HistoryKey.
+  void merge(const History& other);
 };
 
 /// How a run ended, as kNote takes it.
 std::string note_of(const core::RunEnd& end);
 
 /// The command that asks for the history of the lock `key`, without a slot.
-Command recall(const LockKey& key);
+Command recall(const LockKey& key, HistoryKey which);
 /// An empty history if there is none; nullopt when `reply` is an error, or of a form that no Redis
 /// server gives. Lines that are no runs are left out.
 std::optional<History> parse_history(const Reply& reply);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "base/assert.h"
 #include "base/text.h"
 #include "redis/printable.h"
 
@@ -11,9 +12,10 @@ namespace {
 
 constexpr std::string_view kFenceSuffix = ":fence";
 constexpr std::string_view kWaitersSuffix = ":waiters";
-/// The released version knows no such key. Because of its end, it does not take it for a lock, and
-/// rights to the counters alone are rights to this, too.
-constexpr std::string_view kHistorySuffix = ":history{}:fence";
+/// History keys end in "}:fence", so that versions without a history do not list them as locks, and
+/// ACL patterns for the fencing counters cover them.
+constexpr std::string_view kHistoryOpen = ":history{";
+constexpr std::string_view kHistoryClose = "}:fence";
 constexpr std::size_t kRunIdDigits = 32;
 
 /// Whether Redis Cluster would hash only a part of `key`: what stands between the first '{' and the
@@ -43,6 +45,12 @@ bool looks_auxiliary(std::string_view key, std::string_view suffix) {
 std::string beside(const LockKey& key, std::string_view suffix) {
   const std::string stem = has_hash_tag(key.get()) ? key.get() : "{" + key.get() + "}";
   return stem + std::string(suffix);
+}
+
+/// The text between the last braces of `stem`, which must contain a pair.
+std::string_view last_hash_tag(std::string_view stem) {
+  const std::string_view head = stem.substr(0, stem.rfind('}'));
+  return head.substr(head.rfind('{') + 1);
 }
 
 bool is_digit(char c) {
@@ -133,19 +141,19 @@ std::string waiters_key(const LockKey& key) {
   return beside(key, kWaitersSuffix);
 }
 
-std::string history_key(const LockKey& key) {
-  return beside(key, kHistorySuffix);
+std::string history_key(const LockKey& key, HistoryKey which) {
+  RR_ASSERT(which != HistoryKey::none);
+  std::string text = beside(key, kHistoryOpen);
+  if (which == HistoryKey::tagged) text += last_hash_tag(beside(key, ""));
+  return text.append(kHistoryClose);
 }
 
 std::optional<LockKey> lock_beside(std::string_view key) {
-  for (const std::string_view suffix : {kHistorySuffix, kFenceSuffix}) {
-    if (!key.ends_with(suffix)) continue;
-    const std::string_view stem = key.substr(0, key.size() - suffix.size());
-    const std::string_view bare = without_braces(stem);
-    if (bare == stem && !has_hash_tag(stem)) return std::nullopt;
-    return LockKey(std::string(bare));
-  }
-  return std::nullopt;
+  if (!key.ends_with(kFenceSuffix)) return std::nullopt;
+  LockKey lock{std::string(without_braces(key.substr(0, key.rfind(kHistoryOpen))))};
+  if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
+  lock = LockKey(std::string(without_braces(key.substr(0, key.size() - kFenceSuffix.size()))));
+  return key == fence_key(lock) ? std::optional(lock) : std::nullopt;
 }
 
 std::string wake_channel(const LockKey& key) {

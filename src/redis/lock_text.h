@@ -46,8 +46,15 @@ std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool tog
 std::string fence_key(const LockKey& key);
 /// The same for the waiting line.
 std::string waiters_key(const LockKey& key);
-/// The same for what is remembered of its runs. `key` is without a slot.
-std::string history_key(const LockKey& key);
+/// Where the history of a lock is stored. A run uses the first that the server accepts; readers
+/// merge both keys.
+enum class HistoryKey {
+  standard,  ///< {KEY}:history{}:fence, shared with all versions that keep a history
+  tagged,    ///< {KEY}:history{KEY}:fence, for servers that hash the last braces (Redis Enterprise)
+  none,      ///< no history is kept
+};
+/// The key of the history of `key`, which is without a slot. `which` must not be `none`.
+std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
 /// The key of the lock to which `key` belongs as its fencing counter or its history; nullopt if it
 /// is neither.
 std::optional<LockKey> lock_beside(std::string_view key);

@@ -83,15 +83,15 @@ void Node::send(const core::Request& request) {
   }
   // Requests behind a redirected one follow it to the other node.
   if (state_ == State::ready && !redirect_ && !visiting_) {
-    ask(request);
+    ask({request});
     session_->flush();
     return set_alarm();
   }
-  waiting_.push_back(request);
+  waiting_.push_back({request});
   if (state_ == State::idle) look();
 }
 
-void Node::ask(const core::Request& request) {
+void Node::ask(const Request& request) {
   if (std::exchange(subscribed_, false)) {
     session_->command({"UNSUBSCRIBE", commands_.channel()});
     expect(Question::unsubscribe, {});
@@ -111,8 +111,8 @@ void Node::ask(const core::Request& request) {
     session_->command({"ASKING"});
     expect(Question::asking, {});
   }
-  core::Request sent = request;
-  sent.noted = request.noted && keeps_history_;
+  Request sent = request;
+  sent.history = std::max(request.history, history_);
   session_->command(commands_.script(sent));
   expect(Question::script, sent);
   if (request.kind != core::RequestKind::queue) return;
@@ -122,7 +122,7 @@ void Node::ask(const core::Request& request) {
   subscribed_ = true;
 }
 
-void Node::expect(Question question, const core::Request& request) {
+void Node::expect(Question question, const Request& request) {
   expected_.push_back({.question = question, .request = request, .since = os::EventLoop::now()});
 }
 
@@ -241,21 +241,25 @@ void Node::ask_wait(Expected expected) {
   expected_.push_back(std::move(expected));
 }
 
-/// Leaves out of `request` what the server may refuse of it. False if there is nothing to leave
-/// out.
-bool Node::simplify(core::Request& request, const Judgement& verdict, const Reply& reply) {
-  const bool helps = verdict.follow_up == FollowUp::ask_simpler || is_denied_a_key(reply.text);
+/// Replaces or removes the optional part of `request` that the server may have rejected. Returns
+/// whether the request is to be sent again.
+bool Node::simplify(Request& request, const Judgement& verdict, const Reply& reply) {
+  const bool cross_slot = is_cross_slot(reply.text);
+  const bool helps =
+      cross_slot || verdict.follow_up == FollowUp::ask_simpler || is_denied_a_key(reply.text);
   if (!helps || identity_.outer_fence) return false;
+  const HistoryKey fallback =
+      cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
   switch (request.kind) {
     case core::RequestKind::release:
-      // The acquire has shown whether the history is in the way: the waiting line comes first.
-      if (std::exchange(request.hand_over, false)) return true;
-      return std::exchange(request.noted, false);
+      // The acquire has tested the permission for the history, but not for the wait queue.
+      if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
+      return std::exchange(request.history, fallback) != HistoryKey::none;
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
-      keeps_history_ = false;
+      history_ = fallback;
       // Behind a release that was sent already, it would leave its key.
-      return std::exchange(request.noted, false) && expected_.empty();
+      return std::exchange(request.history, fallback) != HistoryKey::none && expected_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
       return false;
@@ -264,7 +268,7 @@ bool Node::simplify(core::Request& request, const Judgement& verdict, const Repl
   return false;
 }
 
-void Node::on_script_reply(const core::Request& request, const Reply& reply) {
+void Node::on_script_reply(const Request& request, const Reply& reply) {
   if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
   const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
                                                request.kind == core::RequestKind::heal);
@@ -274,10 +278,9 @@ void Node::on_script_reply(const core::Request& request, const Reply& reply) {
     expected_.front().claim = std::move(verdict);
     return;
   }
-  if (core::Request simple = request; simplify(simple, verdict, reply)) {
-    session_->command(commands_.script(simple));
-    session_->flush();
-    return expect(Question::script, simple);
+  if (Request simple = request; simplify(simple, verdict, reply)) {
+    ask(simple);
+    return session_->flush();
   }
   if (verdict.outcome.answer == core::Answer::granted && identity_.wait_replicas > 0 &&
       request.kind != core::RequestKind::release) {
@@ -301,7 +304,7 @@ void Node::on_script_reply(const core::Request& request, const Reply& reply) {
   settle(request, std::move(verdict));
 }
 
-void Node::settle(const core::Request& request, Judgement verdict) {
+void Node::settle(const Request& request, Judgement verdict) {
   redirections_ = 0;
   unreachable_ = {};
   useless_.clear();
@@ -348,7 +351,7 @@ void Node::give_up(const core::Outcome& outcome) {
     if (one.settles()) sinks_.outcome(one.request.id, outcome);
   }
   for (auto* requests : {&redirected_, &waiting_}) {
-    for (const core::Request& request : std::exchange(*requests, {})) {
+    for (const Request& request : std::exchange(*requests, {})) {
       sinks_.outcome(request.id, outcome);
     }
   }

@@ -109,7 +109,7 @@ class Node {
   struct Expected {
     Question question = Question::script;
     /// script, role, wait, subscribe: the request whose outcome depends on it.
-    core::Request request = {};
+    Request request = {};
     /// role, wait, subscribe: what the script's reply said.
     Judgement claim = {};
     TimePoint since = {};
@@ -134,17 +134,18 @@ class Node {
   void become_ready();
 
   // Asking and being answered (node.cpp).
-  void ask(const core::Request& request);
-  void expect(Question question, const core::Request& request);
+  void ask(const Request& request);
+  void expect(Question question, const Request& request);
   void on_news(const Session::News& news);
   void note_missing_right(const Reply& reply, const char* what) const;
   void on_reply(const Reply& reply);
-  bool simplify(core::Request& request, const Judgement& verdict, const Reply& reply);
-  void on_script_reply(const core::Request& request, const Reply& reply);
+  bool simplify(Request& request, const Judgement& verdict, const Reply& reply);
+  void on_script_reply(const Request& request, const Reply& reply);
   void ask_wait(Expected expected);
-  std::optional<Redirect> way_out(core::Request& request, const Reply& reply);
-  bool is_redirected(core::Request request, const Reply& reply);
-  void settle(const core::Request& request, Judgement verdict);
+  std::optional<Redirect> way_out(const Reply& reply);
+  bool is_redirected(Request request, const Reply& reply);
+  void reroute(const Request& request);
+  void settle(const Request& request, Judgement verdict);
   bool wants_new_lock() const;
   void report_unconfirmed();
   void follow_redirect();
@@ -183,14 +184,14 @@ class Node {
   bool asked_for_memory_ = false;
   std::optional<Peer> peer_;
   /// Requests that wait for a connection, then replies that are due on it, both oldest first.
-  std::deque<core::Request> waiting_;
+  std::deque<Request> waiting_;
   std::deque<Expected> expected_;
   /// Sentinel: outcomes of renewals whose server may no longer be the master. They are held back
   /// until the Sentinels have named the master, or until this time.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;
-  /// The user may write the history of the lock, as far as we know.
-  bool keeps_history_ = true;
+  /// The first history key that the server has not rejected.
+  HistoryKey history_ = HistoryKey::standard;
   /// The connection listens on a channel, and takes no other command before UNSUBSCRIBE.
   bool subscribed_ = false;
   /// Set by a reply after which this connection is not to be used any more.
@@ -199,7 +200,7 @@ class Node {
   // Redis Cluster.
   /// Where to go once all replies are in, and the requests to send there before all others.
   std::optional<Redirect> redirect_;
-  std::deque<core::Request> redirected_;
+  std::deque<Request> redirected_;
   int redirections_ = 0;
   /// Nodes that cannot serve, and do not know which one can.
   std::vector<Endpoint> useless_;

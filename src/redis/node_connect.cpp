@@ -126,9 +126,9 @@ void Node::become_ready() {
   knows_hash_slots_ = false;
   if (identity_.several) peer_ = peer_of(session_->fd());
   if (sinks_.link) sinks_.link(Link::up);
-  for (const core::Request& request : std::exchange(redirected_, {})) ask(request);
+  for (const Request& request : std::exchange(redirected_, {})) ask(request);
   if (!visiting_) {
-    for (const core::Request& request : std::exchange(waiting_, {})) ask(request);
+    for (const Request& request : std::exchange(waiting_, {})) ask(request);
   }
   session_->flush();
 }

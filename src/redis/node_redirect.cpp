@@ -18,23 +18,29 @@ bool is_cut_off(std::string_view error) {
          error.find("while the cluster is down") != std::string_view::npos;
 }
 
+/// While a slot is being migrated, a request fails (TRYAGAIN) unless all its keys are on one node.
+/// Reduces `request` to fewer keys; returns false if that is not possible.
+bool drop_a_key(Request& request) {
+  if (request.kind == core::RequestKind::renew) {
+    return std::exchange(request.fence, {}) != FencingToken();
+  }
+  if (std::exchange(request.hand_over, false)) return true;
+  if (request.history == HistoryKey::none || request.history_only) return false;
+  if (request.kind == core::RequestKind::release) {
+    request.history_only = true;
+  } else {
+    request.history = HistoryKey::none;
+  }
+  return true;
+}
+
 }  // namespace
 
-/// Where to send a request that was not executed here; may have to simplify the request.
-std::optional<Redirect> Node::way_out(core::Request& request, const Reply& reply) {
+/// Where to send a request that was not executed here.
+std::optional<Redirect> Node::way_out(const Reply& reply) {
   const Endpoint& here = session_->endpoint();
   if (auto redirect = parse_redirect(reply, here)) return redirect;
   if (reply.kind != Reply::Kind::error) return std::nullopt;
-  if (reply.text.starts_with("TRYAGAIN")) {
-    // While a slot is being moved, only requests that need no key but the lock's own are safe.
-    const bool renews = request.kind == core::RequestKind::renew;
-    const bool simple =
-        renews ? request.fence == FencingToken() : !request.noted && !request.hand_over;
-    if (simple) return std::nullopt;
-    request.hand_over = request.noted = false;
-    if (renews) request.fence = FencingToken();
-    return Redirect{.to = here, .once = visiting_};
-  }
   if (!is_cut_off(reply.text)) return std::nullopt;
   // The other nodes may have a new owner for the slot by now.
   cluster_.avoid(here);
@@ -46,12 +52,28 @@ std::optional<Redirect> Node::way_out(core::Request& request, const Reply& reply
   return std::nullopt;
 }
 
-/// If the request was not executed here, notes it for another node and returns true.
-bool Node::is_redirected(core::Request request, const Reply& reply) {
-  std::optional<Redirect> redirect = way_out(request, reply);
-  if (!redirect) return false;
-  redirect_ = std::move(redirect);
+/// Sends a request whose keys have changed. It starts without ASKING, because an earlier ASK says
+/// nothing about these keys.
+void Node::reroute(const Request& request) {
+  redirect_ = Redirect{.to = session_->endpoint(), .guessed = true};
   redirected_.push_back(request);
+  redirections_ = 0;
+}
+
+/// If the request was not executed here, or only in part, queues it again and returns true.
+bool Node::is_redirected(Request request, const Reply& reply) {
+  if (std::optional<Redirect> redirect = way_out(reply)) {
+    redirect_ = std::move(redirect);
+    redirected_.push_back(request);
+  } else if (reply.text.starts_with("TRYAGAIN") && drop_a_key(request)) {
+    reroute(request);
+  } else if (request.history_only && reply.kind != Reply::Kind::error) {
+    request.history_only = false;
+    request.history = HistoryKey::none;
+    reroute(request);
+  } else {
+    return false;
+  }
   if (redirect_->nameless_hash_slot) {
     // The answer comes in time: the connection is kept until the last reply.
     session_->command({"CLUSTER", redirect_->once ? "NODES" : "SLOTS"});
@@ -76,7 +98,7 @@ void Node::follow_redirect() {
         core::Answer::failed, "the nodes of the cluster do not agree on where the key belongs");
     const core::Outcome outcome =
         unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {});
-    for (const core::Request& request : std::exchange(redirected_, {})) {
+    for (const Request& request : std::exchange(redirected_, {})) {
       sinks_.outcome(request.id, outcome);
     }
   } else if (redirect) {

@@ -267,6 +267,13 @@ return {code}
 inline constexpr Script kRelease{kGiveBack, "return {code}"};
 inline constexpr Script kReleaseAndCall{kGiveBack, kCallNext};
 
+/// Used while a slot migration has put the lock and its history on different nodes.
+inline constexpr Script kRecordEnd = R"lua(
+-- KEYS history, history; ARGV token, how the run ended
+note(ARGV[2])
+return {1}
+)lua";
+
 /// The waiting line is a sorted set of run-ids. Places are given out in the order of arrival, and
 /// nearly the same on all servers, since they follow the fencing counter. A waiter that comes again
 /// brings its place along. The set lives longer than a waiter ever pauses between two looks.

@@ -10,6 +10,20 @@
 #include "redis/sentinel.h"
 
 namespace redlock::app {
+namespace {
+
+/// Where a batch has to be sent instead. MOVED counts for its last command, because the first may
+/// read a history that the server hashes to another node than the lock (redis::HistoryKey).
+std::optional<redis::Redirect> redirect_of(const std::vector<redis::Reply>& replies,
+                                           const redis::Endpoint& server) {
+  if (replies.empty()) return std::nullopt;
+  std::optional<redis::Redirect> last = redis::parse_redirect(replies.back(), server);
+  if (last && !last->once) return last;
+  std::optional<redis::Redirect> first = redis::parse_redirect(replies.front(), server);
+  return first && first->once ? first : std::nullopt;
+}
+
+}  // namespace
 
 /// Finds the servers behind one URL, and talks with each.
 class Survey::Deployment {
@@ -85,8 +99,7 @@ class Survey::Deployment {
 
   void talk_with(const redis::Endpoint& server, std::size_t at) {
     const auto next = [this, at, server](const std::vector<redis::Reply>& replies, Duration took) {
-      const auto redirect =
-          replies.empty() ? std::nullopt : redis::parse_redirect(replies.front(), server);
+      const auto redirect = redirect_of(replies, server);
       if (scope_ == Scope::one && redirect && hops_++ < kHopsMost) {
         talks_[at].moved_to = redirect->to;
         return redis::Query::Batch();

@@ -68,7 +68,7 @@ class OneQuestion : public Talk {
 };
 
 enum class Scope {
-  /// One server of each deployment; in a cluster the one that has the key of the first command.
+  /// One server of each deployment; in a cluster the one that has the key of the last command.
   one,
   /// The same, but all masters of a cluster.
   masters,

@@ -200,6 +200,34 @@ TEST_CASE("a cluster without one of its parts: 69, and it says why") {
   CHECK(contains(ending.err, "CLUSTERDOWN"));
 }
 
+TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
+  Cluster cluster(2);
+  for (int stage = 0; stage < 4; ++stage) {
+    CAPTURE(stage);
+    const TempDir dir;
+    const std::string name = "job" + std::to_string(stage);
+    const std::string key = "lock:" + name;
+    Run run = redlock({"-r", cluster.url(), "--once-per", "1h", name, probe(), "touch",
+                       dir.file("in"), "await", dir.file("go")})
+                  .start();
+    run.reach([&] { return exists(dir.file("in")); });
+    RedisServer& target = cluster.stranger(key);
+    cluster.begin_move(key, target);
+    if (stage % 2 == 1) cluster.move_key(key, target);
+    if (stage >= 2) cluster.move_key("{" + key + "}:history{}:fence", target);
+    touch(dir.file("go"));
+    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK(run.err() == "");
+    for (const std::string& rest : cluster.owner(key).keys()) {
+      if (contains(rest, key)) cluster.move_key(rest, target);
+    }
+    cluster.end_move(key, target);
+    CHECK(target.pttl(key) > 60'000);
+    CHECK_ENDING(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run(),
+                 exit_with(0));
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -1,12 +1,14 @@
-// Beside the released version (scripts/released): hosts are upgraded one by one, so both share
+// Beside the released versions (scripts/released): hosts are upgraded one by one, so both share
 // locks, lines of waiters and kept locks.
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
+#include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
@@ -20,24 +22,35 @@ using Words = std::vector<std::string>;
 
 const std::string kFolder = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
 
-/// False where git does not have it.
-bool has_released() {
-  if (exists(kFolder + "redlock-run")) return true;
-  REQUIRE_MESSAGE(exists(kFolder + "missing"), "run scripts/released");
-  MESSAGE("without the released version: ", read_file(kFolder + "missing"));
-  return false;
+enum class Version { format1, format2, current };
+/// Each released version with the current one, in both orders.
+constexpr std::pair<Version, Version> kPairs[] = {{Version::format1, Version::current},
+                                                  {Version::current, Version::format1},
+                                                  {Version::format2, Version::current},
+                                                  {Version::current, Version::format2}};
+
+std::string folder_of(Version version) {
+  return kFolder + (version == Version::format1 ? "2669b63/" : "e4b2983/");
 }
 
-enum class Version { released, current };
-constexpr Version kBoth[] = {Version::released, Version::current};
+std::string program_of(Version version) {
+  return version == Version::current ? binary() : folder_of(version) + "redlock-run";
+}
 
-Version other(Version version) {
-  return version == Version::released ? Version::current : Version::released;
+/// False where git does not have them.
+bool has_released() {
+  for (const Version version : {Version::format1, Version::format2}) {
+    if (exists(program_of(version))) continue;
+    REQUIRE_MESSAGE(exists(folder_of(version) + "missing"), "run scripts/released");
+    MESSAGE("without the released versions: ", read_file(folder_of(version) + "missing"));
+    return false;
+  }
+  return true;
 }
 
 /// The probe as COMMAND under the lock "job", by either version.
 Launch job(Version version, const Quorum& quorum, const Words& options, const Words& actions) {
-  Words words{version == Version::released ? kFolder + "redlock-run" : binary()};
+  Words words{program_of(version)};
   for (const Words& more : {quorum.arguments(), options, Words{"job", probe()}, actions}) {
     words.insert(words.end(), more.begin(), more.end());
   }
@@ -47,7 +60,8 @@ Launch job(Version version, const Quorum& quorum, const Words& options, const Wo
 TEST_CASE("each version keeps the other out, and knows who has the lock") {
   if (!has_released()) return;
   for (const std::size_t servers : {1U, 3U}) {
-    for (const Version version : kBoth) {
+    for (const auto& pair : kPairs) {
+      const Version version = pair.first;
       CAPTURE(servers);
       CAPTURE(static_cast<int>(version));
       Quorum quorum(servers);
@@ -55,7 +69,7 @@ TEST_CASE("each version keeps the other out, and knows who has the lock") {
       Run holder =
           job(version, quorum, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
       REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-      const Ending refused = job(other(version), quorum, {"-n"}, {}).run();
+      const Ending refused = job(pair.second, quorum, {"-n"}, {}).run();
       CHECK_ENDING(refused, exit_with(75));
       CHECK(contains(refused.err, "(pid " + std::to_string(holder.pid()) + ")"));
       touch(dir.file("go"));
@@ -67,7 +81,8 @@ TEST_CASE("each version keeps the other out, and knows who has the lock") {
 
 TEST_CASE("waiters of both versions stand in one line, and get their turns in it") {
   if (!has_released()) return;
-  for (const Version first : kBoth) {
+  for (const auto& pair : kPairs) {
+    const Version first = pair.first;
     CAPTURE(static_cast<int>(first));
     Quorum quorum(1);
     const TempDir dir;
@@ -76,7 +91,7 @@ TEST_CASE("waiters of both versions stand in one line, and get their turns in it
     REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
     std::vector<Run> waiters;
     for (int i = 0; i < 6; ++i) {
-      const Version version = i % 2 == 0 ? first : other(first);
+      const Version version = i % 2 == 0 ? first : pair.second;
       const std::string number = std::to_string(i);
       waiters.push_back(job(version, quorum, {"-w", "2m"}, {"enter", log, number}).start());
       REQUIRE(wait_until(
@@ -103,8 +118,8 @@ TEST_CASE(
     std::vector<Run> hosts;
     for (int host = 0; host < 4; ++host) {
       // Either version is the first to start in half of the minutes.
-      const Version version = (host + minute) % 2 == 0 ? Version::released : Version::current;
-      const std::string name = version == Version::released ? "released" : "current";
+      const Version version = (host + minute) % 2 == 0 ? Version::format1 : Version::current;
+      const std::string name = version == Version::format1 ? "released" : "current";
       hosts.push_back(job(version, quorum, {"--once-per", "1m"}, {"enter", log, name}).start());
     }
     std::size_t ran = 0;
@@ -135,7 +150,7 @@ TEST_CASE("a run of the released version leaves its time at least, and a monitor
   if (!has_released()) return;
   Quorum quorum(1);
   CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_ENDING(job(Version::released, quorum, {}, {}).run(), exit_with(0));
+  CHECK_ENDING(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
   const Ending shown = redlock(quorum, {"--history", "job"}).run();
   CHECK_MESSAGE(contains(shown.out, "  not recorded\n"), shown.out);
   CHECK(contains(shown.out, "  exit status 3\n"));
@@ -145,9 +160,32 @@ TEST_CASE("a run of the released version leaves its time at least, and a monitor
 
   Quorum other(3);
   CHECK_ENDING(job(Version::current, other, {"--slots", "2"}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_ENDING(job(Version::released, other, {"--slots", "2"}, {}).run(), exit_with(0));
+  CHECK_ENDING(job(Version::format1, other, {"--slots", "2"}, {}).run(), exit_with(0));
   CHECK_ENDING(redlock(other, {"--slots", "2", "--history", "job", "--within", "1h"}).run(),
                exit_with(69));
+}
+
+TEST_CASE("versions share one history, which stays readable after the database is sharded") {
+  if (!has_released()) return;
+  Quorum quorum(1);
+  const auto history = [&](Version version) {
+    return Launch({program_of(version), "--history", "job"}).args(quorum.arguments()).run().out;
+  };
+  CHECK_ENDING(job(Version::format2, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "4"}).run(), exit_with(4));
+  for (const Version version : {Version::format2, Version::current}) {
+    for (const char* end : {"status 3", "status 4"}) CHECK(contains(history(version), end));
+  }
+  const Gateway sharded(quorum[0].port(), Gateway::hash_last_braces);
+  quorum.set_url(0, sharded.url());
+  CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "5"}).run(), exit_with(5));
+  for (const char* end : {"status 3", "status 4", "status 5"}) {
+    CHECK(contains(history(Version::current), end));
+  }
+  for (const Version version : {Version::format1, Version::format2}) {
+    CHECK(Launch({program_of(version), "-r", sharded.url(), "--list", "--json"}).run().out ==
+          "[]\n");
+  }
 }
 
 }  // namespace

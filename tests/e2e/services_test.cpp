@@ -81,6 +81,7 @@ std::vector<Service> services() {
   return {
       {"ElastiCache Serverless", without({"WAIT", "ASKING"})},
       {"Redis Enterprise", without({"ROLE", "ASKING", "READWRITE", "CONFIG"})},
+      {"Redis Enterprise, sharded", Gateway::hash_last_braces},
       {"Upstash", without({"ROLE", "ASKING", "READWRITE", "CLUSTER"})},
       {"Tair", pass_by_tair},
       {"KeyDB", pass_by_keydb},
@@ -147,6 +148,39 @@ TEST_CASE("a lock holds behind every service: it is renewed, waited for and give
                     look.out << look.err);
     }
   }
+}
+
+TEST_CASE("runs are recorded on a server that hashes the last braces of a key") {
+  for (const std::string name : {"job", "{a}job", "{a}job{b}"}) {
+    CAPTURE(name);
+    RedisServer server;
+    const Gateway gateway(server.port(), Gateway::hash_last_braces);
+    const auto run = [&](const Command& args) {
+      return redlock({"-r", gateway.url()}).args(args).run();
+    };
+    CHECK_ENDING(run({name, "true"}), exit_with(0));
+    CHECK_ENDING(run({"--history", name, "--within", "1h"}), exit_with(0));
+    const Ending all = run({"--history", "--within", "1h"});
+    CHECK_ENDING(all, exit_with(0));
+    CHECK(std::ranges::count(all.out, '\n') == 1);
+    CHECK(run({"--list", "--json"}).out == "[]\n");
+  }
+}
+
+TEST_CASE("--check tests the keys that a run uses") {
+  RedisServer server;
+  const Gateway sharded(server.port(), Gateway::hash_last_braces);
+  CHECK(!contains(redlock({"-r", sharded.url(), "--check"}).run().out, "not recorded"));
+  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "job", "true"}).run(), exit_with(78));
+  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "--check"}).run(), exit_with(78));
+  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "{job}", "true"}).run(), exit_with(0));
+
+  const Gateway custom(server.port(), [](const Command& command, bool) {
+    const auto is_history = [](const std::string& word) { return contains(word, ":history{"); };
+    return std::ranges::any_of(command, is_history) ? Gateway::refusal("CROSSSLOT no") : command;
+  });
+  CHECK_ENDING(redlock({"-r", custom.url(), "job", "true"}).run(), exit_with(0));
+  CHECK(contains(redlock({"-r", custom.url(), "--check"}).run().out, "runs are not recorded"));
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <set>
 #include <utility>
 
 #include "base/assert.h"
@@ -65,6 +66,19 @@ std::string Gateway::url() const {
 
 Gateway::Command Gateway::refusal(const std::string& error) {
   return {"EVAL", "return redis.error_reply(ARGV[1])", "0", error};
+}
+
+std::optional<Gateway::Command> Gateway::hash_last_braces(const Command& command, bool) {
+  if (command.front() != "EVAL") return command;
+  std::set<std::string> tags;
+  for (std::size_t i = 0; i < std::stoul(command[2]); ++i) {
+    const std::string& key = command[3 + i];
+    const std::size_t close = key.rfind('}');
+    const std::size_t open = close == std::string::npos ? close : key.rfind('{', close);
+    tags.insert(open == std::string::npos ? key : key.substr(open + 1, close - open - 1));
+  }
+  if (tags.size() <= 1) return command;
+  return refusal("CROSSSLOT Keys in request don't hash to the same slot");
 }
 
 void Gateway::serve() {

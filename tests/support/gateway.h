@@ -33,6 +33,9 @@ class Gateway {
 
   /// A command to which a server replies with this error.
   static Command refusal(const std::string& error);
+  /// A Rule: Redis Enterprise's standard hashing policy, under which the last braces of a key
+  /// count.
+  static std::optional<Command> hash_last_braces(const Command& command, bool more);
 
  private:
   struct Link;

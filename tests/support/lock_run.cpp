@@ -49,7 +49,7 @@ Launch probe_job(const RedisServer& server, const std::vector<std::string>& opti
 bool only_records_left(RedisServer& server) {
   const std::vector<std::string> keys = server.keys();
   return std::all_of(keys.begin(), keys.end(), [&server](const std::string& key) {
-    const bool history = key.ends_with(":history{}:fence");
+    const bool history = contains(key, ":history{") && key.ends_with("}:fence");
     return key.ends_with(":fence") && (server.pttl(key) == -1) != history;
   });
 }

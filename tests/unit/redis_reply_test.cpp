@@ -139,7 +139,9 @@ TEST_CASE("error replies mean the same for every kind of request") {
       const std::string says = row.says.empty() ? row.text : row.says;
       CHECK_MESSAGE(result.outcome.reason.find(says) != std::string::npos, result.outcome.reason);
       CHECK(result.outcome.reason.find("0123") == std::string::npos);
-      CHECK(result.commands == 1);
+      // Once for each HistoryKey.
+      const bool falls_back = row.text.starts_with("CROSSSLOT") && kind != RequestKind::renew;
+      CHECK(result.commands == (falls_back ? 3 : 1));
     }
   }
 }
