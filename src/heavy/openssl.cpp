@@ -61,10 +61,21 @@ class Session final : public redis::TlsSession {
   bool lacks_certificate_ = false;
 };
 
+/// The locations of the system's CA certificates, as absolute paths: they are read again after the
+/// working directory has changed.
+struct SystemCas {
+  std::string file;
+  std::vector<std::string> directories = {};
+  /// SSL_CERT_FILE or SSL_CERT_DIR is set.
+  bool overridden = false;
+  /// `file` has been loaded before, so a context without it is incomplete.
+  bool file_loaded = false;
+};
+
 class OpenSsl final : public redis::Tls {
  public:
   /// Takes over `context`.
-  OpenSsl(TlsOptions options, SSL_CTX* context);
+  OpenSsl(TlsOptions options, SystemCas system, SSL_CTX* context);
   ~OpenSsl() override;
 
   std::unique_ptr<redis::TlsSession> session(std::vector<std::string> names,
@@ -72,10 +83,11 @@ class OpenSsl final : public redis::Tls {
 
  private:
   const TlsOptions options_;
+  SystemCas system_;
   SSL_CTX* context_;
   bool used_ = false;
   /// None of the files is a pipe.
-  bool can_read_again_ = true;
+  bool can_read_again_;
 };
 
 std::string words_for(unsigned long error) {
@@ -114,30 +126,37 @@ constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",
                                     "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
                                     "/etc/ssl/cert.pem"};
 
-/// Trusts the system's certificates: OpenSSL's file and all its directories. Bundles elsewhere are
-/// read only if those have none, since a bundle takes tens of milliseconds, while from a hashed
-/// directory OpenSSL reads only the one certificate that it needs.
-void believe_system(SSL_CTX* context) {
-  std::string file = from_environment(::X509_get_default_cert_file_env());
-  if (file.empty()) file = ::X509_get_default_cert_file();
-  bool found = false;
-  if (const Result<LibraryFile> bundle = for_library(file); bundle.ok()) {
-    found = ::SSL_CTX_load_verify_file(context, bundle.value().name.c_str()) == 1;
-  }
+SystemCas find_system_cas() {
+  const std::string file = from_environment(::X509_get_default_cert_file_env());
   std::string list = from_environment(::X509_get_default_cert_dir_env());
+  SystemCas system{.file = file.empty() ? ::X509_get_default_cert_file() : absolute_path(file),
+                   .overridden = !file.empty() || !list.empty()};
   if (list.empty()) list = std::string(::X509_get_default_cert_dir()) + ":" + kHashedDirectory;
   std::istringstream directories(list);
   for (std::string directory; std::getline(directories, directory, ':');) {
+    if (!directory.empty()) system.directories.push_back(absolute_path(directory));
+  }
+  return system;
+}
+
+/// Loads OpenSSL's file and directories and, if the file is missing, the bundle of another
+/// distribution. Returns false if the file was readable earlier and is not now.
+bool load_system_cas(SSL_CTX* context, SystemCas& system) {
+  const Result<LibraryFile> file = for_library(system.file);
+  bool complete = file.ok() && ::SSL_CTX_load_verify_file(context, file.value().name.c_str()) == 1;
+  if (system.file_loaded && !complete) return false;
+  system.file_loaded = complete;
+  for (const std::string& directory : system.directories) {
     if (!is_hashed(directory)) continue;
-    // OpenSSL reads it at each connection, when our working directory is another one.
-    directory = absolute_path(directory);
     ::SSL_CTX_load_verify_dir(context, directory.c_str());
-    found = true;
+    // A default directory may hold only a few local additions to the bundle.
+    complete = complete || system.overridden;
   }
-  for (const std::string bundle : kBundles) {
-    if (found || ::access(bundle.c_str(), R_OK) != 0) continue;
-    found = ::SSL_CTX_load_verify_file(context, bundle.c_str()) == 1;
+  for (const char* bundle : kBundles) {
+    if (complete || ::access(bundle, R_OK) != 0) continue;
+    complete = ::SSL_CTX_load_verify_file(context, bundle) == 1;
   }
+  return true;
 }
 
 bool is_right_for(X509* certificate, const std::string& name) {
@@ -172,7 +191,7 @@ bool is_about_certificate(int reason) {
   return (alert >= 42 && alert <= 46) || alert == 48 || alert == 49 || alert == 116;
 }
 
-Result<SSL_CTX*> configure(SSL_CTX* context, const TlsOptions& options) {
+Result<SSL_CTX*> configure(SSL_CTX* context, const TlsOptions& options, SystemCas& system) {
   // The system may demand a newer version.
   if (::SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
     ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
@@ -202,7 +221,7 @@ Result<SSL_CTX*> configure(SSL_CTX* context, const TlsOptions& options) {
     ::SSL_CTX_load_verify_dir(context, options.ca_directory.c_str());
   }
   if (options.ca_file.empty() && options.ca_directory.empty() && !options.insecure) {
-    believe_system(context);
+    if (!load_system_cas(context, system)) return bad_file("the certificates in", system.file);
   }
   if (options.certificate.empty()) return context;
   if (::SSL_CTX_use_certificate_chain_file(context, certificate) != 1) {
@@ -214,13 +233,13 @@ Result<SSL_CTX*> configure(SSL_CTX* context, const TlsOptions& options) {
   return context;
 }
 
-Result<SSL_CTX*> make_context(const TlsOptions& options) {
+Result<SSL_CTX*> make_context(const TlsOptions& options, SystemCas& system) {
   if (has_own_libc()) ::OPENSSL_init_ssl(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
   ::ERR_clear_error();
   SSL_CTX* const context = ::SSL_CTX_new(::TLS_client_method());
   if (context == nullptr)
     return Error{"OpenSSL cannot begin: " + words_for(::ERR_peek_last_error())};
-  Result<SSL_CTX*> configured = configure(context, options);
+  Result<SSL_CTX*> configured = configure(context, options, system);
   if (!configured.ok()) ::SSL_CTX_free(context);
   return configured;
 }
@@ -313,8 +332,11 @@ redis::TlsSession::Failure Session::failure(bool heard) const {
 
 // --- all connections -----------------------------------------------------------------------------
 
-OpenSsl::OpenSsl(TlsOptions options, SSL_CTX* context)
-    : options_(std::move(options)), context_(context) {
+OpenSsl::OpenSsl(TlsOptions options, SystemCas system, SSL_CTX* context)
+    : options_(std::move(options)),
+      system_(std::move(system)),
+      context_(context),
+      can_read_again_(!is_pipe(system_.file)) {
   for (const std::string* file : {&options_.ca_file, &options_.certificate, &options_.key}) {
     can_read_again_ = can_read_again_ && (file->empty() || is_regular_file(*file));
   }
@@ -327,7 +349,7 @@ OpenSsl::~OpenSsl() {
 std::unique_ptr<redis::TlsSession> OpenSsl::session(std::vector<std::string> names, bool sentinel) {
   if (std::exchange(used_, true) && can_read_again_) {
     // While files are being replaced, what was read before is better than nothing.
-    if (const Result<SSL_CTX*> fresh = make_context(options_); fresh.ok()) {
+    if (const Result<SSL_CTX*> fresh = make_context(options_, system_); fresh.ok()) {
       ::SSL_CTX_free(std::exchange(context_, fresh.value()));
     }
   }
@@ -353,14 +375,16 @@ std::unique_ptr<redis::TlsSession> OpenSsl::session(std::vector<std::string> nam
 }  // namespace
 
 Result<std::unique_ptr<redis::Tls>> make_tls(redis::TlsOptions options) {
-  const Result<SSL_CTX*> context = make_context(options);
+  SystemCas system = find_system_cas();
+  const Result<SSL_CTX*> context = make_context(options, system);
   // The files are read again later, from another working directory.
   for (std::string* name :
        {&options.ca_file, &options.ca_directory, &options.certificate, &options.key}) {
     if (!name->empty()) *name = absolute_path(*name);
   }
   if (!context.ok()) return context.error();
-  return std::unique_ptr<redis::Tls>(new OpenSsl(std::move(options), context.value()));
+  return std::unique_ptr<redis::Tls>(
+      new OpenSsl(std::move(options), std::move(system), context.value()));
 }
 
 }  // namespace redlock::heavy

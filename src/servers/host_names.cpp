@@ -90,13 +90,15 @@ BuiltIn services_here() {
 }  // namespace
 
 BuiltIn built_in_services(std::string_view file) {
+  BuiltIn found{.services = kUsualServices, .all = true};
   while (!file.empty()) {
     std::string_view line = take_piece(file, "\n");
     line = line.substr(0, line.find('#'));
     line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
-    if (!line.starts_with("hosts:")) continue;
-    take_piece(line, ":");
-    BuiltIn found{.services = "", .all = true};
+    if (take_piece(line, ": \t") != "hosts") continue;
+    line.remove_prefix(std::min(line.find_first_not_of(": \t"), line.size()));
+    // As in glibc, the last line counts.
+    found = {.services = "", .all = true};
     bool in_action = false;
     while (!line.empty()) {
       const std::string_view word = take_piece(line, " \t");
@@ -109,9 +111,8 @@ BuiltIn built_in_services(std::string_view file) {
       if (word.ends_with(']')) in_action = false;
       found.services += (found.services.empty() ? "" : " ") + std::string(word);
     }
-    return found;
   }
-  return {.services = kUsualServices, .all = true};
+  return found;
 }
 
 Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {

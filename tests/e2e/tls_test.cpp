@@ -197,6 +197,43 @@ TEST_CASE("a lease is kept by TLS over cut connections and renewed certificates"
   CHECK(only_records_left(server));
 }
 
+TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
+  const Certificates certificates;
+  Secured secured(certificates);
+  const TempDir dir;
+  dir.write("ca.pem", read_file(certificates.authority()));
+  CHECK_ENDING(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
+  Launch job =
+      redlock({"-r", secured.url(), "--ttl", "3s", "job", probe(), "await", dir.file("go")});
+  SUBCASE("file") {
+    job.env("SSL_CERT_FILE", "ca.pem");
+  }
+  SUBCASE("directory") {
+    job.env("SSL_CERT_DIR", ".");
+  }
+  Run run = job.cwd(dir.path()).start();
+  run.reach([&] { return secured.server.script_calls() > 1; });
+  secured.server.cut_clients();
+  touch(dir.file("go"));
+  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK(run.err() == "");
+  CHECK(only_records_left(secured.server));
+}
+
+TEST_CASE("an unrelated hashed certificate does not hide the system's bundle") {
+  const Certificates certificates;
+  const Certificates unrelated;
+  const Secured secured(certificates);
+  const std::string script =
+      "mount -t tmpfs none /etc/ssl && mkdir /etc/ssl/certs && cp \"$1\" /etc/ssl/cert.pem && "
+      "cp \"$2\" /etc/ssl/certs/01234567.0 && shift 2 && exec \"$@\"";
+  CHECK_ENDING(redlock({"-r", secured.url(), "job", "true"})
+                   .under({"unshare", "--mount", "--propagation", "private", "sh", "-c", script,
+                           "sh", certificates.authority(), unrelated.authority()})
+                   .run(),
+               exit_with(0));
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -33,5 +33,10 @@ TEST_CASE("a system that says nothing about it has /etc/hosts and DNS") {
   check("#hosts: ldap\npasswd: files\n", "files dns", true);
 }
 
+TEST_CASE("the last hosts line counts, as in glibc") {
+  check("hosts: files\nhosts: dns\n", "dns", true);
+  check("hosts: ldap\nhosts : files\n# hosts: dns\nhostsx: dns", "files", true);
+}
+
 }  // namespace
 }  // namespace redlock::app
