@@ -165,6 +165,11 @@ Judgement judge_error(std::string_view error) {
   return {with_reason(row->answer, std::move(words)), row->follow_up};
 }
 
+bool is_temporary(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row != nullptr && row->answer == Answer::failed;
+}
+
 bool is_denied_by_acl(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   return row != nullptr && row->by_acl;

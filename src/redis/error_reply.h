@@ -17,6 +17,8 @@ core::Outcome with_reason(core::Answer answer, std::string reason);
 
 Judgement judge_error(std::string_view error);
 
+/// Whether the error is known to describe a state of the server that can pass, such as LOADING.
+bool is_temporary(std::string_view error);
 /// Whether the server refused only because this user lacks a right (ACL).
 bool is_denied_by_acl(std::string_view error);
 /// Whether that right is one to a key that the request names: nothing was executed.

@@ -239,6 +239,12 @@ std::optional<Outcome> judge_select(const Reply& reply) {
   const bool has_code = !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
   if (has_code || full) return judge_error(reply.text).outcome;
+  if (reply.text.find("cluster mode") != std::string::npos) {
+    return with_reason(Answer::misconfigured,
+                       server_words(reply.text) +
+                           " (databases in a cluster require Valkey 9; remove the number from the "
+                           "URL and use --prefix)");
+  }
   const bool has_none = reply.text.starts_with("ERR unknown command");
   return with_reason(
       Answer::misconfigured,
@@ -267,6 +273,9 @@ std::optional<Outcome> judge_cluster(const Reply& reply) {
 
 std::optional<Outcome> judge_right_to_wait(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
+  // A replica rejects WAIT. Its reply to the script leads to the master.
+  if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
+  if (is_temporary(reply.text)) return judge_error(reply.text).outcome;
   return with_reason(Answer::refused, server_words(reply.text) + " (--wait-replicas needs WAIT)");
 }
 

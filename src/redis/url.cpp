@@ -165,10 +165,8 @@ Complaint read_path(std::string_view path, Url& url) {
   if (!path.empty()) path.remove_prefix(1);
   switch (url.kind) {
     case Url::Kind::server:
-      return path.empty() ? std::nullopt : read_db(path, url);
     case Url::Kind::cluster:
-      if (path.empty() || path == "0") return std::nullopt;
-      return "a cluster has no databases: nothing may follow the hosts";
+      return path.empty() ? std::nullopt : read_db(path, url);
     case Url::Kind::sentinel:
       break;
   }

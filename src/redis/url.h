@@ -49,7 +49,7 @@ bool is_url(std::string_view text);
 /// The forms are
 ///   redis://[user[:password]@]host[:port][/db]
 ///   redis+sentinel://[user[:password]@]host[:port][,host[:port]...]/master[/db]
-///   redis+cluster://[user[:password]@]host[:port][,host[:port]...]
+///   redis+cluster://[user[:password]@]host[:port][,host[:port]...][/db]
 ///   unix://[user[:password]@]/path[?db=N]
 /// and the first three with `rediss` for TLS. %XX is decoded everywhere, '+' is itself. The error
 /// is a usage error and names no part of the URL but its scheme.

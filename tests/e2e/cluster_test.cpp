@@ -228,6 +228,30 @@ TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
   }
 }
 
+TEST_CASE("--wait-replicas works whichever node the URL names, replicas included") {
+  Cluster cluster(1, 1);
+  for (std::size_t node = 0; node < cluster.size(); ++node) {
+    CHECK_ENDING(redlock({"-r", cluster.url(node), "--wait-replicas", "1", "job", "true"}).run(),
+                 exit_with(0));
+  }
+}
+
+TEST_CASE("a database number works in a cluster that has databases, and is an error elsewhere") {
+  RedisServer::Options options;
+  const bool supported =
+      !RedisServer().command({"CONFIG", "GET", "cluster-databases"}).elements.empty();
+  if (supported) options.arguments = {"--cluster-databases", "4"};
+  Cluster cluster(2, 0, [&](std::size_t) { return options; });
+  const auto run = [](const std::string& url) {
+    return redlock({"-r", url, "--min-hold", "1m", "job", "true"}).run();
+  };
+  const Ending first = run(cluster.url(0) + "/2");
+  CHECK_ENDING(first, exit_with(supported ? 0 : 78));
+  CHECK(contains(first.err, "require Valkey 9") != supported);
+  CHECK_ENDING(run(cluster.url(1) + "/2"), exit_with(supported ? 75 : 78));
+  CHECK_ENDING(run(cluster.url(1)), exit_with(0));
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -276,7 +276,7 @@ TEST_CASE("no error text contains a password, wherever it was given") {
       {"--redis=redis://u:hunter2@h/x"},
       {"--redis=rediss://u:hunter2@h:x"},
       {"--redis=redis+sentinel://u:hunter2@h"},
-      {"--redis=redis+cluster://u:hunter2@h/3"},
+      {"--redis=redis+cluster://u:hunter2@h/x"},
       {"-r", "redis://u:hunter2%zz@h"},
       {"-r", "redis://u:hun/ter2hunter2@h"},
       {"-r", "u:hunter2@h"},

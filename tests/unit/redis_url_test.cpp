@@ -205,6 +205,7 @@ TEST_CASE("a cluster: several nodes and no database") {
   CHECK(shown(url.endpoints) == "n1:6379 n2:7001");
   CHECK(url.password == "pw");
   CHECK(good("redis+cluster://n1/0").db == 0);
+  CHECK(good("redis+cluster://n1,n2/3").db == 3);
   CHECK(url.display() == "cluster of n1:6379");
 }
 
@@ -224,7 +225,7 @@ TEST_CASE("malformed URLs of Sentinels and clusters show how to write them, and 
       {"redis+sentinel://:sesame@s1/m/x", "the database must be"},
       {"redis+sentinel://:sesame@s1/m?x", "no '?' and no '#'"},
       {"redis+sentinel://:sesame@s1/m%0a", "control character"},
-      {"redis+cluster://:sesame@n1/1", "no databases"},
+      {"redis+cluster://:sesame@n1/x", "must be a number"},
       {"redis+cluster://:sesame@n1,,n2", "the host is missing"},
       {"redis+cluster://:sesame@", "the host is missing"},
       {"redis://:sesame@n1,n2", "repeat -r for each server"},
