@@ -12,7 +12,7 @@
 //   small_file               reads what a user names as a file, whatever that is
 //   path, linkage            names of files; whether the C library is linked in
 // core/      the lock, without a clock or I/O; uses base. Begin with core/lease.h
-//   lease, lease_acquire, lease_wait, lease_hold, lease_release
+//   lease, lease_acquire, lease_retry, lease_wait, lease_hold, lease_release
 //                            acquire, wait in line, renew, lose and release, over N servers
 //   supervision, supervision_signals
 //                            what becomes of COMMAND, and how the run ends
@@ -43,7 +43,7 @@
 //   reply, error_reply       what a reply means for the lock
 //   lock_text, printable     keys, tokens, and text that is safe to show
 //   history                  what a server remembers of runs
-//   lookups                  what may block: names and passwords
+//   lookups, lookup_cache    what may block: names and passwords
 //   query, lock_status, server_info     asks a server for the state of locks, and of itself
 // cli/       what the user asked for; uses redis, os and core
 //   options, server_options  all options, checked

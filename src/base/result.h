@@ -13,6 +13,8 @@ namespace redlock {
 /// What went wrong, in words for the user: names the subject, what happened and the way out.
 struct Error {
   std::string message;
+  /// The cause usually passes by itself, so a retry is worthwhile.
+  bool transient = false;
 };
 
 /// Holds a T or an Error. Reading the wrong one is a bug and aborts.

@@ -40,6 +40,7 @@ constexpr std::array kOptions = {
     OptionInfo{"--key", "TLS: its key", "FILE", servers},
     OptionInfo{"--sni", "TLS: what the server's certificate is for", "HOST", servers},
     OptionInfo{"--insecure", "TLS: believe any server", nullptr, servers},
+    OptionInfo{"--connect-timeout", "time allowed for reaching the servers [15s]", "DUR", servers},
     OptionInfo{"--node-timeout", "longest wait for an answer [ttl/20]", "DUR", servers},
     OptionInfo{"--min-uptime", "up for less: no vote [ttl with 3 or more]", "DUR", servers},
     OptionInfo{"--wait-replicas", "the lock counts when N replicas have it [0]", "N", servers},

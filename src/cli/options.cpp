@@ -252,6 +252,11 @@ void Parser::read_timing() {
   const std::optional<Duration> kill_after = values_.duration("kill-after");
   const std::optional<Duration> kill_margin = values_.duration("kill-margin");
   timing.node_timeout = node_timeout.value_or(timing.node_timeout);
+  timing.strict_node_timeout = node_timeout.has_value();
+  timing.connect_timeout = values_.duration("connect-timeout").value_or(timing.connect_timeout);
+  if (timing.connect_timeout == Duration()) {
+    values_.fail("--connect-timeout must be greater than 0; use inf for no limit");
+  }
   timing.kill_after = kill_after.value_or(timing.kill_after);
   timing.kill_margin = kill_margin.value_or(timing.kill_margin);
   options_.kill_after_given = kill_after.has_value();

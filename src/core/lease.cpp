@@ -32,8 +32,7 @@ LeaseEffects Lease::step(TimePoint now, const LeaseInput& input) {
 
 void Lease::on(const Begin&) {
   RR_ASSERT(state_ == State::idle);
-  if (config_.wait > Duration()) give_up_at_ = now_ + config_.wait;
-  undecided_until_ = now_ + std::min(Duration::seconds(1), config_.timing.ttl / 4);
+  start_budget();
   begin_attempt();
 }
 
@@ -54,6 +53,7 @@ void Lease::on(const NodeLink& link) {
   for (std::optional<Flight>* flight : {&node.question, &node.giving_back}) {
     if (!flight->has_value() || !(*flight)->on_wire.is_never()) continue;
     (*flight)->on_wire = now_;
+    node.report.silent = false;
     note_on_wire(node, **flight);
   }
 }
@@ -133,11 +133,12 @@ void Lease::on(const GiveBack& give_back) {
 void Lease::on(const TryAgain&) {
   if (state_ == State::aside) {
     // The wait may have run out while this process was stopped.
-    if (config_.wait > Duration() && give_up_at_ <= now_) return finish_clearing();
+    if (config_.wait == Duration()) start_budget();
+    if (give_up_at_ <= now_) return finish_clearing();
     return begin_attempt();
   }
   RR_ASSERT(state_ == State::held || state_ == State::lost);
-  fail_attempt(Refusal::unavailable, true);
+  fail_attempt(Refusal::unavailable, Retry::until_timeout);
 }
 
 void Lease::on(const Abandon&) {
@@ -186,10 +187,11 @@ void Lease::on(const StandBack& stand_back) {
 void Lease::on(const Tick&) {
   switch (state_) {
     case State::acquiring:
+      mark_silent();
       if (give_up_at_ <= now_) {
-        fail_attempt(Refusal::unavailable, false);
+        // An attempt that is cut short does not change the verdict of the one before.
+        fail_attempt(last_refusal_, Retry::never);
       } else {
-        mark_silent();
         judge_attempt();
       }
       break;
@@ -277,6 +279,8 @@ void Lease::note_said(NodeState& node, const Outcome& outcome) const {
   report.slots = outcome.slots;
   report.calls_next = outcome.calls_next;
   report.runs = outcome.runs;
+  report.finished = outcome.finished;
+  report.transient = outcome.transient;
   report.reason = outcome.reason;
   report.uptime_hidden = report.uptime_hidden || outcome.uptime_hidden;
   report.silent = false;

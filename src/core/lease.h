@@ -46,19 +46,23 @@ struct LeaseConfig {
   /// How many runs may hold the lock at the same time, each with a key of its own.
   std::uint32_t slots = 1;
   Timing timing;
-  /// How long to keep trying while the lock is not available. Zero: give up at the first verdict of
-  /// a quorum. Infinite: for ever.
+  /// How long to keep trying while the lock is not available. Zero: until a definite answer, within
+  /// timing.connect_timeout. Infinite: for ever.
   Duration wait;
   /// Whether to use the servers' waiting lines. Without them a waiter only polls.
   bool lines = true;
   /// Whether to take the key again when it has vanished from too many servers under a lease.
   bool retakes = false;
+  /// This run's Outcome::holder_id as others see it, which breaks the tie after a split vote. If it
+  /// is empty, random pauses do.
+  std::string id = {};
 };
 
 /// Why a lock was not obtained.
 enum class Refusal {
   held,           ///< a quorum says that another run holds it; of several slots, each is held
-  contended,      ///< others hold servers, but not a quorum of them (or not for every slot)
+  contended,      ///< another run has or had it, although no quorum says so (for every slot)
+  split,          ///< a quorum answered, but nobody is known to have won it
   unavailable,    ///< too few servers answered, or were able to grant it
   denied,         ///< credentials or rights are missing on too many servers
   misconfigured,  ///< too many servers cannot hold a lock, or the list names one server twice
@@ -177,8 +181,15 @@ struct NodeReport {
   std::vector<std::string> slots;
   bool calls_next = false;
   bool runs = false;
+  bool finished = false;
+  bool transient = false;
   std::string reason;
-  /// The connection stood and the answer did not come within node_timeout.
+  /// `reason` of the previous attempt.
+  std::string previous_reason;
+  /// How long its last reply to an acquire took: on the wire, and including the time to connect.
+  Duration round_trip;
+  Duration latency;
+  /// Its reply is overdue.
   bool silent = false;
   /// We have no right to ask the server how long it has been up.
   bool uptime_hidden = false;
@@ -225,6 +236,8 @@ class Lease {
   const LeaseConfig& config() const { return config_; }
   /// Standing in line, with one waiter ahead of us at most.
   bool may_be_next() const;
+  /// How long connecting, or one reply, may take now before the connection is to be replaced.
+  Duration connect_limit() const;
   /// past() unless a quorum holds our token.
   TimePoint valid_until() const;
   const NodeReport& report(NodeIndex node) const { return nodes_.at(node.get()).report; }
@@ -232,6 +245,12 @@ class Lease {
   const std::optional<NodeReport>& last_held() const { return last_held_; }
 
  private:
+  /// For how long a run without a wait repeats an attempt that has failed.
+  enum class Retry {
+    never,          ///< the answer is definite
+    briefly,        ///< an error that a quick restart would explain
+    until_timeout,  ///< there is no answer yet
+  };
   struct Flight {
     RequestId id;
     RequestKind kind = RequestKind::acquire;
@@ -296,8 +315,6 @@ class Lease {
   void ask_acquire(std::size_t node);
   void note_acquire_answer(std::size_t node, const Flight& flight, const Outcome& outcome);
   void take(NodeState& node, const Flight& flight, const Outcome& outcome);
-  void mark_silent();
-  TimePoint silent_at(const NodeState& node) const;
   void judge_attempt();
   bool list_is_wrong();
   bool outlived_by_rival() const;
@@ -305,12 +322,23 @@ class Lease {
   void ask_to_raise(std::size_t node);
   bool waits_for_stragglers(std::int64_t fraction);
   void grant();
-  void fail_attempt(Refusal why, bool undecided);
+  void fail_attempt(Refusal why, Retry retry);
   Refusal refusal_of_votes() const;
   std::size_t held_by_one() const;
   bool is_held() const;
-  bool worth_another_try() const;
+  bool is_blocked_by_finished_run() const;
+  std::size_t holding() const;
   TimePoint acquiring_wakeup() const;
+
+  // Timeouts and retries before the lock is granted (lease_retry.cpp).
+  void start_budget();
+  void mark_silent();
+  TimePoint silent_at(const NodeState& node) const;
+  Retry retry_for(Refusal why) const;
+  void plan_retry(Retry retry);
+  bool breaks_tie() const;
+  bool wins_tie() const;
+  Duration next_pause();
 
   // Between two attempts (lease_wait.cpp).
   void finish_clearing();
@@ -409,15 +437,19 @@ class Lease {
   /// Held: when a key that has vanished has to be ours again; past() if none has vanished.
   TimePoint retake_until_ = TimePoint::past();
   TimePoint give_up_at_ = TimePoint::never();
-  /// Without a wait: an undecided vote is repeated until then.
-  TimePoint undecided_until_ = TimePoint::never();
+  /// Without a wait: the latest start of the next attempt; never() if there is to be none.
+  TimePoint retry_by_ = TimePoint::never();
+  /// Since when all attempts have ended with Retry::briefly; never() if the last one has not.
+  TimePoint failing_since_ = TimePoint::never();
+  /// Counts the split votes to which the tie-break was applied.
+  int ties_ = 0;
   /// The end of the current clearing, pausing or releasing.
   TimePoint phase_end_ = TimePoint::never();
   /// Giving back: until then laggards are waited for even if a quorum is free.
   TimePoint patient_until_ = TimePoint::never();
   Refusal last_refusal_ = Refusal::unavailable;
-  /// The last attempt ended without a verdict of a quorum although enough servers are there.
-  bool undecided_ = false;
+  /// Clearing: the next attempt begins without a pause.
+  bool skips_pause_ = false;
   /// The lock was seen held during this wait: a later outage does not change the verdict.
   bool seen_held_ = false;
   /// After this clearing no attempt begins until TryAgain.

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "base/assert.h"
 #include "core/lease.h"
@@ -47,11 +48,10 @@ void Lease::begin_attempt() {
     node.confirmed = TimePoint::past();
     node.missing = TimePoint::past();
     node.errors = 0;
-    // A server that has not answered the attempt before is silent in this one too, until it does.
-    const bool owes = node.question && node.question->kind != RequestKind::queue;
-    node.report.silent = owes || node.giving_back;
+    node.report.silent = false;
     ask_acquire(i);
   }
+  mark_silent();
   judge_attempt();
 }
 
@@ -92,9 +92,11 @@ void Lease::ask_acquire(std::size_t index) {
   NodeState& node = nodes_[index];
   if (node.question || node.giving_back || node.answered) return;
   if (has_other_slot(node)) return send(index, RequestKind::release, node.carried);
-  const bool hidden = node.report.uptime_hidden;
-  node.report = {};
-  node.report.uptime_hidden = hidden;
+  NodeReport previous = std::exchange(node.report, {});
+  node.report.uptime_hidden = previous.uptime_hidden;
+  node.report.round_trip = previous.round_trip;
+  node.report.latency = previous.latency;
+  node.report.previous_reason = std::move(previous.reason);
   send(index, RequestKind::acquire, attempt_);
 }
 
@@ -105,6 +107,10 @@ void Lease::note_acquire_answer(std::size_t index, const Flight& flight, const O
                       outcome.answer == Answer::misconfigured ||
                       outcome.answer == Answer::misplaced;
   if (denied && node.carried == flight.attempt) node.may_carry = false;
+  if (outcome.answer != Answer::unknown && !flight.on_wire.is_never()) {
+    node.report.round_trip = now_ - flight.on_wire;
+    node.report.latency = now_ - flight.sent;
+  }
   if (flight.attempt != attempt_) return;
   node.answered = true;
   if (!outcome.server.empty()) node.server = outcome.server;
@@ -135,53 +141,42 @@ void Lease::take(NodeState& node, const Flight& flight, const Outcome& outcome) 
   node.ask_again_at = TimePoint::never();
 }
 
-void Lease::mark_silent() {
-  for (NodeState& node : nodes_) {
-    if (silent_at(node) <= now_) node.report.silent = true;
-  }
-}
-
-/// When a server that owes an answer counts as silent; never() if it owes none. Connecting may take
-/// longer than answering, unless a rival holds some of the servers: it may need those that we hold
-/// meanwhile.
-TimePoint Lease::silent_at(const NodeState& node) const {
-  const std::optional<Flight>& owed = has_other_slot(node) ? node.giving_back : node.question;
-  if (!owed || node.report.silent) return TimePoint::never();
-  const TimePoint since = owed->on_wire;
-  if (!since.is_never()) return since + config_.timing.node_timeout;
-  return held_by_one() > 0 ? attempt_began_ + config_.timing.node_timeout : TimePoint::never();
+/// How many servers have granted this attempt.
+std::size_t Lease::holding() const {
+  return static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::holds));
 }
 
 /// An attempt ends as soon as nothing that is still out can change its verdict.
 void Lease::judge_attempt() {
   if (list_is_wrong()) {
-    fail_attempt(Refusal::misconfigured, false);
+    fail_attempt(Refusal::misconfigured, Retry::never);
     return;
   }
-  std::size_t holding = 0;
   std::size_t held = 0;
   std::size_t open = 0;
   for (const NodeState& node : nodes_) {
-    if (node.holds) ++holding;
     if (node.answered && node.report.answer == Answer::held) ++held;
     if (!node.answered && !node.report.silent) ++open;
   }
-  if (holding >= quorum() && outlived_by_rival()) {
-    fail_attempt(Refusal::contended, true);
+  if (holding() >= quorum() && outlived_by_rival()) {
+    fail_attempt(Refusal::contended, Retry::until_timeout);
     return;
   }
-  if (holding >= quorum()) {
+  if (holding() >= quorum()) {
     grant_or_raise();
     return;
   }
-  const bool grant_possible = holding + open >= quorum();
+  const bool grant_possible = holding() + open >= quorum();
   const bool held_possible = held_by_one() < quorum() && held_by_one() + open >= quorum();
   if (open > 0 && (grant_possible || held_possible)) return;
   // A run that goes on to wait needs a place in each line, so late servers get as much time again.
   if (config_.lines && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
-  if (why == Refusal::unavailable && holding + held >= quorum()) why = Refusal::contended;
-  fail_attempt(why, why == Refusal::contended || worth_another_try());
+  if (why == Refusal::unavailable && holding() + held >= quorum()) {
+    if (is_blocked_by_finished_run()) return fail_attempt(Refusal::contended, Retry::briefly);
+    why = Refusal::split;
+  }
+  fail_attempt(why, retry_for(why));
 }
 
 /// A mistake that is certain: one server named twice would vote twice, and a Sentinel never votes.
@@ -251,12 +246,10 @@ Refusal Lease::refusal_of_votes() const {
   return Refusal::unavailable;
 }
 
-/// A server that answers but cannot now, or whose connection broke under the question, may be in
-/// the middle of a restart or failover.
-bool Lease::worth_another_try() const {
-  return std::any_of(nodes_.begin(), nodes_.end(), [](const NodeState& node) {
-    const bool broke = node.report.answer == Answer::unknown && node.may_carry;
-    return node.answered && (node.report.answer == Answer::failed || broke);
+/// Whether all keys in the way were kept after a run. Even one of them proves that the job has run.
+bool Lease::is_blocked_by_finished_run() const {
+  return std::ranges::all_of(nodes_, [](const NodeState& node) {
+    return !node.answered || node.report.answer != Answer::held || node.report.finished;
   });
 }
 
@@ -284,7 +277,7 @@ void Lease::grant_or_raise() {
   if (agreeing >= quorum()) {
     grant();
   } else if (agreeing + possible < quorum()) {
-    fail_attempt(Refusal::unavailable, true);
+    fail_attempt(Refusal::unavailable, Retry::until_timeout);
   }
 }
 
@@ -302,16 +295,17 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
     stragglers_until_ = now_ + std::clamp(share, kStragglersLeast, kStragglersMost);
   }
   const bool patient = now_ < stragglers_until_;
-  // Without a connection a server cannot be about to answer.
+  // Without a connection, or behind a release, a server cannot be about to answer.
   return std::any_of(nodes_.begin(), nodes_.end(), [patient](const NodeState& node) {
-    return node.up && !node.answered && !node.report.silent && (patient || node.doubtful);
+    return node.up && !node.giving_back && !node.answered && !node.report.silent &&
+           (patient || node.doubtful);
   });
 }
 
 void Lease::grant() {
   const TimePoint stop = deadlines_for(valid_until(), config_.timing).stop;
   if (stop - now_ < config_.timing.renew_interval) {
-    fail_attempt(Refusal::unavailable, true);
+    fail_attempt(Refusal::unavailable, Retry::until_timeout);
     return;
   }
   state_ = State::held;
@@ -342,15 +336,13 @@ void Lease::grant() {
       Granted{.attempt = attempt_, .valid_until = valid_until(), .fence = fence_});
 }
 
-void Lease::fail_attempt(Refusal why, bool undecided) {
+void Lease::fail_attempt(Refusal why, Retry retry) {
   last_refusal_ = why;
-  undecided_ = undecided;
-  if (why == Refusal::held || (why == Refusal::contended && !sees_free_slot())) seen_held_ = true;
+  if (why == Refusal::held) seen_held_ = true;
   verdict_took_ = now_ - attempt_began_;
+  plan_retry(retry);
   // Waiters are called if the lock was ours, not if a loser releases the few servers that it got.
-  const auto holding = static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [](const NodeState& node) { return node.holds; }));
-  handing_over_ = holding >= quorum() || give_up_at_ <= now_;
+  handing_over_ = holding() >= quorum() || give_up_at_ <= now_;
   state_ = State::clearing;
   const TimePoint last = std::max(give_up_at_, now_) + kLastClearing;
   begin_giving_back(std::min(now_ + config_.timing.node_timeout, last), Duration());

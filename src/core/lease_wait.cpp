@@ -51,16 +51,14 @@ void Lease::finish_clearing() {
   const bool waiting = config_.wait > Duration();
   // Another slot was reported free a moment ago. Trying that one decides: the lock may be ours, or
   // its error is the reason.
-  const bool at_once = sees_free_slot() && !is_hurried();
-  const bool try_again =
-      waiting ? now_ < give_up_at_ : undecided_ && (now_ < undecided_until_ || at_once);
+  const bool at_once = (sees_free_slot() && !is_hurried()) || skips_pause_;
+  const bool try_again = now_ < give_up_at_ && (waiting || (!seen_held_ && !retry_by_.is_never()));
   if (!final && try_again) return at_once ? begin_attempt() : begin_pause();
   const bool in_line =
       std::any_of(nodes_.begin(), nodes_.end(), [](const NodeState& node) { return node.in_line; });
   if (in_line && !handing_over_) return leave_lines();
   state_ = State::ended;
-  const bool by_one = last_refusal_ == Refusal::contended;
-  const bool held = !final && !by_one && seen_held_;
+  const bool held = !final && seen_held_;
   effects_.emplace_back(GaveUp{.why = held ? Refusal::held : last_refusal_,
                                .seen_held = last_held_ && last_held_->may_be_held(now_)});
 }
@@ -87,7 +85,7 @@ void Lease::begin_pause() {
   state_ = State::pausing;
   handing_over_ = false;
   paused_at_ = now_;
-  pause_ = backoff_.next(random_);
+  pause_ = next_pause();
   unhurried_at_ = is_hurried() ? now_ + retry_pause() : now_;
   rest_ = random_between(random_, kRestLeast, kRestMost);
   jitter_ = random_between(random_, Duration(), kSpread);
@@ -175,7 +173,7 @@ void Lease::plan_next_attempt() {
     const TimePoint last = give_up_at_ - took;
     if (paused_at_ < last) next = std::min(next, last);
   }
-  phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : undecided_until_);
+  phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
 }
 
 /// How many waiters are ahead of us: a quorum of the servers reports no more than this.

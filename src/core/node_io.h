@@ -102,6 +102,10 @@ struct Outcome {
   bool calls_next = false;
   /// held: the holder is a redlock-run whose COMMAND may be running.
   bool runs = false;
+  /// held: the holder's COMMAND has ended, and the lock is kept on purpose.
+  bool finished = false;
+  /// failed, unknown: the cause usually passes by itself, as a timeout, LOADING or a failover do.
+  bool transient = false;
   /// queue: set when the answer is held or gone.
   Standing standing;
   /// acquire, granted or held: identifies the server; empty when it did not say.

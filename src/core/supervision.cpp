@@ -17,6 +17,7 @@ Ending ending_of(Refusal why) {
     case Refusal::held:
     case Refusal::contended:
       return Ending::held;
+    case Refusal::split:
     case Refusal::unavailable:
       return Ending::unavailable;
     case Refusal::denied:
@@ -92,7 +93,7 @@ void Supervision::on(const Lost& lost) {
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
   const Ending ending = ending_of(gave_up.why);
-  const bool out_of_order = ending == Ending::unavailable || ending == Ending::denied;
+  const bool out_of_order = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
   if (!out_of_order || gave_up.seen_held || !config_.runs_unlocked)
     return finish({.ending = ending});
   state_ = State::running;

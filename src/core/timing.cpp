@@ -23,6 +23,12 @@ Duration Timing::connect_limit() const {
   return std::clamp(ttl / 6, Duration::milliseconds(250), Duration::seconds(5));
 }
 
+Duration Timing::initial_connect_limit() const {
+  const Duration limit =
+      std::clamp(connect_timeout / 3, Duration::seconds(1), Duration::seconds(30));
+  return strict_node_timeout ? std::max(limit, node_timeout * 2) : limit;
+}
+
 Duration least_ttl(const Timing& timing) {
   return timing.renew_interval + timing.node_timeout * 2 + timing.kill_after + timing.kill_margin +
          timing.drift();

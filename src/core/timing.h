@@ -21,6 +21,10 @@ struct Timing {
   /// SIGKILL falls this long before the lease can expire: the time a kernel may need to tear down
   /// a big process tree on a busy host.
   Duration kill_margin;
+  /// The budget for reaching the servers and getting a definite answer, independent of the ttl.
+  Duration connect_timeout = Duration::seconds(15);
+  /// node_timeout was set explicitly: a server that exceeds it is not given connect_timeout.
+  bool strict_node_timeout = false;
 
   /// The defaults for a ttl; they satisfy check() for every ttl of at least kMinTtl.
   static Timing for_ttl(Duration ttl);
@@ -28,8 +32,10 @@ struct Timing {
   /// Allowance for clocks that run at different rates, and for the millisecond steps of the server:
   /// ceil(ttl/100) + 2 ms (the Redlock page of the Redis documentation; common to its clients).
   Duration drift() const;
-  /// Connecting, with name resolution and authentication, may take this long.
+  /// Under a lease: how long connecting, or one reply, may take before the connection is replaced.
   Duration connect_limit() const;
+  /// The same before there is a lease. It leaves time to reconnect twice within connect_timeout.
+  Duration initial_connect_limit() const;
 };
 
 inline constexpr Duration kMinTtl = Duration::milliseconds(500);

@@ -17,7 +17,7 @@ enum class Ending {
   command_exited,  ///< value: its exit status
   command_killed,  ///< value: the signal it died of
   held,            ///< the lock is held elsewhere
-  unavailable,     ///< no quorum of servers
+  unavailable,     ///< no quorum of servers, or nobody won their vote
   denied,          ///< credentials or rights refused
   misconfigured,   ///< the servers cannot hold a lock
   interrupted,     ///< value: the signal that ended us before COMMAND started

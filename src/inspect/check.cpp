@@ -56,23 +56,6 @@ class TimeTalk : public Talk {
   int questions_ = 2;
 };
 
-/// Asks one Sentinel who the master is.
-class SentinelTalk : public Talk {
- public:
-  SentinelTalk(const redis::Url& url, const redis::SentinelLogin& login)
-      : url_(url), login_(login) {}
-
-  redis::Query::Batch next(const std::vector<Reply>& replies, Duration) override {
-    if (!replies.empty()) answer = replies.back();
-    return redis::ask_for_master(url_, login_, replies);
-  }
-  Reply answer;
-
- private:
-  const redis::Url& url_;
-  const redis::SentinelLogin& login_;
-};
-
 /// Asks one server for everything that --check wants to know.
 class CheckTalk : public Talk {
  public:
@@ -253,7 +236,7 @@ Examined examine_sentinel(const Visit& visit) {
     one.findings.push_back({Tone::doubtful, "reachable", visit.failure->reason});
     return one;
   }
-  const Reply& answer = visit.talk_as<SentinelTalk>()->answer;
+  const Reply& answer = visit.talk_as<OneQuestion>()->replies.front();
   if (answer.elements.size() != 2) {
     const std::string& words = answer.text;
     one.findings.push_back({Tone::doubtful, "master",
@@ -357,7 +340,8 @@ int check_servers(const Options& options, Survey& survey, Log& log) {
   for (Visit& visit : visits) note_missing_password(visit);
   const std::vector<Visit> sentinels =
       survey.ask(Scope::sentinels, [&options](std::size_t deployment) {
-        return std::make_unique<SentinelTalk>(options.servers[deployment], options.sentinel);
+        return std::make_unique<OneQuestion>(
+            redis::Query::Batch{redis::master_address_request(options.servers[deployment])});
       });
   std::vector<Examined> servers;
   servers.reserve(visits.size() + sentinels.size());

@@ -71,7 +71,9 @@ Options joining(Options options, const LockFacts& outer) {
   options.slot_keys = {outer.key};
   if (options.timing.ttl != outer.ttl) {
     const Duration kill_after = options.timing.kill_after;
+    const Duration connect_timeout = options.timing.connect_timeout;
     options.timing = core::Timing::for_ttl(outer.ttl);
+    options.timing.connect_timeout = connect_timeout;
     core::Timing wanted = options.timing;
     wanted.kill_after = kill_after;
     const bool fits = core::check(wanted) == core::TimingFault::none;

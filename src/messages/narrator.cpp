@@ -1,6 +1,7 @@
 #include "messages/narrator.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <string.h>
 #include <termios.h>
 #include <unistd.h>
@@ -26,6 +27,8 @@ namespace {
 
 constexpr Duration kLogEvery = Duration::seconds(30);
 constexpr Duration kUpdateEvery = Duration::seconds(1);
+/// A timer that fires this late shows that this host is the cause of a timeout.
+constexpr Duration kHostDelay = Duration::milliseconds(500);
 
 /// Whether stderr is a terminal on which a line can be written again.
 bool can_update() {
@@ -48,11 +51,11 @@ bool screen_is_taken() {
 }  // namespace
 
 Narrator::Narrator(const Options& options, const core::Run& run, std::vector<std::string> servers,
-                   Log& log)
+                   Reasons::Pending pending, Log& log)
     : options_(options),
       run_(run),
       servers_(std::move(servers)),
-      reasons_(run.lease(), servers_, options.timing.node_timeout),
+      reasons_(run.lease(), servers_, std::move(pending)),
       watch_(run.lease(), servers_),
       log_(log),
       on_terminal_(options.wait > Duration() && !options.json && can_update()) {}
@@ -120,6 +123,8 @@ void Narrator::on_input(const core::RunInput& input, TimePoint now) {
     }
     if (options_.wait > Duration())
       next_wait_line_ = now + (on_terminal_ ? kUpdateEvery : kLogEvery);
+  } else if (std::holds_alternative<core::Tick>(input)) {
+    if (due_at_ + kHostDelay < now) delayed_at_ = now;
   } else if (const auto* answer = std::get_if<core::NodeAnswer>(&input)) {
     if (log_.shows(LogLevel::debug)) say_answer(*answer);
     if (waiting()) say_unheard(*answer);
@@ -151,6 +156,7 @@ void Narrator::on_input(const core::RunInput& input, TimePoint now) {
         "started");
   } else if (std::holds_alternative<core::StartDeclined>(input)) {
     loss_said_ = false;
+    start_declined_ = true;
     log_.info("too slow to start COMMAND on this lease: trying again");
   }
 }
@@ -172,8 +178,10 @@ std::string Narrator::about_holder(TimePoint now) const {
 }
 
 std::string Narrator::after_waiting(TimePoint now) const {
-  if (options_.wait == Duration()) return {};
-  return fmt::format("gave up after {}: ", format_duration(now - began_));
+  const Duration waited = now - began_;
+  if (options_.wait > Duration()) return fmt::format("gave up after {}: ", format_duration(waited));
+  if (waited < options_.timing.connect_timeout) return {};
+  return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
 }
 
 void Narrator::say_granted(const core::Granted& granted, TimePoint now) {
@@ -191,7 +199,8 @@ void Narrator::say_granted(const core::Granted& granted, TimePoint now) {
 
 void Narrator::say_gave_up(core::Refusal why, TimePoint now) {
   switch (why) {
-    case core::Refusal::held: {
+    case core::Refusal::held:
+    case core::Refusal::contended: {
       const std::string text = after_waiting(now) + about_holder(now);
       // A key that never expires keeps the job from running for ever.
       const std::optional<core::NodeReport>& holder = run_.lease().last_held();
@@ -202,39 +211,50 @@ void Narrator::say_gave_up(core::Refusal why, TimePoint now) {
       }
       break;
     }
-    case core::Refusal::contended:
-      log_.warning(
-          fmt::format("{}split vote: nobody got {} of the {} servers; last seen: {}; try again, or "
-                      "wait with -w",
+    case core::Refusal::split:
+      log_.error(
+          fmt::format("{}split vote: nobody got {} of the {} servers, so COMMAND may not have run "
+                      "on any host ({}); last seen: {}; see --status and --check",
                       after_waiting(now), core::quorum_of(servers_.size()), servers_.size(),
-                      about_holder(now)));
+                      reasons_.of_refusal(true, now), about_holder(now)));
       break;
     case core::Refusal::unavailable:
-      if (servers_.size() == 1) {
-        log_.error(
-            fmt::format("{}cannot get the lock: {}; check the server, or name another with -r or "
-                        "REDLOCK_RUN_REDIS",
-                        after_waiting(now), reasons_.of_refusal(false)));
-      } else {
-        log_.error(
-            fmt::format("{}no quorum: {} of {} servers have to grant the lock, but {}; see --check",
-                        after_waiting(now), core::quorum_of(servers_.size()), servers_.size(),
-                        reasons_.of_refusal(true)));
-      }
+      log_unavailable(now);
       break;
     case core::Refusal::denied:
       log_.error(fmt::format(
           "access refused: {}; check user, password, certificates and ACL, or see --check",
-          reasons_.of_servers(false)));
+          reasons_.of_servers(false, now)));
       break;
     case core::Refusal::misconfigured:
       if (options_.outer_lease) {
         log_.info("REDLOCK_TOKEN in the environment is of a lease that has ended: starting anew");
         break;
       }
-      log_.error(fmt::format("not a server for locks: {}", reasons_.of_servers(false)));
+      log_.error(fmt::format("not a server for locks: {}", reasons_.of_servers(false, now)));
       break;
   }
+}
+
+void Narrator::log_unavailable(TimePoint now) {
+  const bool host_is_late =
+      now - delayed_at_ < kHostDelay || (start_declined_ && reasons_.of_servers(true, now).empty());
+  std::string text;
+  if (host_is_late) {
+    text = fmt::format(
+        "cannot get the lock: {}: answered too late: this host was suspended or is overloaded; try "
+        "again, or raise --ttl",
+        fmt::join(servers_, ", "));
+  } else if (servers_.size() == 1) {
+    text = fmt::format(
+        "cannot get the lock: {}; see --check, or name another server with -r or REDLOCK_RUN_REDIS",
+        reasons_.of_refusal(false, now));
+  } else {
+    text = fmt::format("no quorum: {} of {} servers have to grant the lock, but {}; see --check",
+                       core::quorum_of(servers_.size()), servers_.size(),
+                       reasons_.of_refusal(true, now));
+  }
+  log_.error(after_waiting(now) + text);
 }
 
 void Narrator::say_unlocked() {
@@ -384,6 +404,7 @@ void Narrator::say_of_servers(TimePoint now, bool last) {
 }
 
 void Narrator::tick(TimePoint now) {
+  due_at_ = waiting() ? std::max(run_.wakeup(), now) : TimePoint::never();
   if (watches_servers() && !loss_said_) say_of_servers(now, false);
   if (next_wait_line_ > now) return;
   if (!waiting()) {
@@ -397,7 +418,7 @@ void Narrator::tick(TimePoint now) {
                                 : fmt::format(" of {}", format_duration(options_.wait));
   const std::optional<core::NodeReport>& holder = run_.lease().last_held();
   std::string why =
-      holder && holder->may_be_held(now) ? about_holder(now) : reasons_.of_servers(true);
+      holder && holder->may_be_held(now) ? about_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = about_holder(now);
   const std::string text =
       fmt::format("waiting for {}{}: {}", format_duration(now - began_), limit, why);

@@ -22,7 +22,7 @@ class Narrator {
  public:
   /// `options`, `run` and `log` must outlive it; `servers` names the nodes by index.
   Narrator(const Options& options, const core::Run& run, std::vector<std::string> servers,
-           Log& log);
+           Reasons::Pending pending, Log& log);
 
   /// To be told before what it reports on is performed.
   void on_effect(const core::RunEffect& effect, TimePoint now);
@@ -48,6 +48,7 @@ class Narrator {
  private:
   void say_granted(const core::Granted& granted, TimePoint now);
   void say_gave_up(core::Refusal why, TimePoint now);
+  void log_unavailable(TimePoint now);
   void say_unlocked();
   void say_lost(core::Loss why, TimePoint now);
   std::string loss_text(core::Loss why, TimePoint now) const;
@@ -72,6 +73,10 @@ class Narrator {
   Log& log_;
   const bool on_terminal_;
   TimePoint began_;
+  /// Before COMMAND: when the next timer is due, and when one last fired much too late.
+  TimePoint due_at_ = TimePoint::never();
+  TimePoint delayed_at_ = TimePoint::past();
+  bool start_declined_ = false;
   TimePoint next_wait_line_ = TimePoint::never();
   bool granted_ = false;
   /// Of what was granted.

@@ -23,7 +23,12 @@ struct ErrorRow {
   FollowUp follow_up;
   std::string_view remedy;  ///< put behind the server's words
   bool by_acl = false;      ///< the user has no right to do that
+  bool transient = false;   ///< as in core::Outcome
 };
+
+constexpr ErrorRow transient_row(std::string_view text, Where where = Where::start) {
+  return {text, where, Answer::failed, FollowUp::none, "", false, true};
+}
 
 constexpr std::string_view kClusterRemedy =
     "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT";
@@ -46,12 +51,12 @@ constexpr std::string_view kProtectedRemedy =
 /// The first match wins. An error that matches no row is `failed`: the server's words are shown,
 /// and another try does no harm.
 constexpr std::array kErrors = {
-    ErrorRow{"LOADING", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"BUSY", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"MASTERDOWN", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"CLUSTERDOWN", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"TRYAGAIN", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"NOREPLICAS", Where::start, Answer::failed, FollowUp::none, ""},
+    transient_row("LOADING"),
+    transient_row("BUSY"),
+    transient_row("MASTERDOWN"),
+    transient_row("CLUSTERDOWN"),
+    transient_row("TRYAGAIN"),
+    transient_row("NOREPLICAS"),
     ErrorRow{"MISCONF", Where::start, Answer::failed, FollowUp::none, kDiskRemedy},
     ErrorRow{"OOM", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
     ErrorRow{"ERR Out of memory", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
@@ -65,13 +70,13 @@ constexpr std::array kErrors = {
     ErrorRow{"WRONGPASS", Where::start, Answer::refused, FollowUp::none, ""},
     ErrorRow{"NOPERM", Where::start, Answer::refused, FollowUp::none, "", true},
     ErrorRow{"DENIED", Where::start, Answer::refused, FollowUp::none, kProtectedRemedy},
-    ErrorRow{"ERR max number of clients", Where::start, Answer::failed, FollowUp::none, ""},
+    transient_row("ERR max number of clients"),
     // Before AUTH a server reads at most ten words; at a longer command it hangs up.
     ErrorRow{"unauthenticated multibulk length", Where::phrase, Answer::refused, FollowUp::none,
              kPasswordRemedy},
     ErrorRow{"unauthenticated bulk length", Where::phrase, Answer::refused, FollowUp::none,
              kPasswordRemedy},
-    ErrorRow{"while the cluster is down", Where::phrase, Answer::failed, FollowUp::none, ""},
+    transient_row("while the cluster is down", Where::phrase),
     // The server refused UNSUBSCRIBE, so this connection takes no other command any more.
     ErrorRow{"ERR Can't execute", Where::start, Answer::failed, FollowUp::reconnect, ""},
     ErrorRow{"ERR invalid password", Where::start, Answer::refused, FollowUp::none, ""},
@@ -162,10 +167,12 @@ Judgement judge_error(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   if (row == nullptr) return {with_reason(Answer::failed, std::move(words)), FollowUp::none};
   if (!row->remedy.empty()) words += " (" + std::string(row->remedy) + ")";
-  return {with_reason(row->answer, std::move(words)), row->follow_up};
+  Outcome outcome = with_reason(row->answer, std::move(words));
+  outcome.transient = row->transient;
+  return {std::move(outcome), row->follow_up};
 }
 
-bool is_temporary(std::string_view error) {
+bool is_server_state(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   return row != nullptr && row->answer == Answer::failed;
 }
@@ -173,6 +180,11 @@ bool is_temporary(std::string_view error) {
 bool is_denied_by_acl(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   return row != nullptr && row->by_acl;
+}
+
+bool requires_login(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row != nullptr && (row->text == "NOAUTH" || row->text == "WRONGPASS");
 }
 
 bool is_cross_slot(std::string_view error) {

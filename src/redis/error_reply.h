@@ -17,12 +17,14 @@ core::Outcome with_reason(core::Answer answer, std::string reason);
 
 Judgement judge_error(std::string_view error);
 
-/// Whether the error is known to describe a state of the server that can pass, such as LOADING.
-bool is_temporary(std::string_view error);
+/// Whether the error is known to describe the state of the server, such as LOADING or OOM.
+bool is_server_state(std::string_view error);
 /// Whether the server refused only because this user lacks a right (ACL).
 bool is_denied_by_acl(std::string_view error);
 /// Whether that right is one to a key that the request names: nothing was executed.
 bool is_denied_a_key(std::string_view error);
+/// Whether the connection is not, or no longer, authenticated.
+bool requires_login(std::string_view error);
 /// Whether the keys of the request are in different hash slots: nothing was executed.
 bool is_cross_slot(std::string_view error);
 

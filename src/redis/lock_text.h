@@ -107,6 +107,8 @@ struct LockIdentity {
   std::int64_t wait_replicas = 0;
   /// How long replicas, and Sentinels, get to confirm a lock.
   Duration wait_limit;
+  /// wait_limit was set explicitly, so replicas that exceed it are not a transient failure.
+  bool strict_wait_limit = false;
   /// Set if this run joins the lease of another run, which it renews but neither acquires nor
   /// releases: the fencing token of that lease. `token` is then that run's for every attempt.
   std::optional<FencingToken> outer_fence;

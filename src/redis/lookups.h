@@ -23,7 +23,7 @@ struct Address {
 /// Never blocks. Each `done` is called from the event loop, never from here, and at most once.
 class Lookups {
  public:
-  /// A lookup under way. Destroying it cancels it: `done` is not called after that.
+  /// A lookup under way. Destroying it, which `done` may do, cancels it.
   class Lookup {
    public:
     Lookup() = default;

@@ -64,14 +64,14 @@ void Node::send(const core::Request& request) {
   // lock that the new one has already granted.
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready &&
       request.kind == core::RequestKind::acquire) {
-    give_up(unknown("left to ask the Sentinels again"));
+    give_up(transient("left to ask the Sentinels again"));
   }
   // A master that is cut off from its replicas does not know that it has been replaced.
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + identity_.wait_limit / 2;
-    if (!sentinels_.asking()) sentinels_.start(now + limits_.connect, false);
+    if (!sentinels_.asking()) sentinels_.start(limits_.connect, false);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
   const bool blocked = !expected_.empty() && expected_.front().question == Question::wait;
@@ -154,7 +154,7 @@ void Node::on_news(const Session::News& news) {
     if (sinks_.call) sinks_.call(parse_call(message));
   }
   if (drop_reason_) {
-    give_up(unknown(*drop_reason_));
+    give_up(transient(*drop_reason_));
   } else if (news.end && state_ != State::ready) {
     try_on(*news.end);
   } else if (news.end) {
@@ -193,7 +193,9 @@ void Node::on_reply(const Reply& reply) {
         expected.heard = reply;
         return ask_wait(std::move(expected));
       }
-      settle(expected.request, judge_wait(expected.claim, identity_.wait_replicas, reply));
+      Judgement verdict = judge_wait(expected.claim, identity_.wait_replicas, reply);
+      verdict.outcome.transient = !enough && !identity_.strict_wait_limit;
+      settle(expected.request, std::move(verdict));
       return;
     }
     case Question::role: {
@@ -274,6 +276,10 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
                                                request.kind == core::RequestKind::heal);
   Judgement verdict =
       joins ? judge_join(reply, *identity_.outer_fence) : judge(request.kind, reply);
+  // The login succeeded, so its token has expired since.
+  if (url_.has_password() && requires_login(reply.text)) {
+    verdict = {with_reason(core::Answer::failed, server_words(reply.text)), FollowUp::reconnect};
+  }
   if (request.kind == core::RequestKind::queue) {
     expected_.front().claim = std::move(verdict);
     return;
@@ -331,7 +337,7 @@ void Node::report_unconfirmed() {
 void Node::leave() {
   for (const auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
     sinks_.outcome(id,
-                   unknown("the connection broke before the Sentinels had called it the master"));
+                   transient("the connection broke before the Sentinels had called it the master"));
   }
   const bool stood = std::exchange(state_, State::idle) == State::ready;
   session_.reset();
@@ -363,6 +369,13 @@ void Node::give_up(const core::Outcome& outcome) {
 
 // --- time ----------------------------------------------------------------------------------------
 
+void Node::set_limits(NodeLimits limits) {
+  if (std::exchange(limits_, limits) == limits || state_ == State::idle) return;
+  if (state_ == State::ready) return set_alarm();
+  deadline_ = std::min(deadline_, os::EventLoop::now() + limits.connect);
+  if (session_) session_->limit_to(deadline_);
+}
+
 void Node::set_alarm() {
   TimePoint when = TimePoint::never();
   if (!expected_.empty()) when = expected_.front().since + limits_.silence;
@@ -376,7 +389,7 @@ void Node::on_alarm() {
   if (state_ == State::pausing) return give_up(failure_);
   if (!expected_.empty() && now >= expected_.front().since + limits_.silence) {
     cluster_.avoid(session_->endpoint());
-    return give_up(unknown("no answer for " + printable(limits_.silence)));
+    return give_up(transient("no answer for " + printable(limits_.silence)));
   }
   // If the Sentinels do not answer in time, the renewals count, so that a held lease goes on.
   if (now >= confirm_until_) report_unconfirmed();

@@ -32,6 +32,8 @@ struct NodeLimits {
   /// For the oldest unanswered request on a ready connection; beyond it the connection is dropped
   /// as dead. Not the time that the lock waits for a vote, which is shorter.
   Duration silence;
+
+  friend bool operator==(const NodeLimits&, const NodeLimits&) = default;
 };
 
 class Node {
@@ -80,6 +82,10 @@ class Node {
   /// are sent as long as the connection lives; when it breaks, all that are unanswered end as
   /// `unknown`.
   void send(const core::Request& request);
+  /// Replaces the limits, also for a connection or a reply that is pending.
+  void set_limits(NodeLimits limits);
+  /// Why there is no usable connection yet, as the text of a timeout; empty if none is being made.
+  std::string pending() const;
   /// The connection's peer; nullopt without a connection, and if the lock has only one server.
   const std::optional<Peer>& peer() const { return peer_; }
   /// How messages name the server; never contains a password.
@@ -155,7 +161,7 @@ class Node {
   void on_alarm();
 
   const Url url_;
-  const NodeLimits limits_;
+  NodeLimits limits_;
   const Outside outside_;
   const LockIdentity& identity_;
   const Sinks sinks_;
@@ -170,9 +176,6 @@ class Node {
   core::Outcome failure_;
   /// Why a node could not be reached to which a request was redirected; until one is answered.
   core::Outcome unreachable_;
-  /// Where the server was reached last, and at which address.
-  Endpoint reached_;
-  std::optional<Address> reached_at_;
   /// When the session was begun.
   TimePoint opened_at_;
   /// By when the server must be ready; never() while no request needs a connection.

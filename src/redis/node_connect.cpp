@@ -26,7 +26,7 @@ void Node::look() {
       break;
     case Url::Kind::sentinel:
       state_ = State::asking;
-      return sentinels_.start(deadline_, wants_new_lock());
+      return sentinels_.start(limits_.connect, wants_new_lock());
   }
   open_next();
 }
@@ -45,19 +45,23 @@ void Node::on_found(const Sentinels::Found& found) {
     if (!found.agreed || found.masters.front() == session_->endpoint()) {
       return report_unconfirmed();
     }
-    return give_up(unknown("the Sentinels call " + found.masters.front().display() +
-                           " the master now, not " + session_->endpoint().display()));
+    return give_up(transient("the Sentinels call " + found.masters.front().display() +
+                             " the master now, not " + session_->endpoint().display()));
   }
   if (found.masters.empty()) return give_up(found.failure);
   if (!found.agreed && wants_new_lock()) {
     const std::string& why = found.failure.reason;
-    return give_up(
-        unknown("a new lock needs the word of a majority of the Sentinels on who is the master, " +
-                (why.empty() ? "and they disagree" : "but " + why)));
+    core::Outcome outcome =
+        unknown("a new lock requires a majority of the Sentinels to name the same master, but " +
+                (why.empty() ? "they disagree" : why));
+    outcome.transient = found.failure.transient || found.masters.size() > 1;
+    return give_up(outcome);
   }
   if (state_ == State::doubting && found.masters.front() == session_->endpoint()) {
     return become_ready();
   }
+  // Slow Sentinels must not leave the master without time, and get it blamed for the timeout.
+  if (failure_.reason.empty()) deadline_ = os::EventLoop::now() + limits_.connect;
   session_.reset();
   leads_.assign(found.masters.begin(), found.masters.end());
   open_next();
@@ -65,7 +69,7 @@ void Node::on_found(const Sentinels::Found& found) {
 
 Login Node::login() const {
   Login login = login_to(url_);
-  login.fetches_password = url_.password_changes && (password_used_ || !url_.password);
+  login.refreshes_password = password_used_;
   login.master = url_.kind == Url::Kind::sentinel;
   login.cluster = url_.kind == Url::Kind::cluster;
   login.waits = identity_.wait_replicas > 0;
@@ -83,9 +87,7 @@ void Node::open_next() {
   // This place and those not yet tried get equal shares of the time that is left.
   const auto shares = static_cast<std::int64_t>(leads_.size()) + 1;
   // With the name servers away a lease goes on where it is; a new lock may belong elsewhere by now.
-  const bool again = to == reached_ && !wants_new_lock();
-  session_->start(opened_at_ + (deadline_ - opened_at_) / shares,
-                  again ? reached_at_ : std::nullopt);
+  session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
 }
 
 /// If connecting took long, the master may have been replaced since the Sentinels named it, and may
@@ -94,7 +96,7 @@ void Node::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kQuick) return become_ready();
   state_ = State::doubting;
-  sentinels_.start(std::max(now, deadline_), wants_new_lock());
+  sentinels_.start(limits_.connect, wants_new_lock());
 }
 
 /// Goes on after a place that failed. A server that can move is searched for until the deadline.
@@ -104,10 +106,12 @@ void Node::try_on(core::Outcome failure) {
       failure.answer != core::Answer::unknown && failure.answer != core::Answer::failed;
   cluster_.avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
+  // Unless a node of the cluster has redirected a request, there is no failover to wait for.
+  const bool lost = url_.kind == Url::Kind::cluster && redirected_.empty();
+  if (!lost && !hopeless) failure.transient = true;
+  if (failure.transient) failure_.transient = true;
   if (!redirected_.empty() && unreachable_.reason.empty()) unreachable_ = failure;
   if (failure_.reason.empty()) failure_ = std::move(failure);
-  // Unless a node of the cluster has redirected a request, there is nothing to wait for.
-  const bool lost = url_.kind == Url::Kind::cluster && redirected_.empty();
   const TimePoint now = os::EventLoop::now();
   if (now >= deadline_ || (leads_.empty() && (hopeless || lost))) return give_up(failure_);
   session_.reset();
@@ -117,12 +121,18 @@ void Node::try_on(core::Outcome failure) {
   alarm_.set(std::min(now + kPause, deadline_));
 }
 
+std::string Node::pending() const {
+  if (state_ == State::idle || state_ == State::ready) return {};
+  if (!failure_.reason.empty()) return failure_.reason;
+  if (state_ != State::opening) return sentinels_.pending();
+  if (url_.kind == Url::Kind::server) return session_->pending();
+  return session_->endpoint().display() + ": " + session_->pending();
+}
+
 void Node::become_ready() {
   state_ = State::ready;
   deadline_ = TimePoint::never();
   failure_ = {};
-  reached_ = session_->endpoint();
-  reached_at_ = session_->address();
   knows_hash_slots_ = false;
   if (identity_.several) peer_ = peer_of(session_->fd());
   if (sinks_.link) sinks_.link(Link::up);
@@ -131,6 +141,7 @@ void Node::become_ready() {
     for (const Request& request : std::exchange(waiting_, {})) ask(request);
   }
   session_->flush();
+  set_alarm();
 }
 
 }  // namespace redlock::redis

@@ -94,8 +94,9 @@ void Node::follow_redirect() {
   if (redirect && !redirect->guessed && ++redirections_ > kRedirectionsMost) {
     redirections_ = 0;
     visiting_ = false;
-    const core::Outcome disagreement = with_reason(
+    core::Outcome disagreement = with_reason(
         core::Answer::failed, "the nodes of the cluster do not agree on where the key belongs");
+    disagreement.transient = true;
     const core::Outcome outcome =
         unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {});
     for (const Request& request : std::exchange(redirected_, {})) {

@@ -1,8 +1,8 @@
 #include "redis/query.h"
 
-#include <algorithm>
 #include <utility>
 
+#include "redis/error_reply.h"
 #include "redis/printable.h"
 
 namespace redlock::redis {
@@ -15,34 +15,46 @@ Query::Query(const Outside& outside, const Endpoint& server, Login login, Next n
                                          [this](const Session::News& news) { on_news(news); })),
       alarm_(outside.loop, [this] { on_alarm(); }) {}
 
-void Query::start(Duration limit, TimePoint deadline) {
+void Query::start(Duration limit, bool allows_stale) {
   limit_ = limit;
-  deadline_ = deadline;
   asked_ = os::EventLoop::now();
-  session_->start(std::min(asked_ + limit, deadline));
+  session_->start(asked_ + limit, allows_stale);
+}
+
+std::string Query::pending() const {
+  return session_ ? session_->pending() : "no answer";
 }
 
 void Query::on_news(const Session::News& news) {
   if (news.ready) {
     certificate_ends_ = session_->certificate_ends();
-    ask_next({});
+    batch_.empty() ? ask_next({}) : send_batch();
   }
   for (const Reply& reply : news.replies) {
     if (!session_) return;
     replies_.push_back(reply);
-    if (replies_.size() == expected_) ask_next(std::exchange(replies_, {}));
+    if (replies_.size() < batch_.size()) continue;
+    const std::vector<Reply> replies = std::exchange(replies_, {});
+    if (session_->can_log_in() && requires_login(reply.text)) {
+      alarm_.set(TimePoint::never());
+      session_->log_in();
+    } else {
+      ask_next(replies);
+    }
   }
   if (news.end && session_) end(news.end);
 }
 
 void Query::ask_next(const std::vector<Reply>& replies) {
-  const TimePoint now = os::EventLoop::now();
-  const Batch batch = next_(replies, now - asked_);
-  if (batch.empty()) return end(std::nullopt);
-  asked_ = now;
-  expected_ = batch.size();
-  alarm_.set(std::min(now + limit_, deadline_));
-  for (const Command& command : batch) session_->command(command);
+  batch_ = next_(replies, os::EventLoop::now() - asked_);
+  if (batch_.empty()) return end(std::nullopt);
+  send_batch();
+}
+
+void Query::send_batch() {
+  asked_ = os::EventLoop::now();
+  alarm_.set(asked_ + limit_);
+  for (const Command& command : batch_) session_->command(command);
   session_->flush();
 }
 
@@ -53,7 +65,7 @@ void Query::end(std::optional<core::Outcome> failure) {
 }
 
 void Query::on_alarm() {
-  if (session_) return end(unknown("no answer for " + printable(limit_)));
+  if (session_) return end(transient("no answer for " + printable(limit_)));
   const Done done = done_;
   done();  // may destroy this
 }

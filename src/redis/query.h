@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/time.h"
@@ -29,8 +30,11 @@ class Query {
 
   Query(const Outside& outside, const Endpoint& server, Login login, Next next, Done done);
 
-  /// `limit`: for becoming ready, and again for each batch; the whole query ends by `deadline`.
-  void start(Duration limit, TimePoint deadline = TimePoint::never());
+  /// `limit`: for becoming ready, and again for each batch.
+  /// `allows_stale`: as for Session::start().
+  void start(Duration limit, bool allows_stale = false);
+  /// What it is waiting for, as the text of a timeout.
+  std::string pending() const;
   /// Why it ended early, if it did.
   const std::optional<core::Outcome>& failure() const { return failure_; }
   const Endpoint& server() const { return server_; }
@@ -41,6 +45,7 @@ class Query {
   void on_news(const Session::News& news);
   void on_alarm();
   void ask_next(const std::vector<Reply>& replies);
+  void send_batch();
   void end(std::optional<core::Outcome> failure);
 
   const Endpoint server_;
@@ -51,9 +56,9 @@ class Query {
   /// The time limit of the current batch; when the query is over, it calls `done`.
   os::Alarm alarm_;
   Duration limit_;
-  TimePoint deadline_;
   TimePoint asked_;
-  std::size_t expected_ = 0;
+  /// The commands whose replies are due.
+  Batch batch_;
   std::vector<Reply> replies_;
   std::optional<core::Outcome> failure_;
   std::optional<std::int64_t> certificate_ends_;

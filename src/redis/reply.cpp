@@ -50,6 +50,7 @@ Outcome held_by(Answer answer, const Reply& pttl, const Reply& holder) {
   // value for all servers.
   const std::optional<Holder> holder_of_ours = parse_holder(outcome.holder);
   outcome.runs = holder_of_ours && !holder_of_ours->over;
+  outcome.finished = holder_of_ours && holder_of_ours->over;
   outcome.calls_next = holder_of_ours.has_value() || is_kept_for_next(outcome.holder);
   outcome.holder_id =
       outcome.calls_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
@@ -275,7 +276,7 @@ std::optional<Outcome> judge_right_to_wait(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
   // A replica rejects WAIT. Its reply to the script leads to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
-  if (is_temporary(reply.text)) return judge_error(reply.text).outcome;
+  if (is_server_state(reply.text)) return judge_error(reply.text).outcome;
   return with_reason(Answer::refused, server_words(reply.text) + " (--wait-replicas needs WAIT)");
 }
 
@@ -324,6 +325,12 @@ Outcome judge_instead(const Reply& reply) {
 
 Outcome unknown(std::string_view reason) {
   return with_reason(Answer::unknown, printable(reason));
+}
+
+Outcome transient(std::string_view reason) {
+  Outcome outcome = unknown(reason);
+  outcome.transient = true;
+  return outcome;
 }
 
 Outcome refused(std::string_view reason) {

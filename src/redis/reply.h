@@ -81,6 +81,8 @@ core::Outcome judge_instead(const Reply& reply);
 
 /// The outcome of a request that got no reply to judge.
 core::Outcome unknown(std::string_view reason);
+/// The same for a cause that usually passes: a timeout, a broken connection, a failover.
+core::Outcome transient(std::string_view reason);
 /// The outcome when credentials are missing or not trusted, and no reply says so.
 core::Outcome refused(std::string_view reason);
 /// The peer does not speak the Redis protocol; `detail` are the protocol reader's words.

@@ -24,20 +24,19 @@ std::optional<Endpoint> master_in(const Reply& reply) {
 }  // namespace
 
 Login login_to_sentinel(const Url& url, const SentinelLogin& login) {
-  return {.tls = url.tls, .user = login.user, .password = login.password, .sentinel = true};
+  if (login.password || !login.user.empty() || !url.has_password()) {
+    return {.tls = url.tls, .user = login.user, .password = login.password, .sentinel = true};
+  }
+  return {.tls = url.tls,
+          .user = url.user,
+          .password = url.password,
+          .password_changes = url.password_changes,
+          .on_demand = true,
+          .sentinel = true};
 }
 
-Query::Batch ask_for_master(const Url& url, const SentinelLogin& login,
-                            const std::vector<Reply>& replies) {
-  const Command question{"SENTINEL", "get-master-addr-by-name", url.master};
-  if (replies.empty()) return {question};
-  // The second batch, AUTH and the question again, has two replies.
-  const bool may_log_in = replies.size() == 1 && !login.password && url.password;
-  if (!may_log_in || !replies.back().text.starts_with("NOAUTH")) return {};
-  Command as_url{"AUTH"};
-  if (!url.user.empty()) as_url.push_back(url.user);
-  as_url.push_back(*url.password);
-  return {as_url, question};
+Command master_address_request(const Url& url) {
+  return {"SENTINEL", "get-master-addr-by-name", url.master};
 }
 
 Sentinels::Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done)
@@ -49,24 +48,29 @@ Sentinels::Sentinels(const Outside& outside, const Url& url, SentinelLogin login
 
 Sentinels::~Sentinels() = default;
 
-void Sentinels::start(TimePoint deadline, bool majority) {
+void Sentinels::start(Duration limit, bool majority) {
   stop();
   majority_ = majority;
   for (const Endpoint& sentinel : url_.endpoints) {
     inquiries_.push_back(std::make_unique<Inquiry>());
     Inquiry& one = *inquiries_.back();
     const auto next = [this, &one](const std::vector<Reply>& replies, Duration) {
-      if (!replies.empty()) note(one, replies.back());
-      return ask_for_master(url_, login_, replies);
+      if (replies.empty()) return Query::Batch{master_address_request(url_)};
+      note(one, replies.front());
+      return Query::Batch();
     };
     const auto done = [this, &one] {
       one.over = true;
       if (one.query->failure()) one.failure = *one.query->failure();
+      const std::string& reason = one.failure.reason;
+      if (requires_login(reason) || is_denied_by_acl(reason)) {
+        one.failure.reason += " (see --sentinel-password-file)";
+      }
       judge();
     };
     one.query =
         std::make_unique<Query>(outside_, sentinel, login_to_sentinel(url_, login_), next, done);
-    one.query->start(deadline - os::EventLoop::now(), deadline);
+    one.query->start(limit, !majority);
   }
 }
 
@@ -90,8 +94,6 @@ void Sentinels::note(Inquiry& inquiry, const Reply& answer) const {
         misconfigured("it is no Sentinel; for a Redis server itself write redis://HOST:PORT");
   } else {
     inquiry.failure = judge_error(answer.text).outcome;
-    const bool refused = inquiry.failure.answer == core::Answer::refused;
-    if (refused) inquiry.failure.reason += " (see --sentinel-password-file)";
   }
 }
 
@@ -107,9 +109,10 @@ Sentinels::Found Sentinels::found() const {
       std::string& all = found.failure.reason;
       if (all.empty()) found.failure.answer = answer;
       if (may_pass) found.failure.answer = core::Answer::unknown;
+      if (inquiry->failure.transient) found.failure.transient = true;
       const std::string& reason = inquiry->failure.reason;
       all += (all.empty() ? "" : ", ") + ("Sentinel " + inquiry->query->server().display()) + ": " +
-             (reason.empty() ? "no answer" : reason);
+             (reason.empty() ? inquiry->query->pending() : reason);
       continue;
     }
     const auto known = std::find_if(votes.begin(), votes.end(), [&](const auto& vote) {

@@ -28,10 +28,8 @@ struct SentinelLogin {
 
 /// For a session with one of the Sentinels of `url`.
 Login login_to_sentinel(const Url& url, const SentinelLogin& login);
-/// What to ask a Sentinel next to learn the master of `url`, as Query::Next. Its answer is the last
-/// reply of the last batch.
-Query::Batch ask_for_master(const Url& url, const SentinelLogin& login,
-                            const std::vector<Reply>& replies);
+/// The request for the address of the master of `url`.
+Command master_address_request(const Url& url);
 
 class Sentinels {
  public:
@@ -49,12 +47,14 @@ class Sentinels {
   Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done);
   ~Sentinels();
 
-  /// Asks all of them again, until `deadline` at most. `majority`: waits for a majority that
+  /// Asks all of them again, with `limit` for each step. `majority`: waits for a majority that
   /// agrees, or for all answers; otherwise the others get a moment after the first answer.
-  void start(TimePoint deadline, bool majority);
+  void start(Duration limit, bool majority);
   /// Ends without a result.
   void stop();
   bool asking() const { return !inquiries_.empty(); }
+  /// Why those that have not named a master have not, so far.
+  std::string pending() const { return found().failure.reason; }
 
  private:
   /// What one of them says.

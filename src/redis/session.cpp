@@ -1,5 +1,6 @@
 #include "redis/session.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -7,12 +8,18 @@
 #include "redis/printable.h"
 
 namespace redlock::redis {
+namespace {
+
+/// How long a new password is waited for before the previous one is tried.
+constexpr Duration kMaxRefreshWait = Duration::milliseconds(100);
+
+}  // namespace
 
 Login login_to(const Url& url) {
   Login login{.tls = url.tls,
               .user = url.user,
               .password = url.password,
-              .fetches_password = url.password_changes && !url.password,
+              .password_changes = url.password_changes,
               .db = url.db};
   // A cluster may name its nodes by address, while all their certificates are for a common name.
   for (const Endpoint& seed : url.endpoints) {
@@ -31,25 +38,32 @@ Session::Session(const Outside& outside, Endpoint endpoint, Login login, Listene
 
 Session::~Session() = default;
 
-void Session::start(TimePoint deadline, const std::optional<Address>& reached) {
-  limit_ = deadline - os::EventLoop::now();
+void Session::start(TimePoint deadline, bool allows_stale) {
+  started_at_ = os::EventLoop::now();
+  limit_ = deadline - started_at_;
   deadline_ = deadline;
-  reached_ = reached;
-  alarm_.set(deadline);
   addresses_ = known_addresses(endpoint_);
   if (!addresses_.empty()) return connect_next();
-  if (reached_) alarm_.set(deadline - limit_ / 2);
-  lookup_ = outside_.lookups.resolve(
-      endpoint_.host, endpoint_.port, [this](const Result<std::vector<Address>>& found) {
-        // The lookup is not destroyed here, inside its own callback.
-        if (!found.ok() && !reached_) return end(unknown(found.error().message));
-        if (found.ok()) {
-          addresses_.assign(found.value().begin(), found.value().end());
-        } else {
-          addresses_ = {*reached_};
-        }
-        connect_next();
-      });
+  if (allows_stale) stale_ = outside_.lookups.addresses(endpoint_).last();
+  resolve();
+}
+
+void Session::resolve() {
+  auto& shared = outside_.lookups.addresses(endpoint_);
+  if (shared.is_reusable()) return connect_to(*shared.last());
+  alarm_.set(stale_ ? deadline_ - limit_ / 2 : deadline_);
+  lookup_ = shared.request([this](const Result<std::vector<Address>>& found) {
+    if (found.ok()) return connect_to(found.value());
+    if (stale_) return connect_to(*stale_);
+    const Error& error = found.error();
+    end(error.transient ? transient(error.message) : unknown(error.message));
+  });
+}
+
+void Session::connect_to(const std::vector<Address>& addresses) {
+  lookup_.reset();
+  addresses_.assign(addresses.begin(), addresses.end());
+  connect_next();
 }
 
 void Session::connect_next() {
@@ -73,40 +87,80 @@ void Session::connect_next() {
       alarm_.set(now + (deadline_ - now) / shares);
       return;
     }
-    if (failure_.empty()) failure_ = opened.error().message;
+    if (!failure_) failure_ = unknown(opened.error().message);
   }
-  end(unknown(failure_));
+  end(*failure_);
 }
 
-void Session::fail_address(const std::string& reason) {
-  if (failure_.empty()) failure_ = reason;
+void Session::fail_address(core::Outcome failure) {
+  if (!failure_) failure_ = std::move(failure);
   connection_.reset();
   connect_next();
 }
 
 // --- logging in ----------------------------------------------------------------------------------
 
+void Session::log_in() {
+  login_.on_demand = false;
+  on_connected();
+}
+
 void Session::on_connected() {
-  alarm_.set(deadline_);
-  if (!login_.fetches_password) return greet();
+  failure_.reset();
+  if (!login_.password_changes || login_.on_demand || password_is_current_) return greet();
+  const auto& shared = outside_.lookups.password();
+  if (shared.last()) login_.password = shared.last();
+  if (login_.password && (!login_.refreshes_password || shared.is_reusable())) return greet();
+  fetch_password();
+  // A slow command must not cost the lease while the previous password may still be valid.
+  if (login_.password) alarm_.set(os::EventLoop::now() + std::min(limit_ / 4, kMaxRefreshWait));
+}
+
+void Session::fetch_password() {
   state_ = State::fetching;
-  lookup_ = outside_.lookups.fetch_password([this](const Result<std::string>& password) {
-    // While the password is being replaced, the one that was read before is better than none.
-    if (!password.ok() && !login_.password) return end(refused(password.error().message));
-    if (password.ok()) login_.password = password.value();
-    greet();
-  });
+  alarm_.set(TimePoint::never());
+  lookup_ = outside_.lookups.password().request(
+      [this](const Result<std::string>& password) { on_password(password); });
+}
+
+void Session::on_password(const Result<std::string>& password) {
+  deadline_ = os::EventLoop::now() + limit_;
+  if (!password.ok()) {
+    // The file may be in the middle of being replaced.
+    if (login_.password && !rejection_) return greet();
+    return end(refused(password.error().message));
+  }
+  if (rejection_ && login_.password == password.value()) return end(*rejection_);
+  login_.password = password.value();
+  password_is_current_ = true;
+  if (connection_) return greet();
+  addresses_.push_front(address_);
+  connect_next();
+}
+
+void Session::on_greeting_failed(Greeting greeting, core::Outcome failure) {
+  const bool rejected = greeting == Greeting::auth && failure.answer == core::Answer::refused;
+  if (!rejected || !login_.password_changes || password_is_current_) return end(std::move(failure));
+  // Some servers close the connection after a failed AUTH, so the next one uses a new connection.
+  connection_.reset();
+  greetings_.clear();
+  rejection_ = std::move(failure);
+  const std::optional<std::string>& latest = outside_.lookups.password().last();
+  if (latest && latest != login_.password) return on_password(*latest);
+  fetch_password();
 }
 
 void Session::greet() {
   state_ = State::greeting;
-  // Redis 5 knows no users, and this is the only one that it has.
-  const bool is_default = login_.user.empty() || login_.user == "default";
-  if (login_.password && is_default) {
-    connection_->command({"AUTH", *login_.password});
-    greetings_.push_back(Greeting::auth);
-  } else if (!login_.user.empty()) {
-    connection_->command({"AUTH", login_.user, login_.password.value_or("")});
+  lookup_.reset();
+  alarm_.set(deadline_);
+  if (!login_.on_demand && (login_.password || !login_.user.empty())) {
+    std::vector<std::string> auth{"AUTH"};
+    // Redis 5 has only the default user, and its AUTH takes no user name.
+    const bool is_default = login_.user.empty() || login_.user == "default";
+    if (!is_default || !login_.password) auth.push_back(login_.user);
+    auth.push_back(login_.password.value_or(""));
+    connection_->command(auth);
     greetings_.push_back(Greeting::auth);
   }
   if (login_.db != 0) {
@@ -172,7 +226,9 @@ void Session::on_news(const Connection::News& news) {
     for (const Reply& reply : news.replies) {
       const Greeting greeting = greetings_.front();
       greetings_.pop_front();
-      if (auto failure = judge(greeting, reply)) return end(std::move(*failure));
+      if (auto failure = judge(greeting, reply)) {
+        return on_greeting_failed(greeting, std::move(*failure));
+      }
       ours.hides_role =
           ours.hides_role || (greeting == Greeting::role && reply.kind == Reply::Kind::error);
     }
@@ -184,7 +240,7 @@ void Session::on_news(const Connection::News& news) {
   }
   if (news.breakdown) {
     if (news.breakdown->end == Connection::End::refused) {
-      return fail_address(news.breakdown->reason);
+      return fail_address(unknown(news.breakdown->reason));
     }
     ours.end = outcome_of(*news.breakdown);
   }
@@ -205,8 +261,8 @@ core::Outcome Session::outcome_of(const Connection::Breakdown& breakdown) const 
       break;
   }
   // A port for TLS hangs up on what is not TLS, mostly without a word.
-  if (heard_ || login_.tls) return unknown(reason);
-  return unknown(reason + " before any answer (is this a port for TLS? then write rediss://)");
+  if (heard_ || login_.tls) return transient(reason);
+  return transient(reason + " before any answer (is this a port for TLS? then write rediss://)");
 }
 
 void Session::report(const News& news) {
@@ -216,13 +272,25 @@ void Session::report(const News& news) {
 
 void Session::end(core::Outcome outcome) {
   connection_.reset();
+  lookup_.reset();
   report({.end = std::move(outcome)});
 }
 
 // --- time ----------------------------------------------------------------------------------------
 
-std::string Session::late() const {
-  const std::string span = printable(limit_);
+void Session::limit_to(TimePoint deadline) {
+  if (state_ == State::ready || deadline >= deadline_) return;
+  limit_ = deadline - started_at_;
+  deadline_ = deadline;
+  if (state_ != State::fetching) alarm_.set(deadline);
+}
+
+std::string Session::timeout_text(Duration waited) const {
+  if (state_ == State::resolving) return dns_timeout_text(endpoint_.host);
+  if (state_ == State::fetching) return password_timeout_text(waited);
+  const std::string span = printable(waited);
+  if (state_ == State::ready) return "no answer";
+  if (state_ == State::greeting) return "connected, but no answer within " + span;
   if (connection_ && connection_->shakes_hands()) {
     return "no answer to TLS within " + span + " (is this a plain-text port? then write redis://)";
   }
@@ -230,16 +298,11 @@ std::string Session::late() const {
 }
 
 void Session::on_alarm() {
-  if (state_ == State::resolving && reached_) {
-    lookup_.reset();
-    addresses_ = {*std::exchange(reached_, std::nullopt)};
-    return connect_next();
-  }
-  if (state_ == State::connecting && !addresses_.empty()) return fail_address(late());
-  if (state_ == State::fetching) {
-    return end(refused("no password within " + printable(limit_) + "; see --password-command"));
-  }
-  end(unknown(failure_.empty() ? late() : failure_));
+  if (state_ == State::resolving && stale_) return connect_to(*stale_);
+  if (state_ == State::fetching) return greet();
+  core::Outcome timeout = transient(timeout_text(limit_));
+  if (state_ == State::connecting && !addresses_.empty()) return fail_address(std::move(timeout));
+  end(std::move(timeout));
 }
 
 }  // namespace redlock::redis

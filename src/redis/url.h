@@ -35,6 +35,9 @@ struct Url {
   bool password_changes = false;
   std::uint32_t db = 0;
 
+  /// Whether a password is given or can be fetched.
+  bool has_password() const { return password || password_changes; }
+
   /// How messages name it; carries no credentials.
   std::string display() const;
 };

@@ -66,7 +66,8 @@ core::RunConfig config_of(const Options& options, bool shares_terminal) {
                 .slots = static_cast<std::uint32_t>(options.slot_keys.size()),
                 .timing = options.timing,
                 .wait = options.wait,
-                .retakes = options.on_lost == OnLost::retake},
+                .retakes = options.on_lost == OnLost::retake,
+                .id = os::random_id()},
       .supervision = {.timing = options.timing,
                       .max_run = options.max_run,
                       .min_hold = options.min_hold,
@@ -97,6 +98,7 @@ Runtime::Runtime(const Options& options, const Surroundings& surroundings, Log& 
       terminal_(os::is_ignored(SIGINT)),
       shares_terminal_(shares_group(options.group, terminal_)),
       lookups_(loop_, options.password, surroundings.signals),
+      lookup_cache_(loop_, lookups_, options.timing.connect_timeout),
       random_(os::random_bits),
       run_(config_of(options, shares_terminal_), random_),
       service_manager_(options, run_,
@@ -115,7 +117,7 @@ Runtime::Runtime(const Options& options, const Surroundings& surroundings, Log& 
   identity_.key = options.key;
   identity_.slots = options.slot_keys;
   if (options.outer_lease) identity_.outer_fence = options.outer_lease->fence;
-  identity_.run_id = os::random_id();
+  identity_.run_id = run_.lease().config().id;
   identity_.ttl = options.timing.ttl;
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
   identity_.wall_ms = [this](core::Attempt attempt) { return begun_ms(attempt); };
@@ -124,6 +126,7 @@ Runtime::Runtime(const Options& options, const Surroundings& surroundings, Log& 
   identity_.several = options.servers.size() > 1;
   identity_.wait_replicas = options.wait_replicas;
   identity_.wait_limit = options.timing.node_timeout;
+  identity_.strict_wait_limit = options.timing.strict_node_timeout;
   std::vector<std::string> names;
   for (std::size_t i = 0; i < options.servers.size(); ++i) {
     add_node(NodeIndex(i), options.servers[i]);
@@ -132,16 +135,20 @@ Runtime::Runtime(const Options& options, const Surroundings& surroundings, Log& 
   if (!options.result_file.empty() || !options.metrics_file.empty()) {
     recorder_ = std::make_unique<Recorder>(run_, names);
   }
-  narrator_ = std::make_unique<Narrator>(options, run_, std::move(names), log_);
+  const auto pending = [this](std::size_t node) { return nodes_[node]->pending(); };
+  narrator_ = std::make_unique<Narrator>(options, run_, std::move(names), pending, log_);
   loop_.watch(inbox_.fd(), {.readable = true}, [this](os::Readiness) { signals_ready_ = true; });
 }
 
 Runtime::~Runtime() = default;
 
+redis::NodeLimits Runtime::node_limits() const {
+  const Duration limit = run_.lease().connect_limit();
+  return {.connect = limit, .silence = limit};
+}
+
 void Runtime::add_node(NodeIndex node, const redis::Url& server) {
-  const redis::NodeLimits limits{.connect = options_.timing.connect_limit(),
-                                 .silence = options_.timing.connect_limit()};
-  const redis::Outside outside{.loop = loop_, .lookups = lookups_, .tls = surroundings_.tls};
+  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = surroundings_.tls};
   const redis::Node::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
@@ -159,8 +166,8 @@ void Runtime::add_node(NodeIndex node, const redis::Url& server) {
           },
       .notice = [this](const std::string& text) { narrator_->on_notice(text); },
   };
-  nodes_.push_back(
-      std::make_unique<redis::Node>(server, options_.sentinel, limits, outside, identity_, sinks));
+  nodes_.push_back(std::make_unique<redis::Node>(server, options_.sentinel, node_limits(), outside,
+                                                 identity_, sinks));
 }
 
 std::int64_t Runtime::begun_ms(core::Attempt attempt) {
@@ -225,6 +232,7 @@ void Runtime::turn() {
   feed_answers();
   feed(core::Tick{});
   feed_answers();
+  for (const auto& node : nodes_) node->set_limits(node_limits());
   if (!guard_ && run_.lease().may_be_next()) fork_guard_ahead();
   narrator_->tick(now_);
   service_manager_.tick(now_);

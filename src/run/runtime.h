@@ -74,6 +74,7 @@ class Runtime {
   std::int64_t begun_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_node(NodeIndex node, const redis::Url& server);
+  redis::NodeLimits node_limits() const;
   bool is_doubtful(NodeIndex node) const;
   void turn();
   void notice_slip();
@@ -109,6 +110,7 @@ class Runtime {
   os::EventLoop loop_;
   os::SignalInbox inbox_;
   ForkedLookups lookups_;
+  redis::LookupCache lookup_cache_;
   core::Random random_;
   core::Run run_;
   redis::LockIdentity identity_;

@@ -107,10 +107,11 @@ class ForkedLookup : public redis::Lookups::Lookup {
 
 constexpr char kGood = '+';
 constexpr char kBad = '-';
+constexpr char kTransient = '?';
 
 std::string find(const std::string& host, std::uint16_t port) {
   const Result<std::vector<redis::Address>> found = find_addresses(host, port);
-  if (!found.ok()) return kBad + found.error().message;
+  if (!found.ok()) return (found.error().transient ? kTransient : kBad) + found.error().message;
   const std::vector<redis::Address>& addresses = found.value();
   std::string text(1, kGood);
   text.append(reinterpret_cast<const char*>(addresses.data()),
@@ -124,7 +125,8 @@ Result<std::vector<redis::Address>> parse_addresses(const std::string& host,
     return Error{fmt::format("cannot resolve '{}': no process to ask for it", host)};
   }
   if (text.front() != kGood) {
-    return Error{fmt::format("cannot resolve '{}': {}", host, text.substr(1))};
+    return Error{.message = fmt::format("cannot resolve '{}': {}", host, text.substr(1)),
+                 .transient = text.front() == kTransient};
   }
   std::vector<redis::Address> addresses((text.size() - 1) / sizeof(redis::Address));
   std::memcpy(addresses.data(), text.data() + 1, addresses.size() * sizeof(redis::Address));

@@ -60,6 +60,12 @@ Result<Addresses> ask_library(const std::string& host, std::uint16_t port) {
   if (error != 0) ask(host, port, 0, addresses);
   if (!addresses.empty()) return addresses;
   if (error == 0) return Error{"it has no address"};
+  if (error == EAI_AGAIN) {
+    return Error{
+        .message =
+            "the DNS lookup failed or timed out (check the name servers in /etc/resolv.conf)",
+        .transient = true};
+  }
   return Error{error == EAI_SYSTEM ? std::strerror(system) : ::gai_strerror(error)};
 }
 
@@ -118,13 +124,16 @@ BuiltIn built_in_services(std::string_view file) {
 Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
   if (!has_own_libc()) return ask_library(host, port);
   const BuiltIn known = services_here();
+  std::optional<Error> dns_failure;
   if (!known.services.empty()) {
     ::__nss_configure_lookup("hosts", known.services.c_str());
     Result<Addresses> found = ask_library(host, port);
     if (found.ok() || known.all) return found;
+    if (found.error().transient) dns_failure = found.error();
   }
-  // The others are libraries that this program cannot load.
-  if (auto found = ask_getent(host, port)) return *found;
+  // The others are libraries that this program cannot load. getent reports no cause.
+  if (auto found = ask_getent(host, port))
+    return !found->ok() && dns_failure ? *dns_failure : *found;
   ::__nss_configure_lookup("hosts", kUsualServices);
   return ask_library(host, port);
 }

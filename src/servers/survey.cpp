@@ -32,7 +32,7 @@ class Survey::Deployment {
              std::size_t index, Scope scope, const MakeTalk& make_talk)
       : options_(options),
         url_(url),
-        limit_(options.timing.connect_limit()),
+        limit_(options.timing.connect_timeout),
         outside_(outside),
         index_(index),
         scope_(scope),
@@ -50,7 +50,7 @@ class Survey::Deployment {
       case redis::Url::Kind::server:
         return visit(url_.endpoints.front());
       case redis::Url::Kind::sentinel:
-        return sentinels_.start(os::EventLoop::now() + limit_, false);
+        return sentinels_.start(limit_, false);
       case redis::Url::Kind::cluster:
         seeds_.assign(url_.endpoints.begin(), url_.endpoints.end());
         return try_seed();
@@ -180,7 +180,10 @@ class Survey::Deployment {
 };
 
 Survey::Survey(const Options& options, redis::Tls* tls, const os::InheritedSignals& signals)
-    : options_(options), lookups_(loop_, options.password, signals), tls_(tls) {}
+    : options_(options),
+      lookups_(loop_, options.password, signals),
+      lookup_cache_(loop_, lookups_, options.timing.connect_timeout),
+      tls_(tls) {}
 
 Survey::~Survey() = default;
 
@@ -190,7 +193,7 @@ std::vector<Visit> Survey::ask(Scope scope, const MakeTalk& make_talk) {
 
 std::vector<Visit> Survey::ask(const std::vector<redis::Url>& servers, Scope scope,
                                const MakeTalk& make_talk) {
-  const redis::Outside outside{.loop = loop_, .lookups = lookups_, .tls = tls_};
+  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = tls_};
   std::vector<std::unique_ptr<Deployment>> deployments;
   for (std::size_t i = 0; i < servers.size(); ++i) {
     deployments.push_back(

@@ -86,7 +86,8 @@ class Survey {
   ~Survey();
 
   /// Talks with all servers of the scope at once; returns them in the order of the list. A server
-  /// that does not answer takes two connection limits at most; a cluster's seeds are tried in turn.
+  /// that does not answer takes twice --connect-timeout at most; a cluster's seeds are tried in
+  /// turn.
   std::vector<Visit> ask(Scope scope, const MakeTalk& make_talk);
   /// The same for these servers; the credentials are in their URLs and the options.
   std::vector<Visit> ask(const std::vector<redis::Url>& servers, Scope scope,
@@ -98,6 +99,7 @@ class Survey {
   const Options& options_;
   os::EventLoop loop_;
   ForkedLookups lookups_;
+  redis::LookupCache lookup_cache_;
   redis::Tls* const tls_;
 };
 

@@ -13,7 +13,7 @@ declare -gA _redlock_run_options=(
   [--wait-replicas]=ANY [--prefix]=ANY [--ttl]=ANY [--node-timeout]=ANY [--min-uptime]=ANY [--slots]=ANY
   [-n]='' [--nonblock]='' [-w]=ANY [--wait]=ANY [-E]=ANY [--conflict-exit-code]=ANY
   [--on-error]='fail skip run' [--on-lost]='stop retake warn'
-  [--min-hold]=ANY [--once-per]=ANY [--max-run]=ANY
+  [--connect-timeout]=ANY [--min-hold]=ANY [--once-per]=ANY [--max-run]=ANY
   [--signal]=SIGNAL [-k]=ANY [--kill-after]=ANY [--kill-margin]=ANY
   [--leftover]='wait kill release' [--pgrp]='auto share own' [--notify]='self child off'
   [--cgroup]='off auto DIR'
@@ -143,7 +143,7 @@ _redlock_run_option() {
     --insecure) servers+=("$option") ;;
     # Not --password-command: nothing is run that has not been entered.
     -r | --redis | --config | --user | --password-file | --sentinel-user | --sentinel-password-file | \
-      --cacert | --cacertdir | --cert | --key | --sni | --prefix | --node-timeout)
+      --cacert | --cacertdir | --cert | --key | --sni | --prefix | --node-timeout | --connect-timeout)
       _redlock_run_unquote "$value"
       servers+=("$option" "$plain")
       ;;

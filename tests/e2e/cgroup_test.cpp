@@ -267,8 +267,11 @@ TEST_CASE("a run that waits keeps its empty group; one that was killed does not"
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   CHECK_ENDING(redlock(server, other).run(), exit_with(0));
   CHECK(place.of_runs() == std::vector<std::string>{group});
+  // The guard shares the lock on the group, and exits a moment after its parent.
+  const pid_t guard = waiting.guard();
   waiting.signal(SIGKILL);
   waiting.wait();
+  REQUIRE(wait_until([guard] { return !is_running(guard); }));
   CHECK(place.of_runs() == std::vector<std::string>{group});
   CHECK_ENDING(redlock(server, other).run(), exit_with(0));
   CHECK(place.of_runs().empty());

@@ -195,7 +195,8 @@ TEST_CASE("a cluster without one of its parts: 69, and it says why") {
   RedisServer& alive = cluster.node(0).pid() > 0 ? cluster.node(0) : cluster.node(1);
   REQUIRE(wait_until(
       [&] { return contains(alive.command({"CLUSTER", "INFO"}).text, "cluster_state:fail"); }));
-  const Ending ending = run_at("redis+cluster://" + alive.name(), {"job", "true"}).run();
+  const Ending ending =
+      run_at("redis+cluster://" + alive.name(), {"--connect-timeout", "1s", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(69));
   CHECK(contains(ending.err, "CLUSTERDOWN"));
 }

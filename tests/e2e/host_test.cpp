@@ -11,25 +11,46 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/sentinel_group.h"
 
 TEST_SUITE_BEGIN("host");
 
 namespace redlock::test {
 namespace {
 
-/// A name server that takes questions and never answers.
-class DeafNameServer {
+/// A name server on a loopback address. It replies only within reply().
+class NameServer {
  public:
-  DeafNameServer() : socket_(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {
+  static constexpr const char* kFirst = "127.0.53.53";
+  static constexpr const char* kSecond = "127.0.53.54";
+
+  explicit NameServer(const char* ip) : socket_(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0)) {
     sockaddr_in address{};
     address.sin_family = AF_INET;
     address.sin_port = htons(53);
-    REQUIRE(::inet_pton(AF_INET, kAddress, &address.sin_addr) == 1);
+    REQUIRE(::inet_pton(AF_INET, ip, &address.sin_addr) == 1);
     REQUIRE_MESSAGE(
         ::bind(socket_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0,
         "needs root, to listen on port 53");
   }
-  static constexpr const char* kAddress = "127.0.53.53";
+
+  /// Replies to one pending query, if any: every name has the address 127.0.0.1 (RFC 1035, 4.1).
+  void reply() const {
+    using namespace std::string_literals;
+    std::string packet(512, '\0');
+    sockaddr from{};
+    socklen_t length = sizeof from;
+    const ssize_t size =
+        ::recvfrom(socket_.get(), packet.data(), packet.size(), MSG_DONTWAIT, &from, &length);
+    if (size <= 0) return;
+    packet.resize(static_cast<std::size_t>(size));
+    packet.replace(2, 2, "\x81\x80");     // a response without an error
+    if (packet.ends_with("\0\1\0\1"s)) {  // type A, class IN
+      packet[7] = 1;                      // one answer
+      packet += "\xc0\x0c\0\1\0\1\0\0\0\0\0\4\x7f\0\0\1"s;
+    }
+    CHECK(::sendto(socket_.get(), packet.data(), packet.size(), 0, &from, length) > 0);
+  }
 
  private:
   UniqueFd socket_;
@@ -39,7 +60,8 @@ class HostsFile {
  public:
   HostsFile() {
     know("");
-    dir_.write("resolv.conf", std::string("nameserver ") + DeafNameServer::kAddress + "\n");
+    dir_.write("resolv.conf", std::string("nameserver ") + NameServer::kFirst + "\nnameserver " +
+                                  NameServer::kSecond + "\n");
   }
   /// From now on; in place, since the file is mounted.
   void know(const std::string& lines) {
@@ -107,13 +129,16 @@ TEST_CASE("the name moves to the promoted replica under a job: the lease is kept
 }
 
 TEST_CASE("a name server that does not answer costs a start its limit, and a lease nothing") {
-  const DeafNameServer deaf;
+  const NameServer silent(NameServer::kFirst);
   RedisServer server;
   HostsFile names;
-  const Ending start =
-      redlock({"-r", url(server), "--ttl", "3s", "job", "true"}).under(names.words()).run();
-  CHECK_ENDING(start, exit_with(69));
-  CHECK(start.elapsed < milliseconds(4'000));
+  for (const char* limit : {"--connect-timeout", "-w"}) {
+    const Ending start =
+        redlock({"-r", url(server), limit, "1s", "job", "true"}).under(names.words()).run();
+    CHECK_ENDING(start, exit_with(69));
+    CHECK_MESSAGE(contains(start.err, "'locks.test': the DNS lookup timed out"), start.err);
+    CHECK(start.elapsed < milliseconds(4'000));
+  }
 
   names.know("127.0.0.1 locks.test\n");
   const TempDir dir;
@@ -128,6 +153,31 @@ TEST_CASE("a name server that does not answer costs a start its limit, and a lea
   CHECK(holds_for(milliseconds(3'500), [&] { return server.exists(kJobKey) && !run.ended(); }));
   touch(go);
   CHECK_ENDING(run.wait(), exit_with(3));
+}
+
+TEST_CASE("the job runs when the first of two name servers is dead, whatever the ttl") {
+  const NameServer dead(NameServer::kFirst);
+  const NameServer second(NameServer::kSecond);
+  SentinelGroup group({.replicas = 1});
+  const HostsFile names;
+  const std::string sentinel =
+      "redis+sentinel://locks.test:" + std::to_string(group.sentinel(0).port()) + "/locks";
+  std::vector<Run> runs;
+  for (const std::string& server : {url(group.master()), sentinel}) {
+    const Launch launch = redlock({"-r", server}).under(names.words());
+    for (const char* ttl : {"3s", "30s"}) {
+      runs.push_back(
+          Launch(launch).args({"--ttl", ttl, std::to_string(runs.size()), "true"}).start());
+    }
+    runs.push_back(Launch(launch).args({"--status", "job"}).start());
+  }
+  for (Run& run : runs) {
+    REQUIRE(wait_until([&] {
+      second.reply();
+      return run.ended();
+    }));
+    CHECK_ENDING(run.wait(), exit_with(0));
+  }
 }
 
 }  // namespace

@@ -185,7 +185,8 @@ TEST_CASE("--break touches nothing where too few servers answer") {
   const std::string token = quorum.agreed(kJobKey);
   quorum[1].pause();
   quorum[2].pause();
-  const Ending ending = redlock(quorum, {"--ttl", "3s", "--break", "--yes", "job"}).run();
+  const Ending ending =
+      redlock(quorum, {"--connect-timeout", "1s", "--break", "--yes", "job"}).run();
   CHECK_ENDING(ending, exit_with(69));
   CHECK(contains(ending.err, quorum[1].name()));
   CHECK(quorum[0].get(kJobKey) == token);

@@ -73,7 +73,7 @@ TEST_CASE("a dead majority is 69 in bounded time, and the line names each server
   Quorum quorum(5);
   quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });
   quorum[2].pause();
-  const Ending ending = refused(quorum, {"--ttl", "3s"}, 69);
+  const Ending ending = refused(quorum, {"--ttl", "3s", "--connect-timeout", "1s"}, 69);
   CHECK(ending.elapsed < milliseconds(6'000));
   for (std::size_t i = 0; i < 3; ++i) CHECK(contains(ending.err, quorum[i].name()));
   CHECK(contains(ending.err, "refused"));
@@ -86,7 +86,8 @@ TEST_CASE("a dead majority is 69 in bounded time, and the line names each server
 TEST_CASE("a silent majority is 69 in bounded time and gets no key when it wakes up") {
   Quorum quorum(5);
   quorum.each(0, 3, [](RedisServer& server) { server.pause(); });
-  CHECK(refused(quorum, {"--ttl", "3s"}, 69).elapsed < milliseconds(6'000));
+  CHECK(refused(quorum, {"--ttl", "3s", "--connect-timeout", "1s"}, 69).elapsed <
+        milliseconds(6'000));
   quorum.each(0, 3, [](RedisServer& server) { server.resume(); });
   quorum.each(0, 3, [](RedisServer& server) {
     CHECK(wait_until([&server] { return server.other_clients() == 0; }));
@@ -113,11 +114,14 @@ TEST_CASE("a majority held by one other is 75, and its keys are left alone") {
   CHECK(quorum.count(kJobKey) == 3);
 }
 
-TEST_CASE("a majority held by several others is 75, and their keys are left alone") {
+TEST_CASE("a vote that nobody wins is an error even with -q -E 0, and other keys are left alone") {
   Quorum quorum(3);
   quorum[0].set_px(kJobKey, "one", 60'000);
   quorum[1].set_px(kJobKey, "two", 60'000);
-  refused(quorum, {}, 75);
+  for (const char* limit : {"--connect-timeout", "-w"}) {
+    const Ending ending = refused(quorum, {"-q", "-E", "0", "--on-error", "run", limit, "1s"}, 69);
+    CHECK(contains(ending.err, "split vote"));
+  }
   CHECK(quorum[0].get(kJobKey) == "one");
   CHECK(quorum[1].get(kJobKey) == "two");
   CHECK(!quorum[2].exists(kJobKey));

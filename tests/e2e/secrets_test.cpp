@@ -181,8 +181,9 @@ TEST_CASE("a password command that fails, hangs or says nothing") {
   };
   for (const Row& row : rows) {
     CAPTURE(row.command);
-    const Ending ending =
-        redlock(server, {"--ttl", "2s", "--password-command", row.command, "job", "true"}).run();
+    const Ending ending = redlock(server, {"--connect-timeout", "1s", "--password-command",
+                                           row.command, "job", "true"})
+                              .run();
     CHECK_ENDING(ending, exit_with(row.code));
     CHECK_MESSAGE(contains(ending.err, row.words), ending.err);
     CHECK(!contains(ending.err, "s3cret"));

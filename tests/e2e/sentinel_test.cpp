@@ -152,7 +152,7 @@ TEST_CASE("--wait-replicas: enough of them have the lock, or it is given back") 
   SentinelGroup group;
   for (const std::string& url : {group.url(), group.server(0).url()}) {
     CHECK_ENDING(job(url, {"--wait-replicas", "2"}, {"exit", "4"}).run(), exit_with(4));
-    const Ending ending = job(url, {"--wait-replicas", "3"}, {}).run();
+    const Ending ending = job(url, {"--wait-replicas", "3", "--connect-timeout", "2s"}, {}).run();
     CHECK_ENDING(ending, exit_with(69));
     CHECK(contains(ending.err, "only 2 of 3 replicas"));
     CHECK(only_records_left(group.server(0)));

@@ -28,7 +28,7 @@ struct Refused {
   }
 };
 
-TEST_CASE("a port where nobody listens is 69 at once, with the address and the reason") {
+TEST_CASE("a port where nobody listens is 69 within seconds, with the address and the reason") {
   const ReservedPort port;
   const Refused refused(redlock({"-r", "redis://" + address(port.number())}), 69);
   CHECK(contains(refused.ending.err, address(port.number())));
@@ -37,14 +37,15 @@ TEST_CASE("a port where nobody listens is 69 at once, with the address and the r
 }
 
 TEST_CASE("a host name that does not exist is 69 and named") {
-  const Refused refused(redlock({"-r", "redis://no-such-host.invalid"}), 69);
+  const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"}),
+                        69);
   CHECK(contains(refused.ending.err, "no-such-host.invalid"));
 }
 
 TEST_CASE("a silent server is 69 within the limits, and gets no key when it wakes up") {
   RedisServer server;
   server.pause();
-  const Refused refused(redlock(server, {"--ttl", "3s"}), 69);
+  const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
   CHECK(contains(refused.ending.err, address(server.port())));
   CHECK(refused.ending.elapsed < milliseconds(5'000));
   server.resume();
@@ -128,7 +129,8 @@ TEST_CASE(
   const std::string url = "redis://" + server.name();
   // The fixture is that client.
   REQUIRE(server.keys().empty());
-  const Refused refused(redlock({"-r", url, "--password-file", file}), 69);
+  const Refused refused(redlock({"-r", url, "--password-file", file, "--connect-timeout", "1s"}),
+                        69);
   CHECK(contains(refused.ending.err, "max number of clients"));
 }
 
@@ -193,7 +195,7 @@ TEST_CASE("a read-only replica is 69 and the reason is named") {
 
 TEST_CASE("a server without enough replicas for a write is 69 and the reason is named") {
   RedisServer server({{"--min-replicas-to-write", "1"}, "", 0});
-  const Refused refused(redlock(server, {}), 69);
+  const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
   CHECK(contains(refused.ending.err, "NOREPLICAS"));
 }
 

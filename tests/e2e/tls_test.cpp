@@ -164,10 +164,10 @@ TEST_CASE(
   const Certificates certificates;
   Secured secured(certificates);
   const Ending encrypted = run("rediss://" + secured.server.name(),
-                               {"--cacert", certificates.authority(), "--ttl", "3s"});
+                               {"--cacert", certificates.authority(), "--connect-timeout", "1s"});
   CHECK_ENDING(encrypted, exit_with(69));
   CHECK(contains(encrypted.err, "plain-text port?"));
-  const Ending plain = run("redis" + secured.url().substr(6), {});
+  const Ending plain = run("redis" + secured.url().substr(6), {"--connect-timeout", "1s"});
   CHECK(plain.how != exit_with(0));
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);
 }

@@ -47,5 +47,13 @@ TEST_CASE("giving back while still waiting leaves nothing behind") {
   check_sound("World B: told to give back at any time", rules);
 }
 
+TEST_CASE("an explicit node timeout, which ends attempts earlier, is safe too") {
+  Rules rules = with_clocks();
+  rules.lease.timing.strict_node_timeout = true;
+  rules.attempts = 2;
+  rules.delays = 1;
+  check_sound("World B: strict node timeout", rules);
+}
+
 }  // namespace
 }  // namespace redlock::model

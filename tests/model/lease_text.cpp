@@ -74,9 +74,9 @@ std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, draw, state, now, nodes, next_request, attempt, attempt_began, hurries,
                unhurried, stragglers, fence, paused_at, pause, rest, jitter, called_for,
                stand_by_until, called_slot, verdict_took, place, handing_over, keep_until, end,
-               backoff, round, round_began, next_round, retake_until, give_up, undecided_until,
-               phase_end, patient, last_refusal, undecided, seen_held, standing_back, untouched,
-               last_held, effects] = lease;
+               backoff, round, round_began, next_round, retake_until, give_up, retry_by,
+               failing_since, ties, phase_end, patient, last_refusal, skips_pause, seen_held,
+               standing_back, untouched, last_held, effects] = lease;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
@@ -87,12 +87,14 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(!end && keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());             // the others are to get in
   RR_ASSERT(!standing_back && state != LeaseState::aside);  // nobody suspends a client there
+  RR_ASSERT(ties == 0);  // clients have no id, which only changes the length of pauses
   // Who waits for ever does not care until when a vote would be undecided.
   if (config.wait.is_infinite()) {
     RR_ASSERT(give_up.is_never());
   } else {
     model::write(text, give_up, now);
-    model::write(text, undecided_until, now);
+    model::write(text, retry_by, now);
+    model::write(text, failing_since, now);
     write_flags(text, {seen_held});
   }
   model::write(text, attempt.get());
@@ -120,7 +122,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   }
   if (state == LeaseState::clearing) {
     write_enum(text, last_refusal);
-    write_flags(text, {undecided});
+    write_flags(text, {skips_pause});
   }
   write_flags(text, {untouched});
   return text;
@@ -154,9 +156,17 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     model::write(text, counter.get());
     model::write(text, raise_asked.get());
   }
-  const auto& [answer, remaining, holder, holder_id, slots, calls_next, runs, reason, silent,
-               uptime_hidden, said, wanting, may_keep_key, twin] = report;
-  (void)std::tie(calls_next, runs, may_keep_key);
+  const auto& [answer, remaining, holder, holder_id, slots, calls_next, runs, finished, transient,
+               reason, previous_reason, round_trip, latency, silent, uptime_hidden, said, wanting,
+               may_keep_key, twin] = report;
+  (void)std::tie(calls_next, runs, may_keep_key, previous_reason);
+  RR_ASSERT(!finished && !transient);
+  if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
+    for (const Duration observed : {round_trip, latency}) {
+      const Duration timeout = std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
+      model::write(text, static_cast<std::uint64_t>(timeout.ns()));
+    }
+  }
   RR_ASSERT(server.empty() && !twin && !uptime_hidden &&
             slots.empty());  // the model has none of that
   if (votes_count(state)) {

@@ -12,7 +12,7 @@ namespace {
 constexpr std::size_t kPrivate = 2;  ///< the place of Mutant::private_server
 
 void age(std::int32_t& since, std::int32_t by) {
-  since = std::min(since + by, kLongAgo);
+  since += std::min(by, kLongAgo - since);
 }
 
 void run_down(std::int32_t& left, std::int32_t by) {

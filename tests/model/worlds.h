@@ -22,7 +22,9 @@ inline Rules small_world() {
                         .renew_interval = Duration::milliseconds(200),
                         .node_timeout = Duration::milliseconds(100),
                         .kill_after = Duration(),
-                        .kill_margin = Duration()};
+                        .kill_margin = Duration(),
+                        // Ages are nanoseconds in 32 bits, so no timeout may exceed 2 s.
+                        .connect_timeout = Duration::seconds(3)};
   return rules;
 }
 

@@ -10,9 +10,9 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion", "belief",     "early",      "outlived", "foreign", "left",
-      "heal",      "fencing",    "owed",       "pace",     "storm",   "wait",
-      "liveness",  "false loss", "ends early", "history"};
+      "exclusion", "belief",     "early",      "outlived", "foreign",    "left",
+      "heal",      "fencing",    "owed",       "pace",     "storm",      "wait",
+      "liveness",  "false loss", "ends early", "history",  "missed run", "silent miss"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -39,6 +39,7 @@ void Checks::after_step() {
 
 void Checks::run_begins(const Host& host) {
   watched_[host.index] = Watched();
+  join_contest(host);
 }
 
 void Checks::granted(const Host& host) {
@@ -52,6 +53,7 @@ void Checks::run_ends(const Host& host, const core::Verdict& verdict) {
     violate(Check::ends_early, who + " ends before its job");
   if (verdict.ending == core::Ending::lost) check_loss(host);
   check_wait(host, verdict);
+  leave_contest(host, verdict);
   if (!survivors) check_left(host);
 }
 
@@ -69,8 +71,7 @@ void Checks::check_loss(const Host& host) {
           host_name(host.index) + " loses its lease while a majority is always there");
 }
 
-/// A wait ends when it runs out, plus the time for undoing the last attempt; without a wait, an
-/// undecided vote is tried again for a while, and the last attempt may have to connect.
+/// A run gives up when its wait or its connect timeout ends, plus the time for the last attempt.
 void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   const bool gave_up =
       verdict.ending == core::Ending::held || verdict.ending == core::Ending::unavailable;
@@ -79,9 +80,9 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   // A job that could not be started in time has used the wait up, too.
   if (host.was_paused() || of(host).granted) return;
   const core::Timing& timing = world_.plan.timing;
-  const Duration tries = std::min(Duration::seconds(1), timing.ttl / 4);
-  const Duration limit = std::max(host.command().wait, tries) + timing.connect_limit() +
-                         timing.node_timeout * 3 + Duration::milliseconds(100);
+  const Duration wait = host.command().wait;
+  const Duration limit =
+      (wait > Duration() ? wait : timing.connect_timeout) + Duration::milliseconds(450);
   if (world_.schedule.now() - host.began() > limit) {
     violate(Check::wait, host_name(host.index) + " gives up too late");
   }
@@ -96,6 +97,7 @@ std::uint32_t Checks::slot_of(const Host& host) const {
 void Checks::job_begins(const Host& host, std::uint64_t fence) {
   const std::string who = host_name(host.index);
   ++world_.counts.jobs;
+  contest_.job_ran = true;
   world_.note(host.index, "its job begins");
   idle_since_ = TimePoint::never();
   Slot& slot = slots_[slot_of(host)];

@@ -39,8 +39,10 @@ enum class Check {
   false_loss,  ///< calm worlds: no lease is lost
   ends_early,  ///< no run ends before its job
   history,     ///< no server is told that nothing was run when a job was
+  missed_run,  ///< if the lock is free and a quorum answers within the budget, a contender runs
+  silent_miss,  ///< if none of the contenders runs, at least one of them reports an error
 };
-inline constexpr int kChecks = 16;
+inline constexpr int kChecks = 18;
 
 /// The short name.
 const char* name_of(Check check);
@@ -91,9 +93,21 @@ class Checks {
   /// The current run of a host.
   struct Watched {
     bool granted = false;
+    bool saw_young_server = false;
+    /// When a connection was first and last refused.
+    TimePoint first_refused = TimePoint::never();
+    TimePoint last_refused = TimePoint::past();
     core::Attempt worked_in;         ///< the attempt whose job has begun
     std::vector<Standing> standing;  ///< one for each server of the world
     std::deque<TimePoint> idle_turns;
+  };
+  /// Runs that overlap in time, from the start of the first to the end of the last.
+  struct Contest {
+    std::uint64_t first_run = 0;
+    std::size_t started = 0;
+    std::size_t skipped = 0;  ///< ended with "held"
+    bool job_ran = false;
+    bool lock_was_free = true;  ///< no key of an earlier run was seen
   };
   /// What a server has forgotten and a holder may still count on.
   struct Ghost {
@@ -112,6 +126,13 @@ class Checks {
   void check_left(const Host& host);
   void check_history(const Host& host, const core::Request& release);
   void check_loss(const Host& host);
+  // checks_liveness.cpp
+  bool others_contend(const Host& host) const;
+  void join_contest(const Host& host);
+  void record_obstacle(const Host& host, const core::Outcome& outcome);
+  void leave_contest(const Host& host, const core::Verdict& verdict);
+  void check_missed_run(const Host& host);
+
   bool fencing_applies(const Host& host) const;
   std::size_t keys_of(const Host& host, bool with_ghosts);
   bool has_ghost(std::size_t node, std::uint64_t run, core::Attempt attempt);
@@ -131,6 +152,7 @@ class Checks {
   std::uint32_t slot_of(const Host& host) const;
 
   std::array<Slot, kSlotsMost> slots_;
+  Contest contest_;
   bool counter_lost_ = false;
   TimePoint idle_since_ = TimePoint::never();  ///< the lock is wanted and nobody has it
 };

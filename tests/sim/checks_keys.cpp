@@ -62,6 +62,7 @@ void Checks::check_belief(const Host& host) {
 
 void Checks::answer_is_heard(const Host& host, const core::NodeAnswer& answer) {
   const std::size_t node = host.links[answer.node.get()]->node();
+  record_obstacle(host, answer.outcome);
   switch (answer.outcome.answer) {
     case core::Answer::gone:
     case core::Answer::foreign:

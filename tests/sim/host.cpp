@@ -47,7 +47,11 @@ void Host::begin(const Command& command) {
   config.lease = {.nodes = links.size(),
                   .slots = world_.plan.slots,
                   .timing = world_.plan.timing,
-                  .wait = command.wait};
+                  .wait = command.wait,
+                  .id = "run " + std::to_string(run_id_)};
+  if (world_.plan.broken.gives_up_early) {
+    config.lease.timing.connect_timeout = Duration::milliseconds(100);
+  }
   config.supervision.timing = world_.plan.timing;
   config.supervision.max_run = command.max_run;
   config.supervision.min_hold = world_.plan.min_hold;
@@ -63,6 +67,7 @@ void Host::begin(const Command& command) {
   attempt_ = core::Attempt();
   began_ = world_.schedule.now();
   run_ = std::make_unique<core::Run>(config, draw_);
+  for (const auto& link : links) link->set_limit(run_->lease().connect_limit());
   world_.checks.run_begins(*this);
   if (world_.plan.broken.starts_before_granted) guard.start_unasked(command.job);
   feed(core::Begin{});
@@ -115,6 +120,9 @@ void Host::turn() {
     feed(input);
   }
   if (run_) feed(core::Tick{});
+  for (const auto& link : links) {
+    if (run_) link->set_limit(run_->lease().connect_limit());
+  }
   world_.checks.turn_taken(*this, inputs, effects_);
   schedule_turn();
 }
@@ -168,7 +176,9 @@ void Host::perform(const core::RunEffect& effect) {
   } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
     suspend();
   } else if (const auto* over = std::get_if<core::Finish>(&effect)) {
-    finish(over->verdict);
+    const bool silent =
+        world_.plan.broken.failures_are_silent && over->verdict.ending == core::Ending::unavailable;
+    finish(silent ? core::Verdict{.ending = core::Ending::held} : over->verdict);
   }
 }
 

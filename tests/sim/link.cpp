@@ -11,11 +11,15 @@ namespace redlock::sim {
 Link::Link(World& world, Host& host, std::size_t entry, Node& node)
     : world_(world), host_(host), entry_(entry), node_(node) {}
 
+Duration Link::distance() const {
+  return host_.index == node_.index ? Duration() : world_.plan.site_round_trip;
+}
+
 Duration Link::delay() const {
   const Plan& plan = world_.plan;
   const bool slow = plan.slow_one_in > 0 && !world_.is_calm(node_.index) &&
                     world_.chance.one_in(plan.slow_one_in);
-  return world_.chance.up_to(slow ? plan.slow_most : plan.delay_most);
+  return distance() / 2 + world_.chance.up_to(slow ? plan.slow_most : plan.delay_most);
 }
 
 // --- the process's side
@@ -26,27 +30,35 @@ void Link::send(const Message& message) {
   if (!connecting_) connect();
 }
 
-void Link::connect() {
-  connecting_ = true;
-  const TimePoint deadline = world_.schedule.now() + world_.plan.timing.connect_limit();
-  world_.schedule.in(world_.chance.up_to(world_.plan.connect_most),
-                     [this, number = ++number_, deadline] { try_connect(number, deadline); });
+void Link::set_limit(Duration limit) {
+  if (std::exchange(limit_, limit) <= limit) return;
+  const TimePoint now = world_.schedule.now();
+  connect_by_ = std::min(connect_by_, now + limit);
+  if (connecting_)
+    world_.schedule.at(connect_by_, [this, number = number_] { try_connect(number); });
+  if (watching_) world_.schedule.at(now, [this, number = number_] { watch(number); });
 }
 
-void Link::try_connect(std::uint64_t number, TimePoint deadline) {
-  if (number != number_) return;
+void Link::connect() {
+  connecting_ = true;
+  connect_by_ = world_.schedule.now() + limit_;
+  world_.schedule.in(distance() + world_.chance.up_to(world_.plan.connect_most),
+                     [this, number = ++number_] { try_connect(number); });
+}
+
+void Link::try_connect(std::uint64_t number) {
+  if (number != number_ || !connecting_) return;
   if (host_.runner.paused()) {
-    host_.runner.when_awake([this, number, deadline] { try_connect(number, deadline); });
+    host_.runner.when_awake([this, number] { try_connect(number); });
     return;
   }
   const TimePoint free = std::max(silent_there_, silent_back_);
   if (free > world_.schedule.now()) {
-    if (deadline <= world_.schedule.now()) return lose();
-    world_.schedule.at(std::min(free, deadline),
-                       [this, number, deadline] { try_connect(number, deadline); });
+    if (connect_by_ <= world_.schedule.now()) return lose();
+    world_.schedule.at(std::min(free, connect_by_), [this, number] { try_connect(number); });
     return;
   }
-  if (!node_.running()) return lose();
+  if (!node_.running()) return lose(true);
   connecting_ = false;
   up_ = true;
   connections_[number];
@@ -70,7 +82,9 @@ void Link::close() {
   owed_.clear();
 }
 
-void Link::lose() {
+void Link::lose(bool refused) {
+  core::Outcome outcome;
+  outcome.transient = !refused;
   world_.note(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
               node_.index);
   disturbed_ = world_.schedule.now();
@@ -79,10 +93,10 @@ void Link::lose() {
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;
   for (const Owed& owed : std::exchange(owed_, {})) {
-    host_.give(core::NodeAnswer{NodeIndex(entry_), owed.request, {}});
+    host_.give(core::NodeAnswer{NodeIndex(entry_), owed.request, outcome});
   }
   for (const Message& message : std::exchange(waiting_, {})) {
-    host_.give(core::NodeAnswer{NodeIndex(entry_), message.request.id, {}});
+    host_.give(core::NodeAnswer{NodeIndex(entry_), message.request.id, outcome});
   }
   if (was_up) host_.give(core::NodeLink{NodeIndex(entry_), false});
 }
@@ -103,7 +117,7 @@ void Link::watch(std::uint64_t number) {
     watching_ = false;
     return;
   }
-  const TimePoint limit = owed_.front().since + world_.plan.timing.connect_limit();
+  const TimePoint limit = owed_.front().since + limit_;
   if (limit > world_.schedule.now()) {
     world_.schedule.at(limit, [this, number] { watch(number); });
   } else if (host_.runner.paused()) {

@@ -27,6 +27,8 @@ class Link {
   Link(World& world, Host& host, std::size_t entry, Node& node);
 
   void send(const Message& message);
+  /// As redis::Node::set_limits().
+  void set_limit(Duration limit);
   /// The process ends: its kernel still delivers what was sent.
   void close();
   /// The connection breaks; the process is told.
@@ -71,9 +73,9 @@ class Link {
   };
 
   void connect();
-  void try_connect(std::uint64_t number, TimePoint deadline);
+  void try_connect(std::uint64_t number);
   /// The process has no connection any more, and learns it.
-  void lose();
+  void lose(bool refused = false);
   void abandon_connection(bool delivers);
   void transmit(const Message& message);
   void pump_there(std::uint64_t number);
@@ -82,12 +84,16 @@ class Link {
   void send_back(std::uint64_t number, Answered what);
   void watch(std::uint64_t number);
   Duration delay() const;
+  /// The round trip that the distance between the sites adds.
+  Duration distance() const;
 
   World& world_;
   Host& host_;
   const std::size_t entry_;
   Node& node_;
   std::uint64_t number_ = 0;  ///< of the connection, or of the attempt to make one
+  Duration limit_;
+  TimePoint connect_by_;
   bool up_ = false;
   bool connecting_ = false;
   bool watching_ = false;

@@ -72,6 +72,7 @@ core::Outcome Node::held_by(const Key& key) const {
   outcome.holder_id = key.run == kStranger ? "a stranger" : "run " + std::to_string(key.run);
   outcome.holder = outcome.holder_id;
   outcome.calls_next = key.run != kStranger;
+  outcome.finished = key.over;
   return outcome;
 }
 

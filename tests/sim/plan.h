@@ -60,6 +60,8 @@ struct Broken {
   bool registrations_are_lost = false;  ///< nobody stands in a line who believes so
   bool calls_are_lost = false;          ///< and counted as heard
   // Hosts that do not do their part.
+  bool gives_up_early = false;       ///< after a tenth of a second
+  bool failures_are_silent = false;  ///< every failure is reported as "held"
   bool guard_sleeps = false;
   bool starts_before_granted = false;
   bool timers_fire_at_once = false;
@@ -90,6 +92,8 @@ struct Plan {
   std::int64_t slow_one_in = 0;
   Duration slow_most = Duration::milliseconds(400);
   Duration connect_most = Duration::milliseconds(20);
+  /// Host i and server i share a site. Between sites this is added to each round trip.
+  Duration site_round_trip;
 
   // Clocks: rates of hosts and servers, and how far apart the hosts' wall clocks are.
   std::int64_t ppm_most = 4'000;

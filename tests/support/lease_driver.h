@@ -27,6 +27,13 @@ inline core::LeaseConfig lease_config(std::size_t nodes = 1, Duration wait = Dur
           .lines = false};
 }
 
+/// The same with an explicit --node-timeout.
+inline core::LeaseConfig strict_config(std::size_t nodes = 1, Duration wait = Duration()) {
+  core::LeaseConfig config = lease_config(nodes, wait);
+  config.timing.strict_node_timeout = true;
+  return config;
+}
+
 /// A lease, its clock and a record of what it sent. Servers are connected from the start unless
 /// told otherwise.
 class LeaseDriver {

@@ -133,7 +133,7 @@ class NodeDriver {
               calls.push_back(call.turns > 0 ? "stand by " + std::to_string(call.turns) : "go");
             }};
     node_ = std::make_unique<redis::Node>(parsed.value(), options.sentinel, options.limits,
-                                          redis::Outside{.loop = loop_, .lookups = lookups},
+                                          redis::Outside{.loop = loop_, .lookups = lookup_cache_},
                                           identity_, sinks);
   }
   NodeDriver(const NodeDriver&) = delete;
@@ -203,6 +203,7 @@ class NodeDriver {
 
  private:
   os::EventLoop loop_;
+  redis::LookupCache lookup_cache_{loop_, lookups, Duration::seconds(15)};
   redis::LockIdentity identity_;
   std::uint64_t next_id_ = 1;
   std::map<core::RequestId, core::RequestKind> sent_;

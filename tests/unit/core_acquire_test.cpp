@@ -93,7 +93,7 @@ TEST_CASE("rights and wrong servers end even a wait at once") {
 }
 
 TEST_CASE("a silent server is sent a release behind its acquire before the lease gives up") {
-  LeaseDriver d(lease_config());
+  LeaseDriver d(strict_config());
   d.begin();
   CHECK_FALSE(only<GaveUp>(d.after(ms(149))));
   CHECK(d.unanswered(0) == 1);
@@ -108,7 +108,7 @@ TEST_CASE("a silent server is sent a release behind its acquire before the lease
 }
 
 TEST_CASE("silence counts from when the connection stands, not from when it was asked for") {
-  LeaseDriver d(lease_config(), false);
+  LeaseDriver d(strict_config(), false);
   d.begin();
   CHECK(d.after(ms(1000)).empty());
   CHECK(d.lease.state() == Lease::State::acquiring);
@@ -117,13 +117,44 @@ TEST_CASE("silence counts from when the connection stands, not from when it was 
   CHECK(only<core::Send>(d.after(ms(1))));
 }
 
-TEST_CASE("a server that was never reached has nothing to be released") {
+TEST_CASE("a refused connection is retried for 1 s from the first refusal, and needs no release") {
   LeaseDriver d(lease_config(), false);
   d.begin();
-  const auto gave_up = only<GaveUp>(d.say(0, Answer::unknown));
-  REQUIRE(gave_up);
-  CHECK(gave_up->why == Refusal::unavailable);
-  CHECK(d.sent.size() == 1);
+  d.after(ms(5000));
+  while (!only<GaveUp>(d.say(0, Answer::unknown))) {
+    if (!d.asked(0)) d.wake();
+  }
+  CHECK(d.now - kStart == ms(6000));
+  CHECK(d.sent.size() > 3);
+  for (const core::Send& send : d.sent) CHECK(send.request.kind == RequestKind::acquire);
+}
+
+TEST_CASE("by default a late reply counts, and the validity is measured from the request") {
+  LeaseDriver d(lease_config());
+  d.begin();
+  CHECK(d.after(ms(900)).empty());
+  const auto granted = only<Granted>(d.grant(0));
+  REQUIRE(granted);
+  CHECK(granted->valid_until == kStart + ms(3000 - 32));
+}
+
+TEST_CASE("a release follows an unanswered acquire before its connection is replaced") {
+  LeaseDriver d(lease_config());
+  d.begin();
+  d.wake();
+  CHECK(d.sent.back().request.kind == RequestKind::release);
+  CHECK(d.now - kStart < d.lease.connect_limit());
+}
+
+TEST_CASE("a silent server is given the connect timeout, or exactly the wait if there is one") {
+  for (const Duration wait : {Duration(), ms(2000), ms(60'000)}) {
+    LeaseDriver d(lease_config(1, wait));
+    d.begin();
+    while (!only<GaveUp>(d.wake())) continue;
+    const Duration limit = wait == Duration() ? ms(15'000) : wait;
+    CHECK(d.now - kStart >= limit);
+    CHECK(d.now - kStart <= limit + ms(wait == Duration() ? 310 : 60));
+  }
 }
 
 TEST_CASE("a connection that broke under the acquire is followed by a release of that attempt") {
@@ -135,7 +166,7 @@ TEST_CASE("a connection that broke under the acquire is followed by a release of
   CHECK(d.asked(0)->attempt == core::Attempt(1));
 }
 
-TEST_CASE("without waiting, a server that cannot just now is asked again for a quarter ttl") {
+TEST_CASE("without waiting, a server that cannot just now is asked again for 1 s") {
   LeaseDriver d(lease_config());
   d.begin();
   int attempts = 0;
@@ -151,8 +182,8 @@ TEST_CASE("without waiting, a server that cannot just now is asked again for a q
   }
   CHECK(attempts >= 2);
   CHECK(d.lease.state() == Lease::State::ended);
-  CHECK(d.now - kStart >= ms(750));
-  CHECK(d.now - kStart <= ms(760));
+  CHECK(d.now - kStart >= ms(1000));
+  CHECK(d.now - kStart <= ms(1010));
 }
 
 TEST_CASE("a waiter comes back no later than just after the holder's key expires") {

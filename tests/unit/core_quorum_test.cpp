@@ -64,16 +64,16 @@ TEST_CASE("held means that one other holds a majority") {
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("servers held by different rivals are a split vote, tried again for a while") {
+TEST_CASE("servers held by different rivals are a split vote, retried until the timeout") {
   LeaseDriver d(lease_config(3));
   d.begin();
   const auto gave_up =
       until_given_up(d, 3, [](std::size_t i) { return held_by(std::string(1, "abc"[i])); });
   REQUIRE(gave_up);
-  CHECK(gave_up->why == Refusal::contended);
+  CHECK(gave_up->why == Refusal::split);
   CHECK(count_sent(d, RequestKind::acquire) > 6);
-  CHECK(d.now - kStart >= ms(700));
-  CHECK(d.now - kStart <= ms(1000));
+  CHECK(d.now - kStart >= ms(15'000));
+  CHECK(d.now - kStart <= ms(15'250));
 }
 
 TEST_CASE("who holds a part beside another holder waits for no connection longer than an answer") {
@@ -101,7 +101,7 @@ TEST_CASE("one granted and one held of two is a split vote, and what was granted
   const auto gave_up = until_given_up(
       d, 2, [](std::size_t i) { return i == 0 ? granted_by("s") : held_by("other"); });
   REQUIRE(gave_up);
-  CHECK(gave_up->why == Refusal::contended);
+  CHECK(gave_up->why == Refusal::split);
   CHECK(count_sent(d, RequestKind::release) == count_sent(d, RequestKind::acquire) / 2);
 }
 
@@ -354,6 +354,7 @@ TEST_CASE("the answer to a renewal of an earlier attempt says nothing about a la
   while (d.lease.state() != Lease::State::acquiring) d.wake();
   d.grant(1);
   d.grant(2);
+  d.after_stragglers();
   REQUIRE(d.lease.state() == Lease::State::held);
   d.say(0, Answer::gone);
   CHECK(d.lease.report(NodeIndex(0)).answer != Answer::gone);
@@ -378,6 +379,18 @@ TEST_CASE("an attempt that never left for a server does not hide that an earlier
   REQUIRE(d.asked(0));
   CHECK(d.asked(0)->kind == RequestKind::release);
   CHECK(d.asked(0)->attempt == core::Attempt(1));
+}
+
+TEST_CASE("a kept key on a minority shows that the job has run, so it is no split vote") {
+  LeaseDriver d(lease_config(2));
+  d.begin();
+  core::Outcome kept = held_by("other");
+  kept.finished = true;
+  const auto gave_up =
+      until_given_up(d, 2, [&](std::size_t i) { return i == 0 ? granted_by("s") : kept; });
+  REQUIRE(gave_up);
+  CHECK(gave_up->why == Refusal::contended);
+  CHECK(d.now - kStart == ms(1000));
 }
 
 }  // namespace

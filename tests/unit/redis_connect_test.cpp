@@ -133,14 +133,16 @@ TEST_CASE("the first address that failed tells why") {
 
 TEST_CASE("the connect limit covers resolving, connecting and the greeting") {
   std::string url;
-  std::string reason = "no connection within 200ms";
+  std::string reason = "connected, but no answer within 200ms";
   const FullListener hanging;
   FakeRedis silent([](const FakeRedis::Command&) { return Reaction{}; });
   SUBCASE("resolving") {
     url = "redis://never.answered";
+    reason = redis::dns_timeout_text("never.answered");
   }
   SUBCASE("connecting") {
     url = hanging.url();
+    reason = "no connection within 200ms";
   }
   SUBCASE("AUTH") {
     url = silent.url(":s3cret");
@@ -156,9 +158,24 @@ TEST_CASE("the connect limit covers resolving, connecting and the greeting") {
   for (const RequestId request : {first, second}) {
     CHECK(driver.outcome(request).answer == Answer::unknown);
     CHECK(driver.outcome(request).reason == reason);
+    CHECK(driver.outcome(request).transient);
   }
   CHECK(watch.elapsed() >= milliseconds(200));
-  CHECK(driver.wakeup().is_never());
+  // Only a lookup outlives the connection attempt.
+  CHECK(driver.wakeup().is_never() == (driver.lookups.questions == 0));
+}
+
+TEST_CASE("a lookup that exceeds the connect limit is used by the next connection") {
+  FakeRedis server(grant);
+  NodeDriver driver("redis://db.example", limits(Duration::milliseconds(900), kLong));
+  CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);
+  driver.lookups.answers.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
+  SUBCASE("still running") {}
+  SUBCASE("finished in between") {
+    driver.turn();
+  }
+  CHECK(driver.outcome(driver.acquire(2)).answer == Answer::granted);
+  CHECK(driver.lookups.questions == 1);
 }
 
 }  // namespace

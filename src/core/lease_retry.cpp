@@ -1,0 +1,131 @@
+// Timeouts and retries before the lock is granted. They affect only liveness: whenever a reply
+// arrives, the validity of the lease counts from the sending of its request.
+#include <algorithm>
+
+#include "core/lease.h"
+
+namespace redlock::core {
+namespace {
+
+/// Covers a quick restart of a server.
+constexpr Duration kBriefRetry = Duration::seconds(1);
+/// Lets the last attempt of the budget complete, so that it reports its own cause.
+constexpr Duration kBudgetGrace = Duration::milliseconds(250);
+/// How long some servers are kept locked while the connections to others are being made.
+constexpr Duration kConnectWait = Duration::seconds(1);
+/// The longest pause of a run that waits for servers and not for a holder.
+constexpr Duration kMaxRetryPause = Duration::milliseconds(500);
+/// The winner of a tie skips its pause this many times; the keys in its way may be stale.
+constexpr int kMaxQuickTies = 3;
+/// Bounds for the round trip on which the pause after a lost tie is based. Below the minimum,
+/// scheduling delays dominate; above the maximum, it was a stall.
+constexpr Duration kMinTieRoundTrip = Duration::milliseconds(20);
+constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
+
+}  // namespace
+
+void Lease::start_budget() {
+  const bool waits = config_.wait > Duration();
+  give_up_at_ = now_ + (waits ? config_.wait : config_.timing.connect_timeout + kBudgetGrace);
+  failing_since_ = TimePoint::never();
+}
+
+Duration Lease::connect_limit() const {
+  const bool leased = state_ == State::held || state_ == State::lost || state_ == State::releasing;
+  return leased ? config_.timing.connect_limit() : config_.timing.initial_connect_limit();
+}
+
+void Lease::mark_silent() {
+  for (NodeState& node : nodes_) {
+    if (silent_at(node) <= now_) node.report.silent = true;
+  }
+}
+
+/// When the server's reply becomes overdue; never() if none is due. The default timeout adapts to
+/// the server's distance, as far as a lease can accommodate it.
+TimePoint Lease::silent_at(const NodeState& node) const {
+  const std::optional<Flight>& owed = node.question ? node.question : node.giving_back;
+  if (!owed || node.report.silent) return TimePoint::never();
+  const Timing& timing = config_.timing;
+  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &NodeState::answered)) {
+    // A new attempt could not do better. This one ends just before the connection is replaced, so
+    // that the release follows the acquire on it.
+    return owed->on_wire + connect_limit() * 19 / 20;
+  }
+  const auto timeout = [&timing](Duration observed) {
+    if (timing.strict_node_timeout) return timing.node_timeout;
+    return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
+  };
+  if (!owed->on_wire.is_never()) return owed->on_wire + timeout(node.report.round_trip);
+  // A contender may need the servers that this run holds while it connects to the others.
+  if (held_by_one() > 0) return owed->sent + timeout(node.report.latency);
+  if (timing.strict_node_timeout) return TimePoint::never();
+  return owed->sent + std::max(timeout(node.report.latency), kConnectWait);
+}
+
+Lease::Retry Lease::retry_for(Refusal why) const {
+  if (why == Refusal::split || why == Refusal::contended) return Retry::until_timeout;
+  if (why != Refusal::unavailable) return Retry::never;
+  std::size_t expected = 0;
+  std::size_t failing = 0;
+  for (const NodeState& node : nodes_) {
+    const NodeReport& report = node.report;
+    if (!node.answered) {
+      const bool timed_out = config_.timing.strict_node_timeout && report.silent && node.up;
+      if (!timed_out) ++expected;
+    } else if (report.answer == Answer::granted || report.answer == Answer::held) {
+      ++expected;
+    } else if (report.answer == Answer::failed || report.answer == Answer::unknown) {
+      // After a lost reply the server may have our key, which makes other hosts skip the job.
+      const bool orphan = report.answer == Answer::unknown && node.may_carry;
+      ++(report.transient || orphan ? expected : failing);
+    }
+  }
+  if (expected >= quorum()) return Retry::until_timeout;
+  return expected + failing >= quorum() ? Retry::briefly : Retry::never;
+}
+
+void Lease::plan_retry(Retry retry) {
+  failing_since_ = retry == Retry::briefly ? std::min(failing_since_, now_) : TimePoint::never();
+  const TimePoint last = std::min(give_up_at_ - kBudgetGrace, failing_since_ + kBriefRetry);
+  retry_by_ = retry != Retry::never && now_ < last ? last : TimePoint::never();
+  if (breaks_tie()) {
+    skips_pause_ = ++ties_ <= kMaxQuickTies && wins_tie();
+    return;
+  }
+  // Hosts that a stall has delayed stay in step, so that a short job is not over before the last of
+  // them has seen its lock.
+  skips_pause_ = last_refusal_ == Refusal::unavailable && holding() == 0 &&
+                 !config_.timing.strict_node_timeout && verdict_took_ >= kMaxRetryPause;
+}
+
+/// Once the lock has had a holder, the wait queue determines the order instead.
+bool Lease::breaks_tie() const {
+  return last_refusal_ == Refusal::split && !seen_held_ && !config_.id.empty();
+}
+
+/// Of the contenders that hold a server, and so see each other, the smallest id wins.
+bool Lease::wins_tie() const {
+  return holding() > 0 && std::ranges::none_of(nodes_, [this](const NodeState& node) {
+           return node.answered && node.report.answer == Answer::held &&
+                  node.report.holder_id < config_.id;
+         });
+}
+
+Duration Lease::next_pause() {
+  Duration pause = backoff_.next(random_);
+  const bool waits = config_.wait > Duration();
+  if (!waits && pause > kMaxRetryPause) {
+    pause = random_between(random_, kMaxRetryPause / 2, kMaxRetryPause);
+  }
+  if (!breaks_tie() || wins_tie()) return pause;
+  Duration round_trip = kMinTieRoundTrip;
+  for (const NodeState& node : nodes_) {
+    round_trip = std::clamp(node.report.round_trip, round_trip, kMaxTieRoundTrip);
+  }
+  // The winner's requests arrive after half a round trip, and it cannot release before a whole one.
+  if (ties_ == 1 && !waits) return round_trip * 3 / 4;
+  return pause + round_trip * std::min(ties_, kMaxQuickTies);
+}
+
+}  // namespace redlock::core

@@ -1,0 +1,130 @@
+// The job runs although the servers are slow, restarting or distant when it starts.
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "support/gateway.h"
+#include "support/job_log.h"
+#include "support/lock_run.h"
+#include "support/proxy.h"
+#include "support/quorum.h"
+#include "support/whole.h"
+
+TEST_SUITE_BEGIN("liveness");
+
+namespace redlock::test {
+namespace {
+
+/// The hosts that cron starts for one occurrence of a job.
+class Fleet {
+ public:
+  void start(Launch launch) {
+    launch.args({"-q", "-E", "0", "--min-hold", "30s", dir_.path(), probe(), "enter", log_, "run"});
+    runs_.push_back(launch.start());
+  }
+  void check_ran_once() {
+    for (Run& run : runs_) CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK(read_log(log_).size() == 1);
+  }
+
+ private:
+  TempDir dir_;
+  std::string log_ = dir_.file("log");
+  std::vector<Run> runs_;
+};
+
+TEST_CASE("one of three hosts runs the job after a stall, whatever the ttl") {
+  for (const int stall : {2'500, 6'000}) {
+    CAPTURE(stall);
+    RedisServer server;
+    server.pause();
+    std::deque<Fleet> fleets;
+    for (const char* ttl : {"3s", "30s"}) {
+      Fleet& fleet = fleets.emplace_back();
+      for (int host = 0; host < 3; ++host) fleet.start(redlock(server, {"--ttl", ttl}));
+    }
+    pace(milliseconds(stall));
+    server.resume();
+    for (Fleet& fleet : fleets) fleet.check_ran_once();
+  }
+}
+
+TEST_CASE("each explicit timeout ends the wait for a stalled server, which is named as the cause") {
+  RedisServer server;
+  server.pause();
+  for (const char* option : {"--connect-timeout", "--node-timeout", "-w"}) {
+    CAPTURE(option);
+    const Ending ending = redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
+    CHECK_ENDING(ending, exit_with(69));
+    CHECK_MESSAGE(contains(ending.err, server.name() + ": no answer"), ending.err);
+    CHECK(ending.elapsed < milliseconds(10'000));
+  }
+  CHECK_ENDING(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
+}
+
+TEST_CASE("a refused connection is retried") {
+  RedisServer server;
+  server.stop();
+  Run run = redlock(server, {"-vv", "job", "true"}).start();
+  run.reach([&] { return contains(run.err(), "connection refused"); });
+  server.restart();
+  CHECK_ENDING(run.wait(), exit_with(0));
+}
+
+TEST_CASE("after a lost reply the job runs, and leaves neither a lock nor an open record") {
+  RedisServer server;
+  Proxy proxy(server.port());
+  proxy.drop_replies();
+  Run run = redlock({"-r", proxy.url(), "job", "true"}).start();
+  run.reach([&] { return server.exists(kJobKey); });
+  proxy.refuse();
+  pace(milliseconds(2'000));
+  proxy.pass();
+  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK(only_records_left(server));
+  CHECK(!contains(server.get(kJobHistory).value_or("running"), "running"));
+}
+
+TEST_CASE("a server that is loading is waited for, also with --wait-replicas") {
+  RedisServer server;
+  std::atomic<bool> loading = true;
+  const Gateway gateway(server.port(), [&](const Gateway::Command& command, bool) {
+    if (loading) return Gateway::refusal("LOADING Redis is loading the dataset in memory");
+    return command.front() == "WAIT" ? Gateway::Command{"EVAL", "return 1", "0"} : command;
+  });
+  Run plain = redlock({"-r", gateway.url(), "one", "true"}).start();
+  Run replicated = redlock({"-r", gateway.url(), "--wait-replicas", "1", "two", "true"}).start();
+  pace(milliseconds(2'000));
+  loading = false;
+  CHECK_ENDING(plain.wait(), exit_with(0));
+  CHECK_ENDING(replicated.wait(), exit_with(0));
+}
+
+TEST_CASE("three distant sites, each with a host and a server, miss no run") {
+  Quorum servers(3);
+  std::deque<Proxy> remote;
+  for (std::size_t i = 0; i < servers.size(); ++i) remote.emplace_back(servers[i].port());
+  for (const int round_trip : {80, 200, 400}) {
+    CAPTURE(round_trip);
+    for (Proxy& proxy : remote) proxy.delay(milliseconds(round_trip / 2));
+    std::deque<Fleet> fleets(whole_or(50U, 10U));
+    for (Fleet& fleet : fleets) {
+      for (std::size_t site = 0; site < servers.size(); ++site) {
+        for (std::size_t i = 0; i < servers.size(); ++i) {
+          servers.set_url(i, i == site ? servers[i].url() : remote[i].url());
+        }
+        fleet.start(redlock(servers, {}));
+      }
+      pace(milliseconds(30));
+    }
+    for (Fleet& fleet : fleets) fleet.check_ran_once();
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();

@@ -1,0 +1,93 @@
+// Password commands that are slow, and passwords that expire.
+#include <doctest/doctest.h>
+
+#include <atomic>
+#include <string>
+
+#include "support/gateway.h"
+#include "support/lock_run.h"
+#include "support/quorum.h"
+#include "support/sentinel_group.h"
+
+TEST_SUITE_BEGIN("password_command");
+
+namespace redlock::test {
+namespace {
+
+TEST_CASE("a password command may take longer than the ttl, and runs once for all servers") {
+  Quorum quorum(3, [](std::size_t) { return RedisServer::Options{.password = "pw"}; });
+  const TempDir dir;
+  const std::string command = "echo >> " + dir.file("calls") + "; sleep 6; echo pw";
+  Run status = redlock(quorum, {"--password-command", "sleep 6; echo pw", "--status", "x"}).start();
+  CHECK_ENDING(redlock(quorum, {"--ttl", "3s", "--password-command", command, "job", "true"}).run(),
+               exit_with(0));
+  CHECK(read_file(dir.file("calls")) == "\n");
+  CHECK_ENDING(status.wait(), exit_with(0));
+}
+
+TEST_CASE("a slow password command does not cost the lease at a reconnect") {
+  RedisServer server({.password = "old"});
+  const TempDir dir;
+  dir.write("fetch", "echo old");
+  Run run = probe_job(server, {"--ttl", "9s", "--password-command", "sh " + dir.file("fetch")},
+                      {"touch", dir.file("in"), "await", dir.file("go")})
+                .start();
+  run.reach([&] { return exists(dir.file("in")); });
+  SUBCASE("it hangs, and the previous password is still valid") {
+    dir.write("fetch", "sleep 60");
+  }
+  SUBCASE("it takes longer than a connection may, and the password has changed") {
+    dir.write("fetch", "sleep 2; echo new");
+    server.command({"CONFIG", "SET", "requirepass", "new"});
+  }
+  server.cut_clients();
+  server.reset_counters();
+  run.reach([&] { return server.script_calls() > 0; });
+  touch(dir.file("go"));
+  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK(only_records_left(server));
+}
+
+TEST_CASE("NOAUTH on an open connection causes a login with a new token") {
+  RedisServer server;
+  const TempDir dir;
+  dir.write("token", "1");
+  std::atomic<int> valid = 1;
+  std::atomic<int> presented = 0;
+  const Gateway gateway(server.port(), [&](const Gateway::Command& command, bool) {
+    if (command.front() != "AUTH") {
+      return presented == valid ? command : Gateway::refusal("NOAUTH Authentication required.");
+    }
+    presented = std::stoi(command.back());
+    return presented == valid ? Gateway::Command{"PING"} : Gateway::refusal("WRONGPASS expired");
+  });
+  Run run = redlock({"-r", gateway.url(), "--ttl", "6s", "--password-command",
+                     "cat " + dir.file("token"), "job", probe(), "await", dir.file("go")})
+                .start();
+  // The first token expires before a renewal, the second before the release.
+  for (int token = 2; token <= 3; ++token) {
+    run.reach([&] { return presented == valid && server.pttl(kJobKey) > 4'500; });
+    dir.write("token", std::to_string(token));
+    valid = token;
+  }
+  touch(dir.file("go"));
+  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK(only_records_left(server));
+}
+
+TEST_CASE("Sentinels that require a password get it from the password command") {
+  const SentinelGroup group({.replicas = 1, .password = "pw", .sentinel_password = "pw"});
+  const auto with = [&](const char* command) {
+    return redlock({"-r", group.url(), "--password-command", command});
+  };
+  CHECK_ENDING(with("echo pw").args({"job", "true"}).run(), exit_with(0));
+  CHECK_ENDING(with("echo wrong").args({"job", "true"}).run(), exit_with(77));
+  const Ending check = with("echo pw").args({"--check"}).run();
+  CHECK_ENDING(check, exit_with(0));
+  CHECK(!contains(check.out, "NOAUTH"));
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();

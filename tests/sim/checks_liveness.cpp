@@ -1,0 +1,70 @@
+// Checks that the job does run, as redlock-run-limits(7) guarantees under LIVENESS.
+#include <algorithm>
+
+#include "core/validity.h"
+#include "sim/checks.h"
+#include "sim/host.h"
+#include "sim/world.h"
+
+namespace redlock::sim {
+namespace {
+
+/// Connections that are refused for longer are a definite answer: 1 s, less the drift of clocks.
+constexpr Duration kMaxRefusal = Duration::milliseconds(950);
+/// The part of the budget that is needed to reconnect and to hold a vote.
+constexpr Duration kTimeToVote = Duration::seconds(3);
+
+}  // namespace
+
+bool Checks::others_contend(const Host& host) const {
+  return std::ranges::any_of(world_.hosts, [&host](const auto& other) {
+    return other.get() != &host && other->run() != nullptr;
+  });
+}
+
+void Checks::join_contest(const Host& host) {
+  if (!others_contend(host)) contest_ = {.first_run = host.run_id()};
+  ++contest_.started;
+}
+
+void Checks::record_obstacle(const Host& host, const core::Outcome& outcome) {
+  Watched& run = of(host);
+  if (outcome.answer == core::Answer::young) run.saw_young_server = true;
+  if (outcome.answer == core::Answer::unknown && !outcome.transient) {
+    run.last_refused = world_.schedule.now();
+    run.first_refused = std::min(run.first_refused, run.last_refused);
+  }
+  if (outcome.answer != core::Answer::held) return;
+  const std::string& holder = outcome.holder_id;
+  if (!holder.starts_with("run ") || std::stoull(holder.substr(4)) < contest_.first_run) {
+    contest_.lock_was_free = false;
+  }
+}
+
+void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
+  if (contest_.job_ran || !contest_.lock_was_free) return;
+  if (verdict.ending == core::Ending::held && ++contest_.skipped == contest_.started) {
+    violate(Check::silent_miss, "all contenders report a holder, and none has run the job");
+  }
+  if (verdict.ending == core::Ending::unavailable) check_missed_run(host);
+}
+
+/// Decided at the end of the budget, because the host may have given up too early.
+void Checks::check_missed_run(const Host& host) {
+  const Watched& run = of(host);
+  const bool definite = run.saw_young_server || run.first_refused + kMaxRefusal < run.last_refused;
+  // A run that was granted the lock has failed to start its job in time.
+  if (definite || run.granted || host.was_paused() || host.command().wait > Duration()) return;
+  const TimePoint deadline = host.began() + world_.plan.timing.connect_timeout;
+  const auto check = [this, &host, deadline, jobs = world_.counts.jobs] {
+    const auto answering = std::ranges::count_if(host.links, [deadline](const auto& link) {
+      return link->disturbed() <= deadline - kTimeToVote;
+    });
+    const bool quorum = static_cast<std::size_t>(answering) >= core::quorum_of(host.links.size());
+    if (!quorum || world_.counts.jobs > jobs) return;
+    violate(Check::missed_run, host_name(host.index) + " gives up although a quorum answers");
+  };
+  world_.schedule.at(std::max(deadline, world_.schedule.now()), check);
+}
+
+}  // namespace redlock::sim
