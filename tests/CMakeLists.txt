@@ -121,7 +121,7 @@ foreach(server redis-7 redis-8 valkey-8)
   if(NOT EXISTS "${program}" OR server STREQUAL installed)
     continue()
   endif()
-  foreach(name redis_node redis_line redis_refusals quorum tls sentinel cluster)
+  foreach(name redis_node redis_line redis_refusals quorum tls sentinel cluster release)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")

@@ -237,6 +237,9 @@ void Parser::read_keeping() {
   for (const auto& [name, span] :
        {std::pair{"min-hold", &options_.min_hold}, std::pair{"once-per", &options_.once_per}}) {
     *span = values_.duration(name).value_or(Duration());
+    if (*span > Duration()) {
+      options_.hold_options.push_back({name, values_.last(name)->is_preset()});
+    }
     if (*span <= core::kMaxTtl) continue;
     values_.fail(fmt::format("--{}: {} is more than {}", name, format_duration(*span),
                              format_duration(core::kMaxTtl)));

@@ -93,6 +93,13 @@ struct Options {
   /// For how long the lock stays taken, from its acquisition; the latter after a success only.
   Duration min_hold;
   Duration once_per;
+  /// Which of these two options were given; a nested run cannot honour them.
+  struct HoldOption {
+    std::string name;
+    /// It comes from the environment or the configuration file.
+    bool is_preset = false;
+  };
+  std::vector<HoldOption> hold_options;
   /// -k was given: KILL also follows signals that are passed on.
   bool kill_after_given = false;
   int stop_signal = 0;

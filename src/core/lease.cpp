@@ -120,6 +120,9 @@ void Lease::on(const GiveBack& give_back) {
   if (state_ == State::releasing) return;
   const bool stays = give_back.keep_until.is_never();
   if (state_ == State::held || stays) keep_until_ = give_back.keep_until;
+  // The key may have outlasted a lease that could not be renewed.
+  const bool expired = state_ == State::lost && std::ranges::none_of(nodes_, &NodeState::denies);
+  if (expired && !stays) keep_until_ = std::min(give_back.keep_until, hold_until_);
   end_ = give_back.end;
   if (end_) end_->lost_lock = state_ == State::lost && end_->verdict.ending != Ending::lost;
   state_ = State::releasing;
@@ -253,6 +256,7 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   const bool wants_answer = kind != RequestKind::release && node.report.wanting_since.is_never();
   if (wants_answer) node.report.wanting_since = now_;
   const bool ends = kind == RequestKind::release && attempt == attempt_;
+  const Duration life = kind == RequestKind::release ? Duration() : min_key_life();
   effects_.emplace_back(Send{NodeIndex(index),
                              {.id = flight.id,
                               .kind = kind,
@@ -260,7 +264,7 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
                               .fence = fence_,
                               .place = kind == RequestKind::queue ? place_ : 0,
                               .hand_over = flight.hand_over,
-                              .keep = ends ? kept_for() : Duration(),
+                              .keep = ends ? kept_for() : life,
                               .end = ends ? end_ : std::nullopt}});
 }
 
@@ -268,6 +272,13 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
 Duration Lease::kept_for() const {
   if (keep_until_.is_never()) return Duration::infinite();
   return std::max(keep_until_ - now_, Duration());
+}
+
+/// What is left of min_hold. With several servers it is applied only after the grant, because a key
+/// that a lost vote leaves behind would block other hosts for that long.
+Duration Lease::min_key_life() const {
+  if (state_ == State::held) return std::max(hold_until_, now_) - now_;
+  return nodes_.size() == 1 ? config_.min_hold : Duration();
 }
 
 void Lease::note_said(NodeState& node, const Outcome& outcome) const {

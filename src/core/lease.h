@@ -53,6 +53,8 @@ struct LeaseConfig {
   bool lines = true;
   /// Whether to take the key again when it has vanished from too many servers under a lease.
   bool retakes = false;
+  /// The key outlives its holder until this long after the grant. The validity is not affected.
+  Duration min_hold = {};
   /// This run's Outcome::holder_id as others see it, which breaks the tie after a split vote. If it
   /// is empty, random pauses do.
   std::string id = {};
@@ -198,8 +200,6 @@ struct NodeReport {
   /// Since when it owes a useful answer, counted from the first of the requests in a row that are
   /// unanswered or failed. never() if it owes none.
   TimePoint wanting_since = TimePoint::never();
-  /// The lease has ended, but this server may still have our key.
-  bool may_keep_key = false;
   /// Another entry of the list that is the same server.
   std::optional<NodeIndex> twin;
 
@@ -241,6 +241,7 @@ class Lease {
   /// past() unless a quorum holds our token.
   TimePoint valid_until() const;
   const NodeReport& report(NodeIndex node) const { return nodes_.at(node.get()).report; }
+  bool may_have_key(NodeIndex node) const { return nodes_.at(node.get()).may_carry; }
   /// The last report of a server that somebody else holds the lock, if there was one.
   const std::optional<NodeReport>& last_held() const { return last_held_; }
 
@@ -386,6 +387,7 @@ class Lease {
   static bool sets_key(RequestKind kind);
   void send(std::size_t node, RequestKind kind, Attempt attempt);
   Duration kept_for() const;
+  Duration min_key_life() const;
   static void note_on_wire(NodeState& node, const Flight& flight);
   void note_said(NodeState& node, const Outcome& outcome) const;
   /// The other entry of the list that is the same server as `node`, if one is known to be.
@@ -425,6 +427,8 @@ class Lease {
   std::uint64_t place_ = 0;
   /// Releases also leave the waiting line and call the next waiter.
   bool handing_over_ = false;
+  /// The end of config_.min_hold; past() unless that exceeds the ttl.
+  TimePoint hold_until_ = TimePoint::past();
   /// Releasing: until then the lock stays taken.
   TimePoint keep_until_ = TimePoint::past();
   /// Releasing: how the run ended, if COMMAND was run.

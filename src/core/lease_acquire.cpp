@@ -332,6 +332,14 @@ void Lease::grant() {
     node.ask_again_at =
         now_ + (rival ? random_between(random_, kAfterRivalLeast, kAfterRivalMost) : retry_pause());
   }
+  if (config_.min_hold > config_.timing.ttl) {
+    hold_until_ = now_ + config_.min_hold;
+    // Sent before COMMAND starts, which may take this host down at once; see min_key_life().
+    if (nodes_.size() > 1) {
+      begin_round();
+      keep_up();
+    }
+  }
   effects_.emplace_back(
       Granted{.attempt = attempt_, .valid_until = valid_until(), .fence = fence_});
 }

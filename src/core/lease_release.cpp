@@ -47,7 +47,9 @@ void Lease::note_release_answer(NodeState& node, const Flight& flight, const Out
     case Answer::gone:
       if (of_what_it_carries) node.may_carry = node.has_record = false;
       // An earlier try whose answer was lost may have deleted the key: that is no sign of a rival.
-      if (node.holds && !node.try_failed) {
+      // A key that is to be kept is never deleted.
+      if (node.holds &&
+          (!node.try_failed || (kept_for() > Duration() && outcome.answer == Answer::gone))) {
         untouched_ = false;
         if (state_ == State::releasing) note_said(node, outcome);
         node.holds = false;
@@ -101,7 +103,8 @@ bool Lease::nothing_to_wait_for() const {
   bool all_laggards = true;
   bool waiting = false;
   for (const NodeState& node : nodes_) {
-    if (!node.may_carry) ++free;
+    // Only a server that has the key can keep the lock taken.
+    if (!node.may_carry && (node.holds || kept_for() == Duration())) ++free;
     if (!needs_release(node) || node.hopeless) continue;
     waiting = true;
     all_laggards = all_laggards && is_laggard(node);
@@ -111,7 +114,6 @@ bool Lease::nothing_to_wait_for() const {
 
 void Lease::finish_releasing() {
   state_ = State::ended;
-  for (NodeState& node : nodes_) node.report.may_keep_key = node.may_carry;
   const auto free = static_cast<std::size_t>(std::count_if(
       nodes_.begin(), nodes_.end(), [](const NodeState& node) { return !node.may_carry; }));
   effects_.emplace_back(Released{.everywhere = free == nodes_.size(),

@@ -51,6 +51,7 @@ struct Request {
   bool hand_over = false;
   /// release: how long the key stays taken afterwards; zero: the lock is free at once; infinite:
   /// the key is left as it is, and only `end` is noted.
+  /// acquire, heal, renew: the key expires after this time if it is longer than the ttl.
   Duration keep = {};
   /// release: how the run ended; nullopt: COMMAND never ran, and no trace of the attempt is to
   /// stay.

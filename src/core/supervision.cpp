@@ -59,6 +59,7 @@ void Supervision::on(const Granted& granted) {
   if (state_ != State::waiting) return;  // a signal ended the wait: keeps (1)
   state_ = State::running;
   granted_at_ = now_;
+  valid_until_ = granted.valid_until;
   pending_ = {};
   const Deadlines deadlines = deadlines_for(granted.valid_until, config_.timing);
   deadlines_ = config_.outlives_lease ? Deadlines{} : deadlines;
@@ -69,6 +70,7 @@ void Supervision::on(const Granted& granted) {
 void Supervision::on(const Extended& extended) {
   // After a loss the deadlines stand still; the guard would not take later ones either.
   if (!has_command() || lost_) return;
+  valid_until_ = extended.valid_until;
   if (!config_.outlives_lease) {
     const Deadlines fresh = deadlines_for(extended.valid_until, config_.timing);
     const bool nearer = fresh.stop < deadlines_.stop;
@@ -79,6 +81,7 @@ void Supervision::on(const Extended& extended) {
 }
 
 void Supervision::on(const Lost& lost) {
+  valid_until_ = TimePoint::past();
   if (!has_command() || lost_ || config_.outlives_lease) return;
   lost_ = true;
   if (state_ == State::running) state_ = State::stopping;
@@ -215,12 +218,16 @@ void Supervision::release(Verdict verdict, Duration limit) {
   state_ = State::releasing;
   // Where the lock is to stay taken, a server that is away for a moment gets more time.
   const TimePoint kept = keep_until();
-  const bool waits = kept > now_ && verdict.ending == Ending::command_exited;
+  if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepLimit;
+  // The result is retried for as long as the lease lasts, to get through a restart or a failover.
+  const bool urgent =
+      lost_ || verdict.ending == Ending::interrupted || verdict.ending == Ending::survivors;
+  if (!urgent) limit = std::max(limit, valid_until_ - now_);
   // Who looks at the history wants to know of a COMMAND that cannot be run, but not of one that a
   // signal forestalled.
   std::optional<RunEnd> end;
   if (verdict.ending != Ending::interrupted) end = {.verdict = verdict, .took = now_ - granted_at_};
-  effects_.emplace_back(GiveBack{waits ? kKeepLimit : limit, kept, end});
+  effects_.emplace_back(GiveBack{limit, kept, end});
 }
 
 /// Until when the lock stays taken. If COMMAND never ran, its work is still to be done.

@@ -207,6 +207,8 @@ class Supervision {
   State state_ = State::waiting;
   TimePoint now_ = TimePoint::past();
   TimePoint granted_at_ = TimePoint::past();
+  /// The end of the lease; past() if there is none.
+  TimePoint valid_until_ = TimePoint::past();
   Deadlines deadlines_;
   TimePoint max_run_at_ = TimePoint::never();
   bool unlocked_ = false;

@@ -27,6 +27,7 @@ namespace {
 
 constexpr Duration kLogEvery = Duration::seconds(30);
 constexpr Duration kUpdateEvery = Duration::seconds(1);
+constexpr Duration kSlowRelease = Duration::seconds(5);
 /// A timer that fires this late shows that this host is the cause of a timeout.
 constexpr Duration kHostDelay = Duration::milliseconds(500);
 
@@ -63,6 +64,8 @@ Narrator::Narrator(const Options& options, const core::Run& run, std::vector<std
 void Narrator::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
     granted_ = true;
+    granted_at_ = now;
+    if (options_.outer_lease) log_ignored_options();
     key_ = options_.slot_keys[core::slot_of(granted->attempt, slots())];
     log_.show_status({});
     if (log_.shows(LogLevel::info)) say_granted(*granted, now);
@@ -85,7 +88,10 @@ void Narrator::on_effect(const core::RunEffect& effect, TimePoint now) {
   } else if (const auto* finish = std::get_if<core::Finish>(&effect)) {
     say_finished(finish->verdict);
   } else if (const auto* send = std::get_if<core::Send>(&effect)) {
-    kept_for_ = send->request.keep;
+    if (send->request.kind == core::RequestKind::release) kept_for_ = send->request.keep;
+    if (send->request.end && !std::exchange(releasing_, true)) {
+      slow_release_at_ = now + kSlowRelease;
+    }
     if (log_.shows(LogLevel::debug)) say_request(*send);
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
     if (stop->signal) {
@@ -182,6 +188,20 @@ std::string Narrator::after_waiting(TimePoint now) const {
   if (options_.wait > Duration()) return fmt::format("gave up after {}: ", format_duration(waited));
   if (waited < options_.timing.connect_timeout) return {};
   return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
+}
+
+Duration Narrator::expires_within(TimePoint now) const {
+  return std::max(options_.timing.ttl, granted_at_ + options_.min_hold - now);
+}
+
+void Narrator::log_ignored_options() {
+  for (const Options::HoldOption& option : options_.hold_options) {
+    // A preset usually applies to the outer run too.
+    log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
+               fmt::format("--{} has no effect in a nested run; give it to the outer redlock-run, "
+                           "which holds the lock",
+                           option.name));
+  }
 }
 
 void Narrator::say_granted(const core::Granted& granted, TimePoint now) {
@@ -313,9 +333,12 @@ void Narrator::say_released(const core::Released& released, TimePoint now) {
         "the key '{}' was gone or somebody else's{} at the release; nothing was touched",
         key_.get(), servers_.size() > 1 ? " on some servers" : ""));
   } else if (!released.free) {
-    log_.warning(fmt::format("not released: {}; the lock expires by itself within {}{}",
-                             reasons_.of_release(), format_duration(options_.timing.ttl),
-                             kept_for_ > Duration() ? ", and does not stay taken" : ""));
+    // If the lock expires early, other hosts may repeat the job.
+    const bool early = kept_for_ > Duration() && options_.once_per > options_.min_hold;
+    log_.write(early ? LogLevel::error : LogLevel::warning,
+               fmt::format("not released: {}; the lock expires by itself within {}{}",
+                           reasons_.of_release(), format_duration(expires_within(now)),
+                           early ? ", and does not stay taken" : ""));
   } else if (!options_.outer_lease) {
     log_.info(kept_for_ > Duration()
                   ? fmt::format("done; the lock stays taken for {}", format_duration(kept_for_))
@@ -348,7 +371,7 @@ void Narrator::on_survivors(const std::vector<pid_t>& pids) {
   const std::string who = pids.empty() ? "all that COMMAND started" : list_processes(pids);
   log_.error(
       fmt::format("could not kill {}; the lock is not released and expires by itself within {}: {}",
-                  who, format_duration(options_.timing.ttl), advice_on(pids)));
+                  who, format_duration(expires_within(os::boot_now())), advice_on(pids)));
 }
 
 void Narrator::on_job_size(std::size_t processes) {
@@ -406,6 +429,13 @@ void Narrator::say_of_servers(TimePoint now, bool last) {
 void Narrator::tick(TimePoint now) {
   due_at_ = waiting() ? std::max(run_.wakeup(), now) : TimePoint::never();
   if (watches_servers() && !loss_said_) say_of_servers(now, false);
+  if (slow_release_at_ <= now && !run_.done()) {
+    slow_release_at_ = TimePoint::never();
+    log_.warning(
+        fmt::format("COMMAND has ended; retrying the release until the lease ends ({}); send INT "
+                    "or TERM twice to exit now",
+                    reasons_.of_release()));
+  }
   if (next_wait_line_ > now) return;
   if (!waiting()) {
     next_wait_line_ = TimePoint::never();
@@ -430,7 +460,8 @@ void Narrator::tick(TimePoint now) {
 }
 
 TimePoint Narrator::wakeup() const {
-  return watches_servers() ? std::min(next_wait_line_, watch_.wakeup()) : next_wait_line_;
+  return std::min({next_wait_line_, slow_release_at_,
+                   watches_servers() ? watch_.wakeup() : TimePoint::never()});
 }
 
 }  // namespace redlock::app

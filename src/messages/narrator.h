@@ -48,6 +48,7 @@ class Narrator {
  private:
   void say_granted(const core::Granted& granted, TimePoint now);
   void say_gave_up(core::Refusal why, TimePoint now);
+  void log_ignored_options();
   void log_unavailable(TimePoint now);
   void say_unlocked();
   void say_lost(core::Loss why, TimePoint now);
@@ -62,6 +63,7 @@ class Narrator {
   std::uint32_t slots() const { return run_.lease().config().slots; }
   std::string about_holder(TimePoint now) const;
   std::string after_waiting(TimePoint now) const;
+  Duration expires_within(TimePoint now) const;
   bool waiting() const;
   bool watches_servers() const;
 
@@ -78,6 +80,10 @@ class Narrator {
   TimePoint delayed_at_ = TimePoint::past();
   bool start_declined_ = false;
   TimePoint next_wait_line_ = TimePoint::never();
+  /// When a release that has not succeeded yet is reported.
+  TimePoint slow_release_at_ = TimePoint::never();
+  bool releasing_ = false;
+  TimePoint granted_at_;
   bool granted_ = false;
   /// Of what was granted.
   LockKey key_;
@@ -85,7 +91,7 @@ class Narrator {
   bool unheard_said_ = false;
   bool size_said_ = false;
   std::set<std::string> notices_;
-  /// What the last request asked for.
+  /// What the last release asked for.
   Duration kept_for_;
   /// To be said when COMMAND, which has the screen to itself, has given it back.
   std::string said_later_;

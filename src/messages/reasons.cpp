@@ -97,7 +97,7 @@ std::string Reasons::of_release() const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (!report.may_keep_key) continue;
+    if (!lease_.may_have_key(NodeIndex(i))) continue;
     const std::string reason =
         report.reason.empty() ? pending_(i) : without_full_stop(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no answer" : reason));

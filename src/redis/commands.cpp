@@ -33,6 +33,11 @@ std::string noting(bool noted, const std::string& script) {
   return (noted ? std::string(scripts::kNote) : std::string(scripts::kNoNote)) + script;
 }
 
+std::string renew_script(const LockIdentity& identity) {
+  if (!identity.outer_fence) return scripts::kRenew;
+  return std::string(scripts::kKeepLongerTtl) + std::string(scripts::kRenew);
+}
+
 std::string kept_ms(const core::Request& request) {
   if (request.keep.is_infinite()) return "all";
   return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
@@ -49,14 +54,15 @@ Command Commands::script(const Request& request) const {
   const std::string& key = identity_.key_of(request.attempt).get();
   const std::string fence = fence_key(identity_.key_of(request.attempt));
   const std::string token = identity_.token(request.attempt).get();
-  const std::string ttl = std::to_string(identity_.ttl.ms());
+  const std::string ttl = std::to_string(std::max(identity_.ttl, request.keep).ms());
   const bool noted = request.history != HistoryKey::none;
   // Without notes a key that we have the right to takes the place of the history.
   const std::string history = noted ? history_key(identity_.key, request.history) : key;
   switch (request.kind) {
     case core::RequestKind::acquire:
     case core::RequestKind::heal: {
-      if (identity_.outer_fence) return command_of("EVAL", scripts::kRenew, "1", key, token, ttl);
+      if (identity_.outer_fence)
+        return command_of("EVAL", renew_script(identity_), "1", key, token, ttl);
       // A heal raises the counter to the token that COMMAND has, or more, whatever the clock says.
       const bool heals = request.kind == core::RequestKind::heal;
       const std::string least_fence = heals ? std::to_string(request.fence.get())
@@ -73,9 +79,9 @@ Command Commands::script(const Request& request) const {
     }
     case core::RequestKind::renew:
       if (request.fence == FencingToken()) {
-        return command_of("EVAL", scripts::kRenew, "1", key, token, ttl);
+        return command_of("EVAL", renew_script(identity_), "1", key, token, ttl);
       }
-      return command_of("EVAL", scripts::kRenew, "2", key, fence, token, ttl,
+      return command_of("EVAL", renew_script(identity_), "2", key, fence, token, ttl,
                         std::to_string(request.fence.get()));
     case core::RequestKind::release: {
       const std::string end = request.end ? note_of(*request.end) : "";

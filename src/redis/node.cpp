@@ -71,7 +71,7 @@ void Node::send(const core::Request& request) {
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + identity_.wait_limit / 2;
-    if (!sentinels_.asking()) sentinels_.start(limits_.connect, false);
+    if (!sentinels_.asking()) sentinels_.start(limits_.connect, Sentinels::Need::any);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
   const bool blocked = !expected_.empty() && expected_.front().question == Question::wait;
@@ -320,7 +320,13 @@ void Node::settle(const Request& request, Judgement verdict) {
   const bool renewed =
       verdict.outcome.answer == core::Answer::granted &&
       (request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal);
-  if (renewed && url_.kind == Url::Kind::sentinel && sentinels_.asking()) {
+  // A replaced master accepts writes for several seconds, and then discards them.
+  const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
+  if (ends_run) {
+    confirm_until_ = TimePoint::never();
+    sentinels_.start(limits_.connect, Sentinels::Need::all);
+  }
+  if ((renewed || ends_run) && sentinels_.asking()) {
     unconfirmed_.emplace_back(request.id, std::move(verdict.outcome));
     return;
   }

@@ -133,6 +133,8 @@ class Node {
   // Finding the server (node_connect.cpp).
   void look();
   void open_next();
+  void ask_sentinels();
+  void confirm_master(const Sentinels::Found& found);
   void on_found(const Sentinels::Found& found);
   void try_on(core::Outcome failure);
   Login login() const;
@@ -189,8 +191,8 @@ class Node {
   /// Requests that wait for a connection, then replies that are due on it, both oldest first.
   std::deque<Request> waiting_;
   std::deque<Expected> expected_;
-  /// Sentinel: outcomes of renewals whose server may no longer be the master. They are held back
-  /// until the Sentinels have named the master, or until this time.
+  /// Sentinel: outcomes of renewals and releases whose server may no longer be the master. They are
+  /// held back until the Sentinels have named the master, or until this time.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;
   /// The first history key that the server has not rejected.

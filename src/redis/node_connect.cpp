@@ -26,7 +26,7 @@ void Node::look() {
       break;
     case Url::Kind::sentinel:
       state_ = State::asking;
-      return sentinels_.start(limits_.connect, wants_new_lock());
+      return ask_sentinels();
   }
   open_next();
 }
@@ -39,15 +39,29 @@ bool Node::wants_new_lock() const {
          });
 }
 
-void Node::on_found(const Sentinels::Found& found) {
-  if (state_ == State::ready) {
-    // Without a majority nothing changes: a minority may be cut off with an old master.
-    if (!found.agreed || found.masters.front() == session_->endpoint()) {
-      return report_unconfirmed();
-    }
+void Node::ask_sentinels() {
+  sentinels_.start(limits_.connect,
+                   wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any);
+}
+
+/// A renewal is invalid only if a majority names another master: a minority may be cut off with an
+/// old one. A release is repeated at any sign of a failover, since no later request would notice.
+void Node::confirm_master(const Sentinels::Found& found) {
+  const Endpoint& here = session_->endpoint();
+  const bool counts =
+      sentinels_.need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
+  if (counts && found.masters.front() != here) {
     return give_up(transient("the Sentinels call " + found.masters.front().display() +
-                             " the master now, not " + session_->endpoint().display()));
+                             " the master now, not " + here.display()));
   }
+  if (found.superseded) {
+    return give_up(transient("a failover of " + here.display() + " is in progress"));
+  }
+  report_unconfirmed();
+}
+
+void Node::on_found(const Sentinels::Found& found) {
+  if (state_ == State::ready) return confirm_master(found);
   if (found.masters.empty()) return give_up(found.failure);
   if (!found.agreed && wants_new_lock()) {
     const std::string& why = found.failure.reason;
@@ -96,7 +110,7 @@ void Node::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kQuick) return become_ready();
   state_ = State::doubting;
-  sentinels_.start(limits_.connect, wants_new_lock());
+  ask_sentinels();
 }
 
 /// Goes on after a place that failed. A server that can move is searched for until the deadline.

@@ -200,6 +200,12 @@ if failed(redis.pcall('SET', KEYS[2], ARGV[3])) then return {1, 0} end
 return {1, 1}
 )lua";
 
+/// Precedes kRenew in a run that has joined a lease, so that it does not shorten the outer run's
+/// --min-hold.
+inline constexpr Script kKeepLongerTtl = R"lua(
+local ARGV = {ARGV[1], ('%.0f'):format(math.max(ARGV[2], redis.call('PTTL', KEYS[1]))), ARGV[3]}
+)lua";
+
 /// A lock that is to stay taken keeps its text, with a + behind it, and gets the time to live that
 /// was asked for. PEXPIRE comes first: after it a script may write even when memory is full. The
 /// first in line is called all the same, to learn when to come.

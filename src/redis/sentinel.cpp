@@ -39,6 +39,17 @@ Command master_address_request(const Url& url) {
   return {"SENTINEL", "get-master-addr-by-name", url.master};
 }
 
+Command master_state_request(const Url& url) {
+  return {"SENTINEL", "master", url.master};
+}
+
+std::string master_field(const Reply& state, std::string_view name) {
+  for (std::size_t i = 0; i + 1 < state.elements.size(); i += 2) {
+    if (state.elements[i].text == name) return state.elements[i + 1].text;
+  }
+  return {};
+}
+
 Sentinels::Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done)
     : outside_(outside),
       url_(url),
@@ -48,15 +59,18 @@ Sentinels::Sentinels(const Outside& outside, const Url& url, SentinelLogin login
 
 Sentinels::~Sentinels() = default;
 
-void Sentinels::start(Duration limit, bool majority) {
+void Sentinels::start(Duration limit, Need need) {
   stop();
-  majority_ = majority;
+  need_ = need;
+  Query::Batch batch{master_address_request(url_)};
+  if (need == Need::all) batch.insert(batch.begin(), master_state_request(url_));
   for (const Endpoint& sentinel : url_.endpoints) {
     inquiries_.push_back(std::make_unique<Inquiry>());
     Inquiry& one = *inquiries_.back();
-    const auto next = [this, &one](const std::vector<Reply>& replies, Duration) {
-      if (replies.empty()) return Query::Batch{master_address_request(url_)};
-      note(one, replies.front());
+    const auto next = [this, &one, batch](const std::vector<Reply>& replies, Duration) {
+      if (replies.empty()) return batch;
+      note(one, replies.back());
+      if (replies.size() > 1) parse_state(one, replies.front());
       return Query::Batch();
     };
     const auto done = [this, &one] {
@@ -70,7 +84,7 @@ void Sentinels::start(Duration limit, bool majority) {
     };
     one.query =
         std::make_unique<Query>(outside_, sentinel, login_to_sentinel(url_, login_), next, done);
-    one.query->start(limit, !majority);
+    one.query->start(limit, need != Need::majority);
   }
 }
 
@@ -95,6 +109,24 @@ void Sentinels::note(Inquiry& inquiry, const Reply& answer) const {
   } else {
     inquiry.failure = judge_error(answer.text).outcome;
   }
+}
+
+void Sentinels::parse_state(Inquiry& inquiry, const Reply& state) {
+  inquiry.epoch = whole_number<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
+  // In the last two states it already names the new master.
+  const std::string failover = master_field(state, "failover-state");
+  inquiry.promotes =
+      !failover.empty() && !failover.starts_with("reconf_") && failover != "update_config";
+}
+
+bool Sentinels::is_superseded(const Endpoint& master) const {
+  std::uint64_t epoch = 0;
+  for (const auto& inquiry : inquiries_) {
+    if (inquiry->master == master) epoch = std::max(epoch, inquiry->epoch);
+  }
+  return std::ranges::any_of(inquiries_, [&](const auto& inquiry) {
+    return inquiry->master == master ? inquiry->promotes : inquiry->epoch > epoch;
+  });
 }
 
 /// The masters that were named: the one with most votes, then the others in the URL's order.
@@ -130,6 +162,7 @@ Sentinels::Found Sentinels::found() const {
   for (const auto& [count, master] : votes) found.masters.push_back(master);
   const auto majority = static_cast<std::ptrdiff_t>(inquiries_.size() / 2 + 1);
   found.agreed = !votes.empty() && votes.front().first >= majority;
+  found.superseded = !votes.empty() && is_superseded(found.masters.front());
   return found;
 }
 
@@ -137,9 +170,9 @@ void Sentinels::judge() {
   const Found all = found();
   const bool all_over = std::all_of(inquiries_.begin(), inquiries_.end(),
                                     [](const auto& inquiry) { return inquiry->over; });
-  if (all.agreed || all_over) return finish();
+  if ((all.agreed && need_ != Need::all) || all_over) return finish();
   const bool first = !all.masters.empty() && !patience_.is_set();
-  if (first && !majority_) patience_.set(os::EventLoop::now() + kPatience);
+  if (first && need_ != Need::majority) patience_.set(os::EventLoop::now() + kPatience);
 }
 
 void Sentinels::finish() {

@@ -3,10 +3,12 @@
 // https://redis.io/docs/latest/develop/reference/sentinel-clients/
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/time.h"
@@ -30,14 +32,26 @@ struct SentinelLogin {
 Login login_to_sentinel(const Url& url, const SentinelLogin& login);
 /// The request for the address of the master of `url`.
 Command master_address_request(const Url& url);
+/// The request for the state and the settings of that master.
+Command master_state_request(const Url& url);
+/// One field of its reply; empty if the field is missing or the reply is an error.
+std::string master_field(const Reply& state, std::string_view name);
 
 class Sentinels {
  public:
+  /// Which replies are waited for.
+  enum class Need {
+    any,       ///< the others get a moment after the first, unless a majority agrees
+    majority,  ///< a majority that agrees, or all
+    all,       ///< the others always get a moment, because only its leader knows of a new failover
+  };
   struct Found {
     /// The one that most Sentinels name comes first; if there is none, see `failure`.
     std::vector<Endpoint> masters = {};
     /// A majority of all Sentinels names the first one.
     bool agreed = false;
+    /// Need::all: some Sentinel is replacing the first one, or has replaced it.
+    bool superseded = false;
     core::Outcome failure = {};
   };
   /// Called from the event loop, as the last thing it does.
@@ -47,9 +61,10 @@ class Sentinels {
   Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done);
   ~Sentinels();
 
-  /// Asks all of them again, with `limit` for each step. `majority`: waits for a majority that
-  /// agrees, or for all answers; otherwise the others get a moment after the first answer.
-  void start(Duration limit, bool majority);
+  /// Asks all of them again, with `limit` for each step.
+  void start(Duration limit, Need need);
+  /// Of the last start().
+  Need need() const { return need_; }
   /// Ends without a result.
   void stop();
   bool asking() const { return !inquiries_.empty(); }
@@ -62,11 +77,16 @@ class Sentinels {
     std::unique_ptr<Query> query;
     bool over = false;
     std::optional<Endpoint> master = {};
+    /// Need::all: the version of its configuration, and whether it is promoting a replica.
+    std::uint64_t epoch = 0;
+    bool promotes = false;
     /// Why it has not named one.
     core::Outcome failure = {};
   };
 
   void note(Inquiry& inquiry, const Reply& answer) const;
+  static void parse_state(Inquiry& inquiry, const Reply& state);
+  bool is_superseded(const Endpoint& master) const;
   void judge();
   void finish();
   Found found() const;
@@ -75,7 +95,7 @@ class Sentinels {
   const Url& url_;
   const SentinelLogin login_;
   const Done done_;
-  bool majority_ = false;
+  Need need_ = Need::any;
   /// Set when the first Sentinel has named a master: how long the others are waited for.
   os::Alarm patience_;
   std::vector<std::unique_ptr<Inquiry>> inquiries_;

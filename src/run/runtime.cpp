@@ -67,6 +67,7 @@ core::RunConfig config_of(const Options& options, bool shares_terminal) {
                 .timing = options.timing,
                 .wait = options.wait,
                 .retakes = options.on_lost == OnLost::retake,
+                .min_hold = options.min_hold,
                 .id = os::random_id()},
       .supervision = {.timing = options.timing,
                       .max_run = options.max_run,

@@ -50,7 +50,7 @@ class Survey::Deployment {
       case redis::Url::Kind::server:
         return visit(url_.endpoints.front());
       case redis::Url::Kind::sentinel:
-        return sentinels_.start(limit_, false);
+        return sentinels_.start(limit_, redis::Sentinels::Need::any);
       case redis::Url::Kind::cluster:
         seeds_.assign(url_.endpoints.begin(), url_.endpoints.end());
         return try_seed();

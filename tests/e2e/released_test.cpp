@@ -188,6 +188,22 @@ TEST_CASE("versions share one history, which stays readable after the database i
   }
 }
 
+TEST_CASE("released versions respect a --min-hold whose holder was killed, and run after it") {
+  if (!has_released()) return;
+  for (const Version version : {Version::format1, Version::format2}) {
+    Quorum quorum(3);
+    const TempDir dir;
+    const Stopwatch watch;
+    Run holder = job(Version::current, quorum, {"--ttl", "2s", "--min-hold", "5s"},
+                     {"touch", dir.file("in"), "await", dir.file("go")})
+                     .start();
+    holder.reach([&] { return exists(dir.file("in")); });
+    holder.signal(SIGKILL);
+    CHECK_ENDING(job(version, quorum, {"--ttl", "2s", "-w", "inf"}, {}).run(), exit_with(0));
+    CHECK(watch.elapsed() >= milliseconds(5'000));
+  }
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -73,10 +73,10 @@ void LeaseText::write(std::string& text, const Flight& flight, TimePoint now) {
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, draw, state, now, nodes, next_request, attempt, attempt_began, hurries,
                unhurried, stragglers, fence, paused_at, pause, rest, jitter, called_for,
-               stand_by_until, called_slot, verdict_took, place, handing_over, keep_until, end,
-               backoff, round, round_began, next_round, retake_until, give_up, retry_by,
-               failing_since, ties, phase_end, patient, last_refusal, skips_pause, seen_held,
-               standing_back, untouched, last_held, effects] = lease;
+               stand_by_until, called_slot, verdict_took, place, handing_over, hold_until,
+               keep_until, end, backoff, round, round_began, next_round, retake_until, give_up,
+               retry_by, failing_since, ties, phase_end, patient, last_refusal, skips_pause,
+               seen_held, standing_back, untouched, last_held, effects] = lease;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
@@ -87,6 +87,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(!end && keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());             // the others are to get in
   RR_ASSERT(!standing_back && state != LeaseState::aside);  // nobody suspends a client there
+  RR_ASSERT(hold_until == TimePoint::past());
   RR_ASSERT(ties == 0);  // clients have no id, which only changes the length of pauses
   // Who waits for ever does not care until when a vote would be undecided.
   if (config.wait.is_infinite()) {
@@ -158,8 +159,8 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   }
   const auto& [answer, remaining, holder, holder_id, slots, calls_next, runs, finished, transient,
                reason, previous_reason, round_trip, latency, silent, uptime_hidden, said, wanting,
-               may_keep_key, twin] = report;
-  (void)std::tie(calls_next, runs, may_keep_key, previous_reason);
+               twin] = report;
+  (void)std::tie(calls_next, runs, previous_reason);
   RR_ASSERT(!finished && !transient);
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {

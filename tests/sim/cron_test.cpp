@@ -159,6 +159,29 @@ expect c ends with held
 )");
 }
 
+TEST_CASE("renewals do not shorten the minimum hold of a holder that is killed later") {
+  STORY(R"(
+nodes 3   ttl 3s   hosts 2   min-hold 20s
+0s     a runs a job of 60s
+5s     a's runner is killed
+6s     b runs a job of 0.1s, waiting 30s
+expect b's job begins after 19.9s
+expect b's job begins by 22s
+)");
+}
+
+TEST_CASE("the release waits for a restarting server that is needed to keep the lock") {
+  STORY(R"(
+nodes 3   ttl 30s   hosts 2   once per 100s
+0s     a stranger takes node 3 for 2s
+0.1s   a runs a job of 1s
+0.5s   node 2 goes down
+5s     node 2 comes up
+40s    b runs a job of 0.1s, without waiting
+expect b ends with held
+)");
+}
+
 TEST_CASE("a lock that was lost is not kept") {
   STORY(R"(
 nodes 1   ttl 3s   hosts 1   min-hold 20s

@@ -48,6 +48,7 @@ void Host::begin(const Command& command) {
                   .slots = world_.plan.slots,
                   .timing = world_.plan.timing,
                   .wait = command.wait,
+                  .min_hold = world_.plan.min_hold,
                   .id = "run " + std::to_string(run_id_)};
   if (world_.plan.broken.gives_up_early) {
     config.lease.timing.connect_timeout = Duration::milliseconds(100);

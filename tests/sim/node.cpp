@@ -257,7 +257,8 @@ void Node::call_next(bool keep, std::uint32_t slot) {
 void Node::set_key(const Message& message) {
   world_.checks.key_is_set(*this, message);
   memory_.slots[slot_of(message)].key =
-      Key{message.run, message.request.attempt, local() + world_.plan.timing.ttl, message.sent};
+      Key{message.run, message.request.attempt,
+          local() + std::max(world_.plan.timing.ttl, message.request.keep), message.sent};
 }
 
 void Node::drop_key(std::uint64_t by, std::uint32_t slot) {

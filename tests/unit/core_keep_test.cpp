@@ -44,9 +44,10 @@ TEST_CASE(
   CHECK(kept(config(), good) == Duration());
 }
 
-TEST_CASE("only a lock that is to stay taken is worth a long wait for its server") {
-  const auto limit = [](const SupervisionConfig& c, bool lost) {
+TEST_CASE("a release is retried until the lease ends, and for a kept lock at least 10 s") {
+  const auto limit = [](const SupervisionConfig& c, bool lost, Duration left = ms(1'500)) {
     Driver d = running(c);
+    static_cast<void>(d.step(Extended{d.now + left}));
     if (lost) static_cast<void>(d.step(Lost{Loss::gone}));
     static_cast<void>(d.step(CommandEnded{{.value = 0}}));
     return find<GiveBack>(d.step(JobOver{}))->limit;
@@ -54,7 +55,8 @@ TEST_CASE("only a lock that is to stay taken is worth a long wait for its server
   const SupervisionConfig period = keeping({}, ms(60'000));
   CHECK(limit(period, false) == ms(10'000));
   CHECK(limit(config(), false) == ms(2'000));
-  CHECK(limit(period, true) == ms(1'000));
+  CHECK(limit(config(), false, ms(25'000)) == ms(25'000));
+  CHECK(limit(period, true, ms(25'000)) == ms(1'000));
 }
 
 TEST_CASE("a COMMAND that never ran keeps nothing taken") {

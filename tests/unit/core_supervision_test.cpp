@@ -95,7 +95,7 @@ TEST_CASE("COMMAND's status is what a clean run amounts to") {
         CommandStatus{.signalled = true, .value = SIGSEGV, .dumped_core = true}}) {
     Driver d = running();
     static_cast<void>(d.step(CommandEnded{status}));
-    CHECK(find<GiveBack>(d.step(JobOver{}))->limit == Duration::seconds(2));
+    CHECK(find<GiveBack>(d.step(JobOver{}))->limit == kValid - kT0);
     const auto effects = d.step(Released{});
     const Verdict verdict = find<Finish>(effects)->verdict;
     CHECK(verdict.ending == (status.signalled ? Ending::command_killed : Ending::command_exited));

@@ -1,0 +1,128 @@
+// The end of a run reaches the current master, and --min-hold outlives a killed holder.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "support/lock_run.h"
+#include "support/quorum.h"
+#include "support/sentinel_group.h"
+
+TEST_SUITE_BEGIN("release");
+
+namespace redlock::test {
+namespace {
+
+/// A job under the lock "job" that has started, and succeeds at finish().
+struct RunningJob {
+  explicit RunningJob(Launch launch)
+      : run(launch.args({"job", probe(), "touch", dir.file("in"), "await", dir.file("go")})
+                .start()) {
+    run.reach([this] { return exists(dir.file("in")); });
+  }
+  void finish() const { touch(dir.file("go")); }
+
+  TempDir dir;
+  Run run;
+};
+
+void check_success_is_recorded(const RedisServer& server) {
+  CHECK_ENDING(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
+}
+
+TEST_CASE("the release is retried through a restart, until a second signal") {
+  RedisServer server({.keeps_data = true});
+  RunningJob job(redlock(server, {"--ttl", "5m"}));
+  server.stop();
+  job.finish();
+  job.run.reach([&] { return contains(job.run.err(), "retrying the release"); });
+  job.run.signal(SIGTERM);
+  SUBCASE("the server returns") {
+    server.restart();
+    CHECK_ENDING(job.run.wait(), exit_with(0));
+    CHECK(only_records_left(server));
+    check_success_is_recorded(server);
+  }
+  SUBCASE("a second signal") {
+    job.run.signal(SIGINT);
+    CHECK_ENDING(job.run.wait(), exit_with(0));
+    CHECK(contains(job.run.err(), "not released"));
+  }
+}
+
+TEST_CASE("a lock that cannot be kept after a restart without data is reported, even with -q") {
+  RedisServer server;
+  RunningJob job(redlock(server, {"-q", "--once-per", "1d"}));
+  server.command({"CLIENT", "PAUSE", "60000", "WRITE"});
+  job.finish();
+  job.run.reach([&] { return server.info("clients", "blocked_clients") == "1"; });
+  server.kill9();
+  server.restart_empty();
+  CHECK_ENDING(job.run.wait(), exit_with(0));
+  CHECK(contains(job.run.err(), "does not stay taken"));
+}
+
+TEST_CASE("the release reaches the new master of a manual failover") {
+  SentinelGroup group({.replicas = 1});
+  RedisServer& promoted = group.server(1);
+  RunningJob job(redlock({"-r", group.url(), "--ttl", "2m", "--once-per", "1d"}));
+  REQUIRE(wait_until([&] { return promoted.exists(kJobKey); }));
+  REQUIRE(wait_until([&] {
+    return group.sentinel(2).command({"SENTINEL", "FAILOVER", SentinelGroup::kName}).text == "OK";
+  }));
+  REQUIRE(wait_until([&] { return promoted.info("replication", "role") == "master"; }));
+  SUBCASE("before the Sentinels name it") {}
+  SUBCASE("afterwards") {
+    group.agree_on(promoted);
+  }
+  job.finish();
+  CHECK_ENDING(job.run.wait(), exit_with(0));
+  CHECK(!contains(job.run.err(), "does not stay taken"));
+  CHECK(promoted.pttl(kJobKey) > 3'600'000);
+  check_success_is_recorded(promoted);
+}
+
+TEST_CASE("--min-hold outlives a killed holder") {
+  for (const std::size_t servers : {1U, 3U}) {
+    for (const bool nested : {false, true}) {
+      CAPTURE(servers);
+      CAPTURE(nested);
+      Quorum quorum(servers);
+      Launch launch = redlock(quorum, {"--ttl", "3s", "--min-hold", "10m"});
+      if (nested) launch.args({"job", binary()}).args(quorum.arguments());
+      RunningJob job(launch);
+      job.run.signal(SIGKILL);
+      job.run.wait();
+      CHECK(wait_until([&] {
+        std::size_t kept = 0;
+        for (std::size_t i = 0; i < servers; ++i) {
+          if (quorum[i].pttl(kJobKey) > 500'000) ++kept;
+        }
+        return kept >= quorum.majority();
+      }));
+      CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(75));
+    }
+  }
+}
+
+TEST_CASE("--min-hold costs no extra request on one server") {
+  RedisServer server;
+  CHECK_ENDING(redlock(server, {"--min-hold", "10m", "job", "true"}).run(), exit_with(0));
+  CHECK(server.script_calls() == 2);
+}
+
+TEST_CASE("a nested run warns that it cannot keep the lock, even with -q") {
+  RedisServer server;
+  for (const std::string option : {"--once-per", "--min-hold"}) {
+    const Ending ending =
+        redlock(server, {"job", binary(), "-r", server.url(), "-q", option, "1d", "job", "true"})
+            .run();
+    CHECK_ENDING(ending, exit_with(0));
+    CHECK(contains(ending.err, option + " has no effect in a nested run"));
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
