@@ -76,7 +76,7 @@
 //   key_scan                 goes through all keys of a server
 //   job_talk, job_history, history_report
 //                            ask what the servers remember of runs, join and show it
-//   check, findings          --check
+//   check, findings, failover, check_report     --check
 // heavy/     what few runs need and takes large libraries; uses cli
 //   heavy                    what there is of that
 //   linked_in, openssl, long_help     in the whole program: TLS, and the text of --help

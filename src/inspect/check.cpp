@@ -3,17 +3,17 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <map>
 #include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "base/json.h"
+#include "base/text.h"
 #include "cli/exit_code.h"
 #include "core/validity.h"
+#include "inspect/check_report.h"
+#include "inspect/failover.h"
 #include "inspect/findings.h"
 #include "messages/server_watch.h"
 #include "messages/table.h"
@@ -43,17 +43,57 @@ std::optional<Duration> ahead_by(const Reply& time, Duration took) {
   return Duration::milliseconds(ms - os::wall_ms()) + took / 2;
 }
 
-/// Asks one server for the time, twice: the first answer may wait while we connect to another one.
-class TimeTalk : public Talk {
+std::string scratch_channel(const Options& options) {
+  return redis::wake_channel(scratch_key(options)) + "check";
+}
+
+redis::Command try_commands(const Options& options) {
+  const LockKey key = scratch_key(options);
+  return {"EVAL",
+          redis::scripts::kTry,
+          "3",
+          key.get(),
+          redis::fence_key(key),
+          redis::waiters_key(key),
+          scratch_channel(options)};
+}
+
+std::optional<Duration> parse_milliseconds(std::string_view text) {
+  const auto ms = whole_number<std::uint32_t>(text);
+  return ms ? std::optional(Duration::milliseconds(*ms)) : std::nullopt;
+}
+
+/// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
+/// its clock: the first reply may be delayed while other connections are made.
+class ReplicaTalk : public Talk {
  public:
+  explicit ReplicaTalk(const Options& options) : options_(options) {}
+
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (!replies.empty()) ahead = ahead_by(replies.front(), took);
-    return questions_-- > 0 ? redis::Query::Batch{{"TIME"}} : redis::Query::Batch();
+    if (replies.empty()) return {try_commands(options_)};
+    const Reply& reply = replies.front();
+    if (std::exchange(tried_, true)) {
+      ahead = ahead_by(reply, took);
+      return {};
+    }
+    check_error(reply.text);
+    for (std::size_t i = 1; i + 1 < reply.elements.size(); i += 2) {
+      if (is_required(reply.elements[i].text)) check_error(reply.elements[i + 1].text);
+    }
+    return {{"TIME"}};
   }
   std::optional<Duration> ahead;
+  std::optional<core::Outcome> denial;
 
  private:
-  int questions_ = 2;
+  void check_error(const std::string& error) {
+    if (redis::is_denied_by_acl(error) || redis::requires_login(error)) {
+      denial = redis::judge_error(error).outcome;
+    }
+  }
+
+  const Options& options_;
+  bool tried_ = false;
 };
 
 /// Asks one server for everything that --check wants to know.
@@ -66,8 +106,8 @@ class CheckTalk : public Talk {
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
     const std::size_t step = step_++;
-    const std::string channel = redis::wake_channel(scratch_key(options_)) + "check";
-    if (step == 0) return first_batch(channel);
+    const std::string channel = scratch_channel(options_);
+    if (step == 0) return first_batch();
     if (step == 1) {
       note_first(replies);
       facts.is_odd = facts.failures.count("eval") == 0 && facts.tried &&
@@ -87,6 +127,7 @@ class CheckTalk : public Talk {
 
   ServerFacts facts;
   std::vector<redis::Endpoint> replicas;
+  std::optional<Duration> cluster_node_timeout;
 
  private:
   /// Each by address, port and more.
@@ -110,17 +151,16 @@ class CheckTalk : public Talk {
     return command;
   }
 
-  redis::Query::Batch first_batch(const std::string& channel) const {
-    const LockKey key = scratch_key(options_);
+  redis::Query::Batch first_batch() const {
     redis::Query::Batch batch{{"INFO"},
                               {"ROLE"},
                               {"CONFIG", "GET", "save"},
-                              {"EVAL", redis::scripts::kTry, "3", key.get(), redis::fence_key(key),
-                               redis::waiters_key(key), channel},
+                              try_commands(options_),
                               declare_keys(redis::HistoryKey::none),
                               declare_keys(redis::HistoryKey::standard),
                               declare_keys(redis::HistoryKey::tagged)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
+    if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
     if (options_.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
     // A sample shows whose keys they are. It comes last: KeyDB does not answer what follows a SCAN.
     batch.push_back({"SCAN", "0", "COUNT", "1000"});
@@ -139,6 +179,9 @@ class CheckTalk : public Talk {
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
     if (in_cluster_) note_failure("cluster", replies[7]);
+    if (in_cluster_ && replies[8].elements.size() == 2) {
+      cluster_node_timeout = parse_milliseconds(replies[8].elements[1].text);
+    }
     if (options_.wait_replicas > 0) note_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
     if (!replies[1].elements.empty()) facts.role = redis::printable(replies[1].elements[0].text);
@@ -171,12 +214,6 @@ class CheckTalk : public Talk {
   std::size_t step_ = 0;
 };
 
-struct Examined {
-  std::string server;
-  std::string summary = {};
-  std::vector<Finding> findings = {};
-};
-
 bool is_local(const redis::Url& url) {
   return std::all_of(url.endpoints.begin(), url.endpoints.end(), [](const redis::Endpoint& one) {
     return !one.socket_path.empty() || one.host == "localhost" || one.host == "::1" ||
@@ -194,22 +231,24 @@ void note_missing_password(Visit& visit) {
   visit.failure = redis::judge_error(refusal->second).outcome;
 }
 
-/// Asks the replicas of a master for the time; leaves out those that cannot be reached from here.
-void compare_clocks(const Options& options, const Visit& visit, Survey& survey) {
+/// Adds the permissions and clocks of its replicas to the facts about a master.
+void check_replicas(const Options& options, const Visit& visit, Survey& survey) {
   auto* const talk = visit.talk_as<CheckTalk>();
-  if (talk == nullptr || visit.failure || !talk->facts.ahead) return;
-  std::vector<redis::Url> servers;
-  for (const redis::Endpoint& replica : talk->replicas) {
-    servers.push_back(options.servers[visit.deployment]);
-    servers.back().kind = redis::Url::Kind::server;
-    servers.back().endpoints = {replica};
-    servers.back().db = 0;
-  }
-  for (const Visit& replica :
-       survey.ask(servers, Scope::one, [](std::size_t) { return std::make_unique<TimeTalk>(); })) {
-    const auto* const time = replica.talk_as<TimeTalk>();
-    if (replica.failure || time == nullptr || !time->ahead) continue;
-    talk->facts.replicas_ahead.emplace_back(replica.server, *time->ahead - *talk->facts.ahead);
+  if (talk == nullptr || visit.failure) return;
+  ServerFacts& facts = talk->facts;
+  // Behind one fixed name, clients never connect to the addresses of the replicas.
+  const bool direct = options.servers[visit.deployment].kind != redis::Url::Kind::server;
+  const auto make_talk = [&options](std::size_t) { return std::make_unique<ReplicaTalk>(options); };
+  for (const Visit& replica : survey.ask_nodes(visit.deployment, talk->replicas, make_talk)) {
+    const ReplicaTalk& result = *replica.talk_as<ReplicaTalk>();
+    if (result.denial) {
+      facts.unusable_replicas.emplace_back(replica.server, *result.denial);
+    } else if (replica.failure && (direct || redis::requires_login(replica.failure->reason))) {
+      facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
+    }
+    if (result.ahead && facts.ahead) {
+      facts.replicas_ahead.emplace_back(replica.server, *result.ahead - *facts.ahead);
+    }
   }
 }
 
@@ -227,16 +266,20 @@ Examined examine(const Options& options, const Visit& visit) {
   facts.is_local = is_local(options.servers[visit.deployment]);
   one.summary = summary_of(facts);
   one.findings = findings_of(facts, options, os::wall_ms() / 1000);
+  if (facts.in_cluster && (!talk->replicas.empty() || facts.role.empty())) {
+    one.findings.push_back(check_cluster_failover(talk->cluster_node_timeout, options.timing));
+  }
   return one;
 }
 
-Examined examine_sentinel(const Visit& visit) {
+Examined examine_sentinel(const Options& options, const Visit& visit) {
   Examined one{.server = visit.server, .summary = "Sentinel"};
   if (visit.failure) {
     one.findings.push_back({Tone::doubtful, "reachable", visit.failure->reason});
     return one;
   }
-  const Reply& answer = visit.talk_as<OneQuestion>()->replies.front();
+  const std::vector<Reply>& replies = visit.talk_as<OneQuestion>()->replies;
+  const Reply& answer = replies.front();
   if (answer.elements.size() != 2) {
     const std::string& words = answer.text;
     one.findings.push_back({Tone::doubtful, "master",
@@ -245,6 +288,8 @@ Examined examine_sentinel(const Visit& visit) {
   } else {
     const std::string master = answer.elements[0].text + ":" + answer.elements[1].text;
     one.findings.push_back({Tone::good, "master", redis::printable(master)});
+    const std::string down_after = redis::master_field(replies.back(), "down-after-milliseconds");
+    one.findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), options.timing));
   }
   return one;
 }
@@ -269,63 +314,6 @@ std::vector<Finding> examine_list(const Options& options, const std::vector<Visi
   return findings;
 }
 
-// --- showing it
-
-constexpr std::array kWords = {"OK", "WARN", "FAIL"};
-
-std::string text_of(const std::vector<Finding>& findings) {
-  const bool coloured = shows_colours();
-  std::string text;
-  for (const Finding& finding : findings) {
-    const char* const word = kWords[static_cast<std::size_t>(finding.tone)];
-    const std::string first = fmt::format("  {:<4}  {:<11}  ", word, finding.about);
-    std::string lines = wrap(first, finding.text);
-    lines.replace(2, std::string_view(word).size(), paint(word, finding.tone, coloured));
-    text += lines;
-  }
-  return text;
-}
-
-std::string json_of(const std::vector<Finding>& findings) {
-  std::vector<std::string> all;
-  all.reserve(findings.size());
-  for (const Finding& finding : findings) {
-    all.push_back(JsonObject()
-                      .text("grade", kWords[static_cast<std::size_t>(finding.tone)])
-                      .text("about", finding.about)
-                      .text("text", finding.text)
-                      .done());
-  }
-  return json_array(all);
-}
-
-std::string json_of(const Examined& one) {
-  return JsonObject()
-      .text("server", one.server)
-      .text("summary", one.summary)
-      .json("findings", json_of(one.findings))
-      .done();
-}
-
-void show(const Options& options, const std::vector<Examined>& servers,
-          const std::vector<Finding>& list) {
-  std::string text;
-  if (options.json) {
-    std::vector<std::string> all;
-    all.reserve(servers.size());
-    for (const Examined& one : servers) all.push_back(json_of(one));
-    text =
-        JsonObject().json("servers", json_array(all)).json("findings", json_of(list)).done() + '\n';
-  } else {
-    for (const Examined& one : servers) {
-      text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
-      text += text_of(one.findings);
-    }
-    if (!list.empty()) text += "all together\n" + text_of(list);
-  }
-  std::fwrite(text.data(), 1, text.size(), stdout);
-}
-
 bool has_bad(const std::vector<Finding>& findings) {
   return std::any_of(findings.begin(), findings.end(),
                      [](const Finding& finding) { return finding.tone == Tone::bad; });
@@ -340,16 +328,17 @@ int check_servers(const Options& options, Survey& survey, Log& log) {
   for (Visit& visit : visits) note_missing_password(visit);
   const std::vector<Visit> sentinels =
       survey.ask(Scope::sentinels, [&options](std::size_t deployment) {
-        return std::make_unique<OneQuestion>(
-            redis::Query::Batch{redis::master_address_request(options.servers[deployment])});
+        const redis::Url& url = options.servers[deployment];
+        return std::make_unique<OneQuestion>(redis::Query::Batch{redis::master_address_request(url),
+                                                                 redis::master_state_request(url)});
       });
   std::vector<Examined> servers;
   servers.reserve(visits.size() + sentinels.size());
-  for (const Visit& visit : visits) compare_clocks(options, visit, survey);
+  for (const Visit& visit : visits) check_replicas(options, visit, survey);
   for (const Visit& visit : visits) servers.push_back(examine(options, visit));
-  for (const Visit& visit : sentinels) servers.push_back(examine_sentinel(visit));
+  for (const Visit& visit : sentinels) servers.push_back(examine_sentinel(options, visit));
   const std::vector<Finding> list = examine_list(options, visits);
-  show(options, servers, list);
+  print_findings(options, servers, list);
   std::vector<bool> reached(options.servers.size(), false);
   for (const Visit& visit : visits) {
     if (!visit.failure) reached[visit.deployment] = true;

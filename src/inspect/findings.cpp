@@ -63,6 +63,7 @@ class Examination {
           "(+info), or look yourself");
     }
     look_at_clock();
+    check_replica_access();
     look_at_clocks_of_replicas();
     look_at_distance();
     look_at_certificate();
@@ -141,7 +142,9 @@ class Examination {
     }
     bool comfortable = true;
     for (const Comfort& comfort : kComforts) comfortable = look_at(comfort) && comfortable;
-    if (missing.empty() && comfortable) add(Tone::good, "rights", "complete");
+    if (!missing.empty() || !comfortable) return;
+    add(Tone::good, "rights",
+        facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
   }
 
   void check_keys() {
@@ -237,6 +240,18 @@ class Examination {
     }
   }
 
+  void check_replica_access() {
+    for (const auto& [replica, failure] : facts_.unusable_replicas) {
+      const char* const remedy = failure.answer == core::Answer::refused
+                                     ? "ACLs are not replicated, so set up the user, password and "
+                                       "certificates on every node"
+                                     : "make it reachable from this host";
+      add(Tone::doubtful, "replica",
+          fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
+                      without_full_stop(failure.reason), remedy));
+    }
+  }
+
   /// Master and replicas expire a key at the same time of day, each by its own clock.
   void look_at_clocks_of_replicas() {
     for (const auto& [replica, ahead] : facts_.replicas_ahead) {
@@ -288,6 +303,10 @@ class Examination {
 };
 
 }  // namespace
+
+bool is_required(std::string_view command) {
+  return std::ranges::find(kNeeded, command) != std::end(kNeeded);
+}
 
 std::vector<Finding> findings_of(const ServerFacts& facts, const Options& options,
                                  std::int64_t now) {

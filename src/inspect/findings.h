@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/time.h"
@@ -44,6 +45,8 @@ struct ServerFacts {
   std::optional<Duration> ahead;
   /// Its replicas, and how far their clocks are ahead of its own.
   std::vector<std::pair<std::string, Duration>> replicas_ahead;
+  /// The replicas that could not be used after a failover, and why.
+  std::vector<std::pair<std::string, core::Outcome>> unusable_replicas;
   std::vector<Duration> round_trips;
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_ends;
@@ -56,6 +59,9 @@ struct Finding {
   /// What was found and, if it is not good, what to do about it.
   std::string text;
 };
+
+/// Whether no lock can be held without this command, which is in lower case.
+bool is_required(std::string_view command);
 
 /// `now`: seconds since the epoch.
 std::vector<Finding> findings_of(const ServerFacts& facts, const Options& options,

@@ -42,8 +42,7 @@ class Survey::Deployment {
 
   void start() {
     if (scope_ == Scope::sentinels) {
-      if (url_.kind != redis::Url::Kind::sentinel) return;
-      for (const redis::Endpoint& sentinel : url_.endpoints) visit(sentinel);
+      if (url_.kind == redis::Url::Kind::sentinel) start_at(url_.endpoints);
       return;
     }
     switch (url_.kind) {
@@ -55,6 +54,10 @@ class Survey::Deployment {
         seeds_.assign(url_.endpoints.begin(), url_.endpoints.end());
         return try_seed();
     }
+  }
+
+  void start_at(const std::vector<redis::Endpoint>& nodes) {
+    for (const redis::Endpoint& node : nodes) visit(node);
   }
 
   bool over() const { return queries_ == 0 && !sentinels_.asking(); }
@@ -188,16 +191,11 @@ Survey::Survey(const Options& options, redis::Tls* tls, const os::InheritedSigna
 Survey::~Survey() = default;
 
 std::vector<Visit> Survey::ask(Scope scope, const MakeTalk& make_talk) {
-  return ask(options_.servers, scope, make_talk);
-}
-
-std::vector<Visit> Survey::ask(const std::vector<redis::Url>& servers, Scope scope,
-                               const MakeTalk& make_talk) {
-  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = tls_};
+  const std::vector<redis::Url>& servers = options_.servers;
   std::vector<std::unique_ptr<Deployment>> deployments;
   for (std::size_t i = 0; i < servers.size(); ++i) {
     deployments.push_back(
-        std::make_unique<Deployment>(options_, servers[i], outside, i, scope, make_talk));
+        std::make_unique<Deployment>(options_, servers[i], outside(), i, scope, make_talk));
     deployments.back()->start();
   }
   const auto is_over = [](const auto& one) { return one->over(); };
@@ -206,6 +204,19 @@ std::vector<Visit> Survey::ask(const std::vector<redis::Url>& servers, Scope sco
   }
   std::vector<Visit> visits;
   for (const auto& one : deployments) one->add_to(visits);
+  return visits;
+}
+
+std::vector<Visit> Survey::ask_nodes(std::size_t deployment,
+                                     const std::vector<redis::Endpoint>& nodes,
+                                     const MakeTalk& make_talk) {
+  if (nodes.empty()) return {};
+  Deployment one(options_, options_.servers[deployment], outside(), deployment, Scope::masters,
+                 make_talk);
+  one.start_at(nodes);
+  while (!one.over()) loop_.wait_until(TimePoint::never());
+  std::vector<Visit> visits;
+  one.add_to(visits);
   return visits;
 }
 

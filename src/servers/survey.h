@@ -89,12 +89,14 @@ class Survey {
   /// that does not answer takes twice --connect-timeout at most; a cluster's seeds are tried in
   /// turn.
   std::vector<Visit> ask(Scope scope, const MakeTalk& make_talk);
-  /// The same for these servers; the credentials are in their URLs and the options.
-  std::vector<Visit> ask(const std::vector<redis::Url>& servers, Scope scope,
-                         const MakeTalk& make_talk);
+  /// The same for exactly these nodes of one deployment, without following redirections.
+  std::vector<Visit> ask_nodes(std::size_t deployment, const std::vector<redis::Endpoint>& nodes,
+                               const MakeTalk& make_talk);
 
  private:
   class Deployment;
+
+  redis::Outside outside() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
 
   const Options& options_;
   os::EventLoop loop_;

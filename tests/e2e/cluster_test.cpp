@@ -253,6 +253,16 @@ TEST_CASE("a database number works in a cluster that has databases, and is an er
   CHECK_ENDING(run(cluster.url(1)), exit_with(0));
 }
 
+TEST_CASE("--check names the ttl that outlasts a failover of the cluster") {
+  Cluster cluster(1, 1);
+  cluster.node(0).command({"CONFIG", "SET", "cluster-node-timeout", "15000"});
+  const Ending ending = redlock({"-r", cluster.url(), "--check", "--json"}).run();
+  CHECK_ENDING(ending, exit_with(0));
+  CHECK(
+      contains(ending.out, "(cluster-node-timeout), which can stop a running job; use --ttl 60s"));
+  CHECK(!contains(ending.out, "a failover to it"));
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -206,6 +206,38 @@ TEST_CASE("whatever ends a run that waits for replicas, no key is left") {
   CHECK(wait_until([&] { return only_records_left(server); }, milliseconds(1'000)));
 }
 
+TEST_CASE("--check names the ttl that outlasts the Sentinels' failover") {
+  SentinelGroup group({.replicas = 1});
+  for (std::size_t i = 0; i < 3; ++i) {
+    group.sentinel(i).command(
+        {"SENTINEL", "SET", SentinelGroup::kName, "down-after-milliseconds", "30000"});
+  }
+  const auto check = [&](const char* ttl) {
+    return redlock({"-r", group.url(), "--ttl", ttl, "--check", "--json"}).run().out;
+  };
+  CHECK(contains(check("30s"), "33s (down-after-milliseconds), which can stop a running job"));
+  CHECK(contains(check("65s"), "use --ttl 70s"));
+  CHECK(contains(check("70s"), "the lease outlasts it"));
+}
+
+TEST_CASE("--check warns of a replica on which the user or a permission is missing") {
+  SentinelGroup group({.replicas = 1});
+  const std::vector<std::string> user{"ACL",     "SETUSER",  "cron",  "on",   ">pw",
+                                      "~lock:*", "~{lock:*", "+eval", "+get", "+set",
+                                      "+pttl",   "+pexpire", "+del",  "+role"};
+  const auto warns = [&] {
+    const Ending ending = redlock({"-r", group.url("cron:pw"), "--check", "--json"}).run();
+    CHECK_ENDING(ending, exit_with(0));
+    return contains(ending.out, "ACLs are not replicated");
+  };
+  group.server(0).command(user);
+  CHECK(warns());
+  group.server(1).command(user);
+  CHECK(!warns());
+  group.server(1).command({"ACL", "SETUSER", "cron", "-pexpire"});
+  CHECK(warns());
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -1,0 +1,72 @@
+#include "inspect/check_report.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <cstdio>
+#include <string_view>
+
+#include "base/json.h"
+#include "messages/table.h"
+
+namespace redlock::app {
+namespace {
+
+constexpr std::array kWords = {"OK", "WARN", "FAIL"};
+
+std::string text_of(const std::vector<Finding>& findings) {
+  const bool coloured = shows_colours();
+  std::string text;
+  for (const Finding& finding : findings) {
+    const char* const word = kWords[static_cast<std::size_t>(finding.tone)];
+    const std::string first = fmt::format("  {:<4}  {:<11}  ", word, finding.about);
+    std::string lines = wrap(first, finding.text);
+    lines.replace(2, std::string_view(word).size(), paint(word, finding.tone, coloured));
+    text += lines;
+  }
+  return text;
+}
+
+std::string json_of(const std::vector<Finding>& findings) {
+  std::vector<std::string> all;
+  all.reserve(findings.size());
+  for (const Finding& finding : findings) {
+    all.push_back(JsonObject()
+                      .text("grade", kWords[static_cast<std::size_t>(finding.tone)])
+                      .text("about", finding.about)
+                      .text("text", finding.text)
+                      .done());
+  }
+  return json_array(all);
+}
+
+std::string json_of(const Examined& one) {
+  return JsonObject()
+      .text("server", one.server)
+      .text("summary", one.summary)
+      .json("findings", json_of(one.findings))
+      .done();
+}
+
+}  // namespace
+
+void print_findings(const Options& options, const std::vector<Examined>& servers,
+                    const std::vector<Finding>& list) {
+  std::string text;
+  if (options.json) {
+    std::vector<std::string> all;
+    all.reserve(servers.size());
+    for (const Examined& one : servers) all.push_back(json_of(one));
+    text =
+        JsonObject().json("servers", json_array(all)).json("findings", json_of(list)).done() + '\n';
+  } else {
+    for (const Examined& one : servers) {
+      text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
+      text += text_of(one.findings);
+    }
+    if (!list.empty()) text += "all together\n" + text_of(list);
+  }
+  std::fwrite(text.data(), 1, text.size(), stdout);
+}
+
+}  // namespace redlock::app

@@ -1,0 +1,23 @@
+// The output of --check, as text or JSON.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cli/options.h"
+#include "inspect/findings.h"
+
+namespace redlock::app {
+
+/// The findings about one server.
+struct Examined {
+  std::string server;
+  std::string summary = {};
+  std::vector<Finding> findings = {};
+};
+
+/// Writes to stdout. `list`: the findings about the list of servers as a whole.
+void print_findings(const Options& options, const std::vector<Examined>& servers,
+                    const std::vector<Finding>& list);
+
+}  // namespace redlock::app
