@@ -26,8 +26,15 @@ struct ErrorRow {
   bool transient = false;   ///< as in core::Outcome
 };
 
-constexpr ErrorRow transient_row(std::string_view text, Where where = Where::start) {
-  return {text, where, Answer::failed, FollowUp::none, "", false, true};
+constexpr ErrorRow transient_row(std::string_view text, Where where = Where::start,
+                                 FollowUp follow_up = FollowUp::none,
+                                 std::string_view remedy = "") {
+  return {.text = text,
+          .where = where,
+          .answer = Answer::failed,
+          .follow_up = follow_up,
+          .remedy = remedy,
+          .transient = true};
 }
 
 constexpr std::string_view kClusterRemedy =
@@ -61,8 +68,8 @@ constexpr std::array kErrors = {
     ErrorRow{"OOM", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
     ErrorRow{"ERR Out of memory", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
     ErrorRow{"NOSCRIPT", Where::start, Answer::failed, FollowUp::none, ""},
-    ErrorRow{"READONLY", Where::start, Answer::failed, FollowUp::reconnect, kReplicaRemedy},
-    ErrorRow{"REDIRECT", Where::start, Answer::failed, FollowUp::reconnect, ""},
+    transient_row("READONLY", Where::start, FollowUp::reconnect, kReplicaRemedy),
+    transient_row("REDIRECT", Where::start, FollowUp::reconnect),
     ErrorRow{"MOVED", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
     ErrorRow{"ASK", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
     ErrorRow{"CROSSSLOT", Where::start, Answer::misconfigured, FollowUp::none, kCrossSlotRemedy},

@@ -103,6 +103,16 @@ TEST_CASE("a server that is loading is waited for, also with --wait-replicas") {
   CHECK_ENDING(replicated.wait(), exit_with(0));
 }
 
+TEST_CASE("a replica that is about to be promoted is waited for") {
+  const ReservedPort dead_master;
+  RedisServer server;
+  server.command({"REPLICAOF", "127.0.0.1", std::to_string(dead_master.number())});
+  Run run = redlock(server, {"job", "true"}).start();
+  pace(milliseconds(2'000));
+  server.command({"REPLICAOF", "NO", "ONE"});
+  CHECK_ENDING(run.wait(), exit_with(0));
+}
+
 TEST_CASE("three distant sites, each with a host and a server, miss no run") {
   Quorum servers(3);
   std::deque<Proxy> remote;

@@ -158,7 +158,8 @@ TEST_CASE("a replica does not vote, and the line says so and what to do") {
   REQUIRE(
       wait_until([&replica] { return replica.info("replication", "master_link_status") == "up"; }));
   quorum[1].kill9();
-  const Ending ending = refused({quorum[0].url(), quorum[1].url(), replica.url()}, kFreshVotes, 69);
+  const Ending ending = refused({quorum[0].url(), quorum[1].url(), replica.url()},
+                                {"--min-uptime", "0", "--connect-timeout", "1s"}, 69);
   CHECK(contains(ending.err, replica.name()));
   CHECK(contains(ending.err, "replica"));
   CHECK(contains(ending.err, "master"));

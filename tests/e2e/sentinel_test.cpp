@@ -157,7 +157,7 @@ TEST_CASE("--wait-replicas: enough of them have the lock, or it is given back") 
     CHECK(contains(ending.err, "only 2 of 3 replicas"));
     CHECK(only_records_left(group.server(0)));
   }
-  const Ending replica = job(group.server(1).url(), {}, {}).run();
+  const Ending replica = job(group.server(1).url(), {"--connect-timeout", "1s"}, {}).run();
   CHECK_ENDING(replica, exit_with(69));
   CHECK(contains(replica.err, "give the address of its master"));
 }

@@ -188,7 +188,7 @@ TEST_CASE("a read-only replica is 69 and the reason is named") {
   RedisServer replica({{"--replicaof", "127.0.0.1 " + std::to_string(master.port())}, "", 0});
   REQUIRE(
       wait_until([&replica] { return replica.info("replication", "master_link_status") == "up"; }));
-  const Refused refused(redlock(replica, {}), 69);
+  const Refused refused(redlock(replica, {"--connect-timeout", "1s"}), 69);
   CHECK(contains(refused.ending.err, "replica"));
   CHECK(master.keys().empty());
 }
