@@ -21,6 +21,13 @@ void Query::start(Duration limit, bool allows_stale) {
   session_->start(asked_ + limit, allows_stale);
 }
 
+void Query::limit_to(Duration limit) {
+  if (!session_ || limit >= limit_) return;
+  limit_ = limit;
+  session_->limit_to(asked_ + limit);
+  if (!batch_.empty()) alarm_.set(asked_ + limit);
+}
+
 std::string Query::pending() const {
   return session_ ? session_->pending() : "no answer";
 }

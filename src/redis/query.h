@@ -33,6 +33,8 @@ class Query {
   /// `limit`: for becoming ready, and again for each batch.
   /// `allows_stale`: as for Session::start().
   void start(Duration limit, bool allows_stale = false);
+  /// Lowers the limit of start(), also for the current step.
+  void limit_to(Duration limit);
   /// What it is waiting for, as the text of a timeout.
   std::string pending() const;
   /// Why it ended early, if it did.

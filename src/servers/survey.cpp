@@ -5,6 +5,7 @@
 #include <functional>
 #include <utility>
 
+#include "core/validity.h"
 #include "redis/cluster.h"
 #include "redis/printable.h"
 #include "redis/sentinel.h"
@@ -62,6 +63,17 @@ class Survey::Deployment {
 
   bool over() const { return queries_ == 0 && !sentinels_.asking(); }
 
+  bool succeeded() const {
+    const auto failed = [](const Talking& one) { return one.query->failure().has_value(); };
+    return over() && !talks_.empty() && std::ranges::none_of(talks_, failed);
+  }
+
+  void limit_to(Duration limit) {
+    limit_ = std::min(limit_, limit);
+    if (guide_) guide_->limit_to(limit_);
+    for (Talking& one : talks_) one.query->limit_to(limit_);
+  }
+
   void add_to(std::vector<Visit>& visits) {
     if (talks_.empty() && scope_ != Scope::sentinels) {
       visits.push_back({.deployment = index_, .server = url_.display(), .failure = failure_});
@@ -108,9 +120,9 @@ class Survey::Deployment {
         return redis::Query::Batch();
       }
       if (scope_ == Scope::one && redirect) {
-        redis::Reply odd = replies.front();
+        redis::Reply odd{.kind = redis::Reply::Kind::error};
         odd.text = "ERR the nodes of the cluster do not agree on where the key belongs";
-        return talks_[at].talk->next({odd}, took);
+        return talks_[at].talk->next(std::vector(replies.size(), odd), took);
       }
       return talks_[at].talk->next(replies, took);
     };
@@ -147,7 +159,8 @@ class Survey::Deployment {
       return redis::Query::Batch();
     };
     guide_ = ask(seed, next, [this] { follow_guide(); });
-    guide_->start(limit_);
+    guide_->start(seeds_.empty() ? limit_
+                                 : std::min(limit_, options_.timing.initial_connect_limit()));
   }
 
   void follow_guide() {
@@ -166,7 +179,7 @@ class Survey::Deployment {
 
   const Options& options_;
   const redis::Url& url_;
-  const Duration limit_;
+  Duration limit_;
   const redis::Outside outside_;
   const std::size_t index_;
   const Scope scope_;
@@ -199,8 +212,14 @@ std::vector<Visit> Survey::ask(Scope scope, const MakeTalk& make_talk) {
     deployments.back()->start();
   }
   const auto is_over = [](const auto& one) { return one->over(); };
+  const TimePoint began = os::EventLoop::now();
   while (!std::all_of(deployments.begin(), deployments.end(), is_over)) {
     loop_.wait_until(TimePoint::never());
+    const auto answered = std::ranges::count_if(deployments, &Deployment::succeeded);
+    if (static_cast<std::size_t>(answered) < core::quorum_of(servers.size())) continue;
+    // A quorum is enough for a result, so a silent minority does not get the whole budget.
+    const Duration limit = os::EventLoop::now() - began + options_.timing.connect_limit();
+    for (const auto& one : deployments) one->limit_to(limit);
   }
   std::vector<Visit> visits;
   for (const auto& one : deployments) one->add_to(visits);

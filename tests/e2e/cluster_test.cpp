@@ -219,6 +219,9 @@ TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
     touch(dir.file("go"));
     CHECK_ENDING(run.wait(), exit_with(0));
     CHECK(run.err() == "");
+    // Meanwhile a monitor may get "unknown", but not "no success".
+    CHECK(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run().how !=
+          exit_with(1));
     for (const std::string& rest : cluster.owner(key).keys()) {
       if (contains(rest, key)) cluster.move_key(rest, target);
     }
