@@ -54,13 +54,15 @@ void Node::confirm_master(const Sentinels::Found& found) {
     return give_up(transient("the Sentinels call " + found.masters.front().display() +
                              " the master now, not " + here.display()));
   }
-  if (found.superseded) {
-    return give_up(transient("a failover of " + here.display() + " is in progress"));
-  }
   report_unconfirmed();
 }
 
 void Node::on_found(const Sentinels::Found& found) {
+  // A lock or a release on that master would be lost.
+  if (found.superseded) {
+    return give_up(
+        transient("a failover of " + found.masters.front().display() + " is in progress"));
+  }
   if (state_ == State::ready) return confirm_master(found);
   if (found.masters.empty()) return give_up(found.failure);
   if (!found.agreed && wants_new_lock()) {

@@ -12,6 +12,8 @@ namespace {
 
 /// How long the other Sentinels are waited for, once one has named a master.
 constexpr Duration kPatience = Duration::milliseconds(200);
+/// After a majority has agreed, they get the time that this took, and at least this.
+constexpr Duration kMinPatience = Duration::milliseconds(20);
 
 std::optional<Endpoint> master_in(const Reply& reply) {
   if (reply.kind != Reply::Kind::array || reply.elements.size() != 2) return std::nullopt;
@@ -62,8 +64,9 @@ Sentinels::~Sentinels() = default;
 void Sentinels::start(Duration limit, Need need) {
   stop();
   need_ = need;
+  started_at_ = os::EventLoop::now();
   Query::Batch batch{master_address_request(url_)};
-  if (need == Need::all) batch.insert(batch.begin(), master_state_request(url_));
+  if (need != Need::any) batch.insert(batch.begin(), master_state_request(url_));
   for (const Endpoint& sentinel : url_.endpoints) {
     inquiries_.push_back(std::make_unique<Inquiry>());
     Inquiry& one = *inquiries_.back();
@@ -170,9 +173,11 @@ void Sentinels::judge() {
   const Found all = found();
   const bool all_over = std::all_of(inquiries_.begin(), inquiries_.end(),
                                     [](const auto& inquiry) { return inquiry->over; });
-  if ((all.agreed && need_ != Need::all) || all_over) return finish();
-  const bool first = !all.masters.empty() && !patience_.is_set();
-  if (first && need_ != Need::majority) patience_.set(os::EventLoop::now() + kPatience);
+  if ((all.agreed && need_ == Need::any) || all_over) return finish();
+  if (all.masters.empty() || patience_.is_set()) return;
+  const TimePoint now = os::EventLoop::now();
+  if (need_ != Need::majority) return patience_.set(now + kPatience);
+  if (all.agreed) patience_.set(now + std::clamp(now - started_at_, kMinPatience, kPatience));
 }
 
 void Sentinels::finish() {

@@ -42,7 +42,7 @@ class Sentinels {
   /// Which replies are waited for.
   enum class Need {
     any,       ///< the others get a moment after the first, unless a majority agrees
-    majority,  ///< a majority that agrees, or all
+    majority,  ///< a majority that agrees and then briefly the others, or all
     all,       ///< the others always get a moment, because only its leader knows of a new failover
   };
   struct Found {
@@ -50,7 +50,7 @@ class Sentinels {
     std::vector<Endpoint> masters = {};
     /// A majority of all Sentinels names the first one.
     bool agreed = false;
-    /// Need::all: some Sentinel is replacing the first one, or has replaced it.
+    /// Some Sentinel is replacing the first one, or has replaced it. Not read for Need::any.
     bool superseded = false;
     core::Outcome failure = {};
   };
@@ -77,7 +77,7 @@ class Sentinels {
     std::unique_ptr<Query> query;
     bool over = false;
     std::optional<Endpoint> master = {};
-    /// Need::all: the version of its configuration, and whether it is promoting a replica.
+    /// The version of its configuration, and whether it is promoting a replica.
     std::uint64_t epoch = 0;
     bool promotes = false;
     /// Why it has not named one.
@@ -96,6 +96,7 @@ class Sentinels {
   const SentinelLogin login_;
   const Done done_;
   Need need_ = Need::any;
+  TimePoint started_at_;
   /// Set when the first Sentinel has named a master: how long the others are waited for.
   os::Alarm patience_;
   std::vector<std::unique_ptr<Inquiry>> inquiries_;

@@ -61,7 +61,7 @@ TEST_CASE("a silent Sentinel costs nothing while a majority of them answers") {
   const test::Stopwatch watch;
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
   CHECK(watch.elapsed() < test::milliseconds(5'000));
-  CHECK(good.commands()[0] ==
+  CHECK(good.commands().back() ==
         std::vector<std::string>{"SENTINEL", "get-master-addr-by-name", "main"});
   CHECK(master.commands()[0] == std::vector<std::string>{"AUTH", "pw"});
 }
@@ -147,7 +147,8 @@ TEST_CASE("a master that was away while we connected is not believed to be one s
   });
   FakeRedis next(server("master"));
   std::atomic<int> questions = 0;
-  FakeRedis sentinel([&](const FakeRedis::Command&) {
+  FakeRedis sentinel([&](const FakeRedis::Command& command) {
+    if (command[1] == "master") return Reaction{resp::array({})};
     return Reaction{address_of(questions++ == 0 ? old : next)};
   });
   NodeDriver driver(url_of({&sentinel}));
@@ -219,6 +220,19 @@ TEST_CASE("answers that are none of a Sentinel's end in an outcome") {
     CHECK(outcome.reason.find("Sentinel 127.0.0.1:") != std::string::npos);
     CHECK(outcome.reason.find("pw") == std::string::npos);
   }
+}
+
+TEST_CASE("no lock is taken on a master whose replica is being promoted") {
+  FakeRedis master(server("master"));
+  FakeRedis sentinel([&](const FakeRedis::Command& command) {
+    if (command[1] != "master") return Reaction{address_of(master)};
+    return Reaction{resp::array({resp::bulk("failover-state"), resp::bulk("wait_promotion")})};
+  });
+  NodeDriver driver(url_of({&sentinel}));
+  const Outcome outcome = driver.outcome(driver.acquire());
+  CHECK(outcome.answer == Answer::unknown);
+  CHECK(outcome.transient);
+  CHECK(master.connections() == 0);
 }
 
 }  // namespace
