@@ -186,8 +186,9 @@ struct NodeReport {
   bool finished = false;
   bool transient = false;
   std::string reason;
-  /// `reason` of the previous attempt.
+  /// `reason` and `holder` of the previous attempt.
   std::string previous_reason;
+  std::string previous_holder;
   /// How long its last reply to an acquire took: on the wire, and including the time to connect.
   Duration round_trip;
   Duration latency;
@@ -328,6 +329,7 @@ class Lease {
   std::size_t held_by_one() const;
   bool is_held() const;
   bool is_blocked_by_finished_run() const;
+  bool may_be_held_out_of_reach() const;
   std::size_t holding() const;
   TimePoint acquiring_wakeup() const;
 

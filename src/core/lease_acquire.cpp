@@ -97,6 +97,7 @@ void Lease::ask_acquire(std::size_t index) {
   node.report.round_trip = previous.round_trip;
   node.report.latency = previous.latency;
   node.report.previous_reason = std::move(previous.reason);
+  node.report.previous_holder = std::move(previous.holder);
   send(index, RequestKind::acquire, attempt_);
 }
 
@@ -173,7 +174,9 @@ void Lease::judge_attempt() {
   if (config_.lines && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
   if (why == Refusal::unavailable && holding() + held >= quorum()) {
-    if (is_blocked_by_finished_run()) return fail_attempt(Refusal::contended, Retry::briefly);
+    if (is_blocked_by_finished_run() || may_be_held_out_of_reach()) {
+      return fail_attempt(Refusal::contended, Retry::briefly);
+    }
     why = Refusal::split;
   }
   fail_attempt(why, retry_for(why));
@@ -251,6 +254,21 @@ bool Lease::is_blocked_by_finished_run() const {
   return std::ranges::all_of(nodes_, [](const NodeState& node) {
     return !node.answered || node.report.answer != Answer::held || node.report.finished;
   });
+}
+
+/// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
+/// stays the same, whereas that of a contender changes with each attempt.
+bool Lease::may_be_held_out_of_reach() const {
+  std::size_t unknown = 0;
+  for (const NodeState& node : nodes_) {
+    const NodeReport& report = node.report;
+    if (node.answered && report.answer == Answer::held) {
+      if (report.holder.empty() || report.holder != report.previous_holder) return false;
+    } else if (!node.holds) {
+      ++unknown;
+    }
+  }
+  return held_by_one() + unknown >= quorum();
 }
 
 /// The job may start when a quorum of the servers that hold our key have a counter of at least the

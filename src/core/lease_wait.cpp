@@ -50,8 +50,8 @@ void Lease::finish_clearing() {
   const bool final = last_refusal_ == Refusal::denied || last_refusal_ == Refusal::misconfigured;
   const bool waiting = config_.wait > Duration();
   // Another slot was reported free a moment ago. Trying that one decides: the lock may be ours, or
-  // its error is the reason.
-  const bool at_once = (sees_free_slot() && !is_hurried()) || skips_pause_;
+  // its error is the reason. After a split vote, all contenders would move to it in step.
+  const bool at_once = (sees_free_slot() && !is_hurried() && !breaks_tie()) || skips_pause_;
   const bool try_again = now_ < give_up_at_ && (waiting || (!seen_held_ && !retry_by_.is_never()));
   if (!final && try_again) return at_once ? begin_attempt() : begin_pause();
   const bool in_line =

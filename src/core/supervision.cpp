@@ -220,8 +220,8 @@ void Supervision::release(Verdict verdict, Duration limit) {
   const TimePoint kept = keep_until();
   if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepLimit;
   // The result is retried for as long as the lease lasts, to get through a restart or a failover.
-  const bool urgent =
-      lost_ || verdict.ending == Ending::interrupted || verdict.ending == Ending::survivors;
+  const bool urgent = lost_ || stop_requested_ || verdict.ending == Ending::interrupted ||
+                      verdict.ending == Ending::survivors;
   if (!urgent) limit = std::max(limit, valid_until_ - now_);
   // Who looks at the history wants to know of a COMMAND that cannot be run, but not of one that a
   // signal forestalled.

@@ -214,6 +214,8 @@ class Supervision {
   bool unlocked_ = false;
   bool lost_ = false;
   bool max_run_reached_ = false;
+  /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
+  bool stop_requested_ = false;
   bool signalled_in_release_ = false;
   bool started_ = false;
   bool guard_killed_ = false;

@@ -137,6 +137,7 @@ void Supervision::pass_on(const SignalArrived& signal) {
   if (signal.number == SIGCONT) return continued_by(signal);
   // What COMMAND sends to us is not bounced back to it.
   if (signal.from_tree) return;
+  if (asks_to_end(signal.number)) stop_requested_ = true;
   if (status_) return pass_on_to_leftovers(signal);
   // Noted even if the kernel gave it to COMMAND as well: the start may still be declined.
   if (!started_ && ends_by_default(signal.number)) asked_to_end_ = signal.number;

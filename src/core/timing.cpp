@@ -20,12 +20,13 @@ Duration Timing::drift() const {
 }
 
 Duration Timing::connect_limit() const {
-  return std::clamp(ttl / 6, Duration::milliseconds(250), Duration::seconds(5));
+  return std::max(std::clamp(ttl / 6, Duration::milliseconds(250), Duration::seconds(5)),
+                  node_timeout);
 }
 
 Duration Timing::initial_connect_limit() const {
   const Duration limit =
-      std::clamp(connect_timeout / 3, Duration::seconds(1), Duration::seconds(30));
+      std::clamp(connect_timeout / 3, Duration::seconds(1), Duration::seconds(5));
   return strict_node_timeout ? std::max(limit, node_timeout * 2) : limit;
 }
 

@@ -191,7 +191,8 @@ std::string Narrator::after_waiting(TimePoint now) const {
 }
 
 Duration Narrator::expires_within(TimePoint now) const {
-  return std::max(options_.timing.ttl, granted_at_ + options_.min_hold - now);
+  return std::max(options_.timing.ttl,
+                  options_.min_hold - (granted_ ? now - granted_at_ : Duration()));
 }
 
 void Narrator::log_ignored_options() {
@@ -273,6 +274,11 @@ void Narrator::log_unavailable(TimePoint now) {
     text = fmt::format("no quorum: {} of {} servers have to grant the lock, but {}; see --check",
                        core::quorum_of(servers_.size()), servers_.size(),
                        reasons_.of_refusal(true, now));
+  }
+  if (servers_.size() == 1 && run_.lease().may_have_key(NodeIndex(0)) && !options_.outer_lease) {
+    text +=
+        fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
+                    format_duration(expires_within(now)));
   }
   log_.error(after_waiting(now) + text);
 }
@@ -432,7 +438,7 @@ void Narrator::tick(TimePoint now) {
   if (slow_release_at_ <= now && !run_.done()) {
     slow_release_at_ = TimePoint::never();
     log_.warning(
-        fmt::format("COMMAND has ended; retrying the release until the lease ends ({}); send INT "
+        fmt::format("COMMAND has ended; retrying the release ({}); send INT "
                     "or TERM twice to exit now",
                     reasons_.of_release()));
   }

@@ -75,7 +75,7 @@ std::string dns_timeout_text(const std::string& host) {
 
 std::string password_timeout_text(Duration waited) {
   return "no password within " + printable(waited) +
-         " (--password-command or --password-file timed out)";
+         " (--password-command or --password-file timed out; see --connect-timeout)";
 }
 
 }  // namespace redlock::redis

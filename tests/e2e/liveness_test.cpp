@@ -60,9 +60,18 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
     const Ending ending = redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
     CHECK_ENDING(ending, exit_with(69));
     CHECK_MESSAGE(contains(ending.err, server.name() + ": no answer"), ending.err);
+    CHECK(contains(ending.err, "may have left a lock"));
     CHECK(ending.elapsed < milliseconds(10'000));
   }
   CHECK_ENDING(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
+}
+
+TEST_CASE("--status does not give a silent minority the whole connect timeout") {
+  Quorum quorum(3);
+  quorum[0].pause();
+  CHECK_ENDING(
+      redlock(quorum, {"--ttl", "3s", "--connect-timeout", "inf", "--status", "job"}).run(),
+      exit_with(0));
 }
 
 TEST_CASE("a refused connection is retried") {

@@ -158,10 +158,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     model::write(text, raise_asked.get());
   }
   const auto& [answer, remaining, holder, holder_id, slots, calls_next, runs, finished, transient,
-               reason, previous_reason, round_trip, latency, silent, uptime_hidden, said, wanting,
-               twin] = report;
+               reason, previous_reason, previous_holder, round_trip, latency, silent, uptime_hidden,
+               said, wanting, twin] = report;
   (void)std::tie(calls_next, runs, previous_reason);
-  RR_ASSERT(!finished && !transient);
+  RR_ASSERT(!finished && !transient && previous_holder.empty());
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {
       const Duration timeout = std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);

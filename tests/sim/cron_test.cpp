@@ -182,6 +182,18 @@ expect b ends with held
 )");
 }
 
+TEST_CASE("a run without a wait does not wait for a holder whose quorum it sees only in part") {
+  STORY(R"(
+nodes 3   ttl 30s   hosts 2
+0s     a is cut off from node 3
+0s     b is cut off from node 1
+0.1s   a runs a job of 8s
+1s     b runs a job of 0.1s, without waiting
+expect b ends with held
+expect b is over by 5s
+)");
+}
+
 TEST_CASE("a lock that was lost is not kept") {
   STORY(R"(
 nodes 1   ttl 3s   hosts 1   min-hold 20s

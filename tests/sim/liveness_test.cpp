@@ -100,6 +100,19 @@ TEST_CASE("distant sites run the job with a short ttl, with a wait, and with fiv
   }
 }
 
+TEST_CASE("distant sites that compete for slots do not collide in step") {
+  for (const int round_trip : {200, 400}) {
+    Plan plan = sites(3, round_trip);
+    plan.slots = 2;
+    for (plan.seed = 1; plan.seed <= 1'000; ++plan.seed) {
+      INFO(round_trip, " ms, seed ", plan.seed);
+      const Report report = start_together(plan, {}, Duration::seconds(plan.seed % 2 == 0 ? 0 : 5));
+      REQUIRE(violation_of(report) == "");
+      REQUIRE(report.counts.jobs > 0);
+    }
+  }
+}
+
 TEST_CASE("the job runs after any outage that ends within the budget") {
   for (std::uint64_t seed = 1; seed <= test::whole_or(10'000U, 2'000U); ++seed) {
     CAPTURE(seed);

@@ -70,7 +70,7 @@ core::Outcome Node::held_by(const Key& key) const {
   outcome.answer = core::Answer::held;
   outcome.remaining = key.expires - local();
   outcome.holder_id = key.run == kStranger ? "a stranger" : "run " + std::to_string(key.run);
-  outcome.holder = outcome.holder_id;
+  outcome.holder = outcome.holder_id + "." + std::to_string(key.attempt.get());
   outcome.calls_next = key.run != kStranger;
   outcome.finished = key.over;
   return outcome;

@@ -1,6 +1,8 @@
 // What a run leaves to the others: a lock that stays taken, or none where there was none.
 #include <doctest/doctest.h>
 
+#include <csignal>
+
 #include "support/supervision_driver.h"
 
 TEST_SUITE_BEGIN("core.keep");
@@ -97,6 +99,13 @@ TEST_CASE("a lock that is held, and a list that is wrong, are no reason to run w
     CHECK(find<Spawn>(effects) == nullptr);
     CHECK(find<Finish>(effects) != nullptr);
   }
+}
+
+TEST_CASE("a release after a stop signal is not retried until the lease ends") {
+  Driver d = running();
+  static_cast<void>(d.step(SignalArrived{.number = SIGTERM}));
+  static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGTERM}}));
+  CHECK(find<GiveBack>(d.step(JobOver{}))->limit == ms(2'000));
 }
 
 }  // namespace
