@@ -92,7 +92,7 @@ TEST_CASE("a new window size is told to COMMAND once, and COMMAND reads it") {
     user.enter("$L $P count $D/signals 28 touch $D/in await $D/go");
     user.waits_for([&] { return exists(user.file("in")); });
     user.terminal().resize(40, 100);
-    user.waits_for([&] { return exists(user.file("signals")); });
+    user.waits_for([&] { return !read_file(user.file("signals")).empty(); });
     CHECK(holds_for(milliseconds(100), [&] { return read_file(user.file("signals")) == "28\n"; }));
     touch(user.file("go"));
     user.sees_prompt(0);
