@@ -32,7 +32,7 @@ target_link_libraries(rr_test_job PUBLIC rr_options)
 file(GLOB support CONFIGURE_DEPENDS support/*.cpp support/*.h)
 list(FILTER support EXCLUDE REGEX "/(machine|runner|beat|escapees|job_log|wait)\\.cpp$")
 add_library(rr_test_support STATIC ${support})
-target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base hiredis doctest::doctest)
+target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base PkgConfig::HIREDIS doctest::doctest)
 target_compile_definitions(rr_test_support
   PUBLIC RR_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   PRIVATE RR_BINARY="$<TARGET_FILE:redlock-run>" RR_PROBE="${CMAKE_CURRENT_BINARY_DIR}/probe")
@@ -58,7 +58,7 @@ function(rr_add_tests tier)
   endforeach()
 endfunction()
 
-rr_add_tests(unit rr_test_support rr_run rr_inspect)
+rr_add_tests(unit rr_test_support rr_cli rr_run rr_inspect)
 # The simulator and its tests link the core alone, which proves that the core needs nothing else.
 file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
 list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
@@ -80,7 +80,7 @@ rr_add_tests(model rr_model)
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
-rr_add_tests(e2e rr_chaos rr_test_support rr_run rr_inspect nlohmann_json::nlohmann_json)
+rr_add_tests(e2e rr_chaos rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
 target_sources(e2e PRIVATE e2e/undertaker.cpp)
 # Put before the C library of a program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
@@ -103,10 +103,10 @@ set_target_properties(shaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY shaky)
 target_compile_definitions(e2e PRIVATE RR_SHAKY="$<TARGET_FILE:shaky>")
 
 # For scripts/fuzz: all that reads text from outside, compiled anew for it.
-set(readers cli/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text redis/printable
+set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
   redis/reply redis/server_info redis/lock_status redis/url)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
-add_executable(fuzz fuzz/fuzz.cpp ${readers})
+add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(fuzz PRIVATE fmt::fmt)
 target_compile_options(fuzz PRIVATE -O1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all)
@@ -128,7 +128,7 @@ foreach(server redis-7 redis-8 valkey-8)
   endforeach()
 endforeach()
 
-add_subdirectory(bench)
+add_subdirectory(bench EXCLUDE_FROM_ALL)
 
 # All that tests consist of. A plain build leaves it out.
 add_custom_target(tests DEPENDS unit sim model e2e)

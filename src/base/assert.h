@@ -1,4 +1,4 @@
-// Assertions for bugs. They stay in release builds: a lock that runs on after a broken invariant
+// Assertions for bugs. They stay in release builds: a lock that continues after a broken invariant
 // is worse than one that stops.
 #pragma once
 
@@ -6,13 +6,21 @@
 
 #include <cstdio>
 
-/// Ends the process with status 70 when CONDITION does not hold. For bugs only, never for input. No
-/// core file is left, since passwords may be in it.
-#define RR_ASSERT(condition)                                                                   \
-  do {                                                                                         \
-    if (!(condition)) {                                                                        \
-      std::fprintf(stderr, "redlock-run: internal error: %s at %s:%d\n", #condition, __FILE__, \
-                   __LINE__);                                                                  \
-      ::_exit(70);                                                                             \
-    }                                                                                          \
+namespace redlock {
+
+/// Exits with status 70. There is no core dump, because it could contain passwords.
+[[noreturn]] inline void internal_error(const char* what, const char* file, int line) {
+  std::fprintf(stderr, "redlock-run: internal error: %s at %s:%d\n", what, file, line);
+  ::_exit(70);
+}
+
+}  // namespace redlock
+
+/// Marks code that only a bug can reach, such as the end of an exhaustive switch.
+#define RR_UNREACHABLE() ::redlock::internal_error("unreachable code", __FILE__, __LINE__)
+
+/// Checks an invariant. For bugs only, never for input.
+#define RR_ASSERT(condition)                                                     \
+  do {                                                                           \
+    if (!(condition)) ::redlock::internal_error(#condition, __FILE__, __LINE__); \
   } while (false)

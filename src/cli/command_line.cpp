@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 class Splitter {
@@ -85,4 +85,4 @@ CommandLine split_command_line(const std::vector<std::string>& args) {
   return Splitter(args).split();
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

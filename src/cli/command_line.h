@@ -7,7 +7,7 @@
 
 #include "cli/option_names.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 
 /// An option as it was written.
 struct WrittenOption {
@@ -28,4 +28,4 @@ struct CommandLine {
 /// Never fails: what is wrong with an option shows in it.
 CommandLine split_command_line(const std::vector<std::string>& args);
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -10,11 +10,11 @@
 #include <cstddef>
 #include <string_view>
 
+#include "base/printable.h"
 #include "base/small_file.h"
 #include "base/text.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 constexpr const char* kFileName = "redlock-run.conf";
@@ -66,7 +66,7 @@ std::string option_name(std::string_view name) {
 }  // namespace
 
 Result<std::vector<ConfigLine>> read_config(const std::string& path) {
-  const std::string shown = redis::printable(path);
+  const std::string shown = printable(path);
   const Result<std::string> content = read_small_file(path, kFileMost);
   if (!content.ok()) {
     const bool forbidden = ::access(path.c_str(), R_OK) != 0 && errno == EACCES;
@@ -114,4 +114,4 @@ std::string usual_config(const char* config_home, const char* home) {
   return {};
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

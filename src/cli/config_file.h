@@ -7,7 +7,7 @@
 
 #include "base/result.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 
 struct ConfigLine {
   std::string name;
@@ -24,4 +24,4 @@ Result<std::vector<ConfigLine>> read_config(const std::string& path);
 /// /etc/redlock-run.conf. Both may be nullptr. Empty: nowhere.
 std::string usual_config(const char* config_home, const char* home);
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

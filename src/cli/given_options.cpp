@@ -7,13 +7,13 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "base/duration.h"
+#include "base/printable.h"
 #include "base/text.h"
-#include "cli/duration.h"
-#include "cli/exit_code.h"
 #include "cli/option_names.h"
-#include "redis/printable.h"
+#include "config/exit_code.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 /// The long names of those that environment and file may give.
@@ -70,7 +70,7 @@ UsageError unknown_option(const std::string& name) {
   for (const OptionInfo& one : all_options()) known.push_back("--" + std::string(one.long_name));
   // One letter is near to any other.
   const std::string hint = hint_for(name, name.starts_with("--") ? name : "", known);
-  return {kExitUsage,
+  return {config::kExitUsage,
           fmt::format("unknown option {}{}", name, hint.empty() ? "; see --help" : hint)};
 }
 
@@ -102,7 +102,7 @@ std::vector<std::string> unknown_variables(char* const* environment) {
     std::string option = "--" + name.substr(std::string_view("REDLOCK_RUN_").size());
     std::transform(option.begin(), option.end(), option.begin(),
                    [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
-    unknown.push_back(fmt::format("{}: unknown variable, ignored{}", redis::printable(name),
+    unknown.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name),
                                   hint_for(option, name, known)));
   }
   return unknown;
@@ -115,7 +115,7 @@ void GivenOptions::read_file() {
       named ? named->value : usual_config(get_env_("XDG_CONFIG_HOME"), get_env_("HOME"));
   if (path.empty()) return;
   Result<std::vector<ConfigLine>> lines = read_config(path);
-  if (!lines.ok()) return fail(lines.error().message, kExitConfig);
+  if (!lines.ok()) return fail(lines.error().message, config::kExitConfig);
   const std::vector<std::string> names = preset_names();
   for (const ConfigLine& line : lines.value()) {
     const bool known = std::find(names.begin(), names.end(), line.name) != names.end();
@@ -125,14 +125,13 @@ void GivenOptions::read_file() {
                          line.name != "password-command";
     if (comment) {
       return fail(fmt::format("{}: {}: put the comment on a line of its own", line.place,
-                              redis::printable(line.name)),
-                  kExitConfig);
+                              printable(line.name)),
+                  config::kExitConfig);
     }
     if (known && line.name != "config") continue;
-    return fail(
-        fmt::format("{}: '{}' is no option that can stand here{}", line.place,
-                    redis::printable(line.name), hint_for("--" + line.name, line.name, names)),
-        kExitConfig);
+    return fail(fmt::format("{}: '{}' is no option that can stand here{}", line.place,
+                            printable(line.name), hint_for("--" + line.name, line.name, names)),
+                config::kExitConfig);
   }
   file_ = std::move(lines).value();
 }
@@ -190,7 +189,7 @@ void GivenOptions::fail(std::string message, int code) {
 
 void GivenOptions::reject(const Given& given, const std::string& why) {
   fail(fmt::format("{}: '{}' {}", given.source, given.value, why),
-       given.origin == Origin::file ? kExitConfig : kExitUsage);
+       given.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
 }
 
 std::optional<Duration> GivenOptions::duration(std::string_view long_name) {
@@ -220,7 +219,8 @@ std::optional<std::variant<Information, UsageError>> GivenOptions::parse(
   for (const WrittenOption& one : line_.options) {
     if (one.name == "-h" && line_.name && !line_.acts) {
       // redis-cli's -h HOST, for which a job would not run, and nobody would know.
-      return UsageError{kExitUsage, "-h is --help; a server is written as -r redis://HOST:PORT"};
+      return UsageError{config::kExitUsage,
+                        "-h is --help; a server is written as -r redis://HOST:PORT"};
     }
     if (one.name == "-h") return Information::daily_help;
     if (one.name == "--help") return Information::all_help;
@@ -230,7 +230,7 @@ std::optional<std::variant<Information, UsageError>> GivenOptions::parse(
     if (one.info == nullptr) return unknown_option(one.name);
     const bool takes_value = one.info->type != nullptr;
     if (takes_value == one.value.has_value()) continue;
-    return UsageError{kExitUsage,
+    return UsageError{config::kExitUsage,
                       fmt::format("--{} {}; see --help", one.info->long_name,
                                   takes_value ? "needs a value" : "is a flag and takes no value")};
   }
@@ -238,4 +238,4 @@ std::optional<std::variant<Information, UsageError>> GivenOptions::parse(
   return std::nullopt;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -15,7 +15,7 @@
 #include "cli/config_file.h"
 #include "cli/options.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 
 /// What is wrong with those names in `environment` (ends with nullptr) that look like variables of
 /// ours and are none.
@@ -35,7 +35,7 @@ struct Given {
 
 class GivenOptions {
  public:
-  explicit GivenOptions(GetEnv get_env) : get_env_(get_env) {}
+  explicit GivenOptions(config::GetEnv get_env) : get_env_(get_env) {}
 
   /// To be called once and first. What is asked for when it is help, the version, or refused;
   /// nullopt when there is a run to be made of the rest.
@@ -75,7 +75,7 @@ class GivenOptions {
   }
 
   /// The first mistake is the one to mend first: later ones are not kept.
-  void fail(std::string message, int code = kExitUsage);
+  void fail(std::string message, int code = config::kExitUsage);
   /// A bad value: its place, itself and `why`.
   void reject(const Given& given, const std::string& why);
   const std::optional<UsageError>& mistake() const { return mistake_; }
@@ -84,10 +84,10 @@ class GivenOptions {
   void read_file();
   std::vector<const WrittenOption*> written(std::string_view long_name) const;
 
-  GetEnv get_env_;
+  config::GetEnv get_env_;
   std::vector<ConfigLine> file_;
   CommandLine line_;
   std::optional<UsageError> mistake_;
 };
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

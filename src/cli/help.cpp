@@ -6,7 +6,7 @@
 
 #include "cli/option_names.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 /// What -h shows.
@@ -39,4 +39,4 @@ std::string version() {
   return "redlock-run " RR_VERSION "\n";
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -1,13 +1,15 @@
-// What -h and -V show. The text of --help is in heavy/long_help.cpp.
+// What -h, --help and -V show.
 #pragma once
 
 #include <string>
 
-namespace redlock::app {
+namespace redlock::cli {
 
 /// What people use every day, on a screen of 24 lines.
 std::string short_help();
+/// All options and exit statuses.
+std::string long_help();
 /// Name and version, one line.
 std::string version();
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

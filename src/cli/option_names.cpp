@@ -10,7 +10,7 @@
 #include "base/assert.h"
 #include "base/text.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 using enum OptionGroup;
@@ -172,4 +172,4 @@ std::string suggestion(std::string_view typed, const std::vector<std::string>& w
   return best == nullptr ? "" : "; did you mean " + *best + "?";
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-namespace redlock::app {
+namespace redlock::cli {
 
 enum class OptionGroup { lock, waiting, servers, command, looking, output, flock };
 
@@ -46,4 +46,4 @@ const char* title_of(OptionGroup group);
 /// "; did you mean WORD?" for the one of `words` that `typed` is nearest to; empty if none is near.
 std::string suggestion(std::string_view typed, const std::vector<std::string>& words);
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

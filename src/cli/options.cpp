@@ -9,17 +9,17 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/duration.h"
 #include "base/path.h"
 #include "base/small_file.h"
-#include "cli/duration.h"
-#include "cli/exit_code.h"
 #include "cli/given_options.h"
 #include "cli/server_options.h"
-#include "cli/signal_name.h"
+#include "config/exit_code.h"
+#include "os/signal_name.h"
 #include "redis/lock_text.h"
 #include "redis/url.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 /// The shell of the user. That of a service account refuses to run anything, and /bin/sh takes its
@@ -43,9 +43,9 @@ bool begins_with_long_dash(std::string_view name) {
 
 class Parser {
  public:
-  explicit Parser(GetEnv get_env) : values_(get_env) {}
+  explicit Parser(config::GetEnv get_env) : values_(get_env) {}
 
-  std::variant<Options, Information, UsageError> parse(const std::vector<std::string>& args);
+  std::variant<config::Config, Information, UsageError> parse(const std::vector<std::string>& args);
 
  private:
   void read_all();
@@ -62,19 +62,22 @@ class Parser {
   void read_rest();
 
   GivenOptions values_;
-  Options options_;
+  config::Config options_;
 };
 
-std::variant<Options, Information, UsageError> Parser::parse(const std::vector<std::string>& args) {
+std::variant<config::Config, Information, UsageError> Parser::parse(
+    const std::vector<std::string>& args) {
   if (const auto other = values_.parse(args)) {
     return std::visit(
-        [](const auto& what) -> std::variant<Options, Information, UsageError> { return what; },
+        [](const auto& what) -> std::variant<config::Config, Information, UsageError> {
+          return what;
+        },
         *other);
   }
   read_all();
   if (!values_.mistake()) return options_;
   UsageError mistake = *values_.mistake();
-  mistake.json = options_.json;
+  mistake.json = options_.output.json;
   return mistake;
 }
 
@@ -83,18 +86,20 @@ void Parser::read_all() {
     values_.fail(
         "-F, --no-fork is refused: redlock-run has to stay beside COMMAND to renew the lease");
   }
-  options_.json = values_.has("json");
+  options_.output.json = values_.has("json");
   read_action();
   const std::optional<Given> prefix = values_.last("prefix");
-  options_.prefix = prefix ? prefix->value : "lock:";
+  options_.lock.prefix = prefix ? prefix->value : "lock:";
   constexpr std::size_t kPrefixMost = 1024;
-  if (options_.prefix.size() > kPrefixMost) values_.fail("--prefix is longer than 1024 bytes");
+  if (options_.lock.prefix.size() > kPrefixMost) values_.fail("--prefix is longer than 1024 bytes");
   // It would go into the key, and every host that has another line would have another lock.
-  const bool quoted = options_.prefix.starts_with('"') || options_.prefix.starts_with('\'') ||
-                      options_.prefix.find(" #") != std::string::npos;
-  const bool odd = options_.prefix.find_first_of("\"'#") != std::string::npos ||
-                   options_.prefix.find(" ;") != std::string::npos ||
-                   options_.prefix.find("\xE2\x80\x9C") != std::string::npos;  // U+201C, a quote
+  const bool quoted = options_.lock.prefix.starts_with('"') ||
+                      options_.lock.prefix.starts_with('\'') ||
+                      options_.lock.prefix.find(" #") != std::string::npos;
+  const bool odd =
+      options_.lock.prefix.find_first_of("\"'#") != std::string::npos ||
+      options_.lock.prefix.find(" ;") != std::string::npos ||
+      options_.lock.prefix.find("\xE2\x80\x9C") != std::string::npos;  // U+201C, a quote
   if (prefix && ((prefix->is_preset() && quoted) || (prefix->origin == Origin::file && odd))) {
     values_.reject(*prefix,
                    "has a quote or a comment in it: values stand without quotes, and comments on "
@@ -113,15 +118,16 @@ void Parser::read_all() {
   read_supervision();
   read_rest();
   // Last: an option without its value has taken NAME for it, and that is the mistake to report.
-  if (options_.action == Action::run) read_command();
+  if (options_.action == config::Action::run) read_command();
 }
 
 void Parser::read_action() {
   const char* given = nullptr;
   for (const auto& [name, action] :
-       {std::pair{"status", Action::status}, std::pair{"list", Action::list},
-        std::pair{"history", Action::history}, std::pair{"break", Action::take_away},
-        std::pair{"check", Action::check}}) {
+       {std::pair{"status", config::Action::status}, std::pair{"list", config::Action::list},
+        std::pair{"history", config::Action::history},
+        std::pair{"break", config::Action::break_lock},
+        std::pair{"check", config::Action::check}}) {
     if (!values_.has(name)) continue;
     if (given != nullptr) {
       return values_.fail(fmt::format("--{} and --{}: give one of them", given, name));
@@ -129,12 +135,12 @@ void Parser::read_action() {
     given = name;
     options_.action = action;
   }
-  options_.is_sure = values_.has("yes");
-  if (options_.is_sure && options_.action != Action::take_away) {
+  options_.inspect.assume_yes = values_.has("yes");
+  if (options_.inspect.assume_yes && options_.action != config::Action::break_lock) {
     return values_.fail("--yes goes with --break");
   }
-  options_.within = values_.duration("within");
-  if (options_.within && options_.action != Action::history) {
+  options_.inspect.within = values_.duration("within");
+  if (options_.inspect.within && options_.action != config::Action::history) {
     return values_.fail("--within goes with --history");
   }
   const std::vector<std::string>& rest = values_.line().rest;
@@ -146,14 +152,14 @@ void Parser::read_action() {
 bool Parser::names_one() {
   const std::optional<std::string>& name = values_.line().name;
   switch (options_.action) {
-    case Action::run:
-    case Action::status:
-    case Action::take_away:
+    case config::Action::run:
+    case config::Action::status:
+    case config::Action::break_lock:
       return true;
-    case Action::history:
+    case config::Action::history:
       return name && name->find_first_of("*?") == std::string::npos;
-    case Action::list:
-    case Action::check:
+    case config::Action::list:
+    case config::Action::check:
       return false;
   }
   RR_ASSERT(false);
@@ -164,16 +170,17 @@ bool Parser::names_one() {
 void Parser::read_glob() {
   const std::optional<std::string>& glob = values_.line().name;
   if (!glob) return;
-  if (options_.action == Action::check) {
+  if (options_.action == config::Action::check) {
     return values_.fail(fmt::format("--check is about the servers, not about '{}'", *glob));
   }
-  options_.glob = *glob;
+  options_.inspect.glob = *glob;
 }
 
 void Parser::read_name() {
   if (!values_.line().name) {
-    return values_.fail(options_.action == Action::run ? "NAME and COMMAND are missing; see --help"
-                                                       : "NAME is missing; see --help");
+    return values_.fail(options_.action == config::Action::run
+                            ? "NAME and COMMAND are missing; see --help"
+                            : "NAME is missing; see --help");
   }
   if (values_.line().name->empty()) return values_.fail("NAME is empty");
   if (values_.line().name->size() > 1024) return values_.fail("NAME is longer than 1024 bytes");
@@ -183,10 +190,10 @@ void Parser::read_name() {
   if (begins_with_long_dash(*values_.line().name)) {
     return values_.fail("NAME begins with a long dash, as web pages print it: type -");
   }
-  options_.name = LockName(*values_.line().name);
-  const Result<LockKey> key = redis::make_lock_key(options_.prefix, options_.name);
+  options_.lock.name = LockName(*values_.line().name);
+  const Result<LockKey> key = redis::make_lock_key(options_.lock.prefix, options_.lock.name);
   if (!key) return values_.fail(key.error().message);
-  options_.key = key.value();
+  options_.lock.key = key.value();
 }
 
 void Parser::read_command() {
@@ -196,7 +203,7 @@ void Parser::read_command() {
     if (rest.size() != 2) {
       return values_.fail(rest.front() + " takes exactly one argument, the command for the shell");
     }
-    options_.command = {shell_of(values_.environment("SHELL")), "-c", rest[1]};
+    options_.job.command = {shell_of(values_.environment("SHELL")), "-c", rest[1]};
     return;
   }
   if (!rest.empty() && rest.front() == "--") rest.erase(rest.begin());
@@ -204,18 +211,19 @@ void Parser::read_command() {
     return values_.fail(
         fmt::format("COMMAND is missing: '{}' is taken for NAME", *values_.line().name));
   if (rest.front().empty()) return values_.fail("COMMAND is an empty string");
-  options_.command = std::move(rest);
+  options_.job.command = std::move(rest);
 }
 
 void Parser::read_slots() {
   constexpr std::int64_t kMost = 1000;
   const std::optional<std::int64_t> slots = values_.number("slots", 1, kMost);
   const bool cluster =
-      std::any_of(options_.servers.begin(), options_.servers.end(),
+      std::any_of(options_.servers.urls.begin(), options_.servers.urls.end(),
                   [](const redis::Url& url) { return url.kind == redis::Url::Kind::cluster; });
-  if (cluster && slots.value_or(1) == 1) options_.key = redis::key_in_cluster(options_.key);
-  options_.slot_keys =
-      redis::slot_keys(options_.key, static_cast<std::uint32_t>(slots.value_or(1)), cluster);
+  if (cluster && slots.value_or(1) == 1)
+    options_.lock.key = redis::key_in_cluster(options_.lock.key);
+  options_.lock.slot_keys =
+      redis::slot_keys(options_.lock.key, static_cast<std::uint32_t>(slots.value_or(1)), cluster);
 }
 
 /// The one from the nearer source wins. Given in the same place, they contradict each other.
@@ -230,15 +238,15 @@ void Parser::read_wait() {
       return values_.fail("-n and -w contradict each other: give one of them");
     }
   }
-  options_.wait = *span;
+  options_.lock.wait = *span;
 }
 
 void Parser::read_keeping() {
-  for (const auto& [name, span] :
-       {std::pair{"min-hold", &options_.min_hold}, std::pair{"once-per", &options_.once_per}}) {
+  for (const auto& [name, span] : {std::pair{"min-hold", &options_.lock.min_hold},
+                                   std::pair{"once-per", &options_.lock.once_per}}) {
     *span = values_.duration(name).value_or(Duration());
     if (*span > Duration()) {
-      options_.hold_options.push_back({name, values_.last(name)->is_preset()});
+      options_.lock.hold_options.push_back({name, values_.last(name)->is_preset()});
     }
     if (*span <= core::kMaxTtl) continue;
     values_.fail(fmt::format("--{}: {} is more than {}", name, format_duration(*span),
@@ -262,14 +270,15 @@ void Parser::read_timing() {
   }
   timing.kill_after = kill_after.value_or(timing.kill_after);
   timing.kill_margin = kill_margin.value_or(timing.kill_margin);
-  options_.kill_after_given = kill_after.has_value();
-  const Duration usual = options_.servers.size() >= 3 ? ttl : Duration();
-  options_.min_uptime = values_.duration("min-uptime").value_or(usual);
-  if (options_.min_uptime > core::kMaxTtl) {
+  options_.job.kill_after_given = kill_after.has_value();
+  const Duration usual = options_.servers.urls.size() >= 3 ? ttl : Duration();
+  options_.lock.min_uptime = values_.duration("min-uptime").value_or(usual);
+  if (options_.lock.min_uptime > core::kMaxTtl) {
     values_.fail(fmt::format("--min-uptime: {} is more than {}",
-                             format_duration(options_.min_uptime), format_duration(core::kMaxTtl)));
+                             format_duration(options_.lock.min_uptime),
+                             format_duration(core::kMaxTtl)));
   }
-  options_.timing = timing;
+  options_.lock.timing = timing;
   switch (core::check(timing)) {
     case core::TimingFault::none:
       break;
@@ -281,7 +290,7 @@ void Parser::read_timing() {
       values_.fail(
           fmt::format("--node-timeout {} must be shorter than the renewal interval, ttl/3 = {}",
                       format_duration(timing.node_timeout), format_duration(timing.renew_interval)),
-          kExitConfig);
+          config::kExitConfig);
       break;
     case core::TimingFault::does_not_fit:
       values_.fail(
@@ -292,62 +301,67 @@ void Parser::read_timing() {
               format_duration(timing.node_timeout), format_duration(timing.kill_after),
               format_duration(timing.kill_margin), format_duration(timing.drift()),
               format_duration(core::least_ttl(timing))),
-          kExitConfig);
+          config::kExitConfig);
       break;
   }
 }
 
 void Parser::read_supervision() {
-  options_.stop_signal = SIGTERM;
+  options_.job.stop_signal = SIGTERM;
   if (const std::optional<Given> name = values_.last("signal")) {
-    const std::optional<int> signal = parse_signal(name->value);
+    const std::optional<int> signal = os::parse_signal(name->value);
     if (!signal) values_.reject(*name, "is not a signal");
-    options_.stop_signal = signal.value_or(SIGTERM);
+    options_.job.stop_signal = signal.value_or(SIGTERM);
   }
   if (const std::optional<Duration> max_run = values_.duration("max-run")) {
-    options_.max_run = *max_run == Duration() ? Duration::infinite() : *max_run;
+    options_.job.max_run = *max_run == Duration() ? Duration::infinite() : *max_run;
   }
-  options_.leftover =
+  options_.job.leftover =
       values_
           .choice<core::Leftover>("leftover", {{"wait", core::Leftover::wait},
                                                {"kill", core::Leftover::kill},
                                                {"release", core::Leftover::release}})
           .value_or(core::Leftover::wait);
-  options_.group =
-      values_
-          .choice<Group>("pgrp",
-                         {{"auto", Group::automatic}, {"share", Group::share}, {"own", Group::own}})
-          .value_or(Group::automatic);
-  const std::optional<Notify> notify = values_.choice<Notify>(
-      "notify", {{"self", Notify::self}, {"child", Notify::child}, {"off", Notify::off}});
-  options_.notify = notify.value_or(Notify::self);
-  options_.notify_given = notify.has_value();
+  options_.job.group = values_
+                           .choice<config::Group>("pgrp", {{"auto", config::Group::automatic},
+                                                           {"share", config::Group::share},
+                                                           {"own", config::Group::own}})
+                           .value_or(config::Group::automatic);
+  const std::optional<config::Notify> notify =
+      values_.choice<config::Notify>("notify", {{"self", config::Notify::self},
+                                                {"child", config::Notify::child},
+                                                {"off", config::Notify::off}});
+  options_.job.notify = notify.value_or(config::Notify::self);
+  options_.job.notify_given = notify.has_value();
   if (const std::optional<Given> cgroup = values_.last("cgroup")) {
     if (cgroup->value.empty()) values_.fail("--cgroup is empty: write off, auto or a directory");
-    options_.cgroup = cgroup->value;
+    options_.job.cgroup = cgroup->value;
   }
 }
 
 void Parser::read_rest() {
-  options_.held_code =
-      static_cast<int>(values_.number("conflict-exit-code", 0, 255).value_or(kExitHeld));
-  options_.on_error =
+  options_.output.held_code =
+      static_cast<int>(values_.number("conflict-exit-code", 0, 255).value_or(config::kExitHeld));
+  options_.lock.on_error =
       values_
-          .choice<OnError>(
-              "on-error", {{"fail", OnError::fail}, {"skip", OnError::skip}, {"run", OnError::run}})
-          .value_or(OnError::fail);
-  options_.on_lost = values_
-                         .choice<OnLost>("on-lost", {{"stop", OnLost::stop},
-                                                     {"retake", OnLost::retake},
-                                                     {"warn", OnLost::warn}})
-                         .value_or(OnLost::stop);
+          .choice<config::OnError>("on-error", {{"fail", config::OnError::fail},
+                                                {"skip", config::OnError::skip},
+                                                {"run", config::OnError::run}})
+          .value_or(config::OnError::fail);
+  options_.lock.on_lost =
+      values_
+          .choice<config::OnLost>("on-lost", {{"stop", config::OnLost::stop},
+                                              {"retake", config::OnLost::retake},
+                                              {"warn", config::OnLost::warn}})
+          .value_or(config::OnLost::stop);
   const GivenOptions::Times verbose = values_.times("verbose");
-  if (verbose.count == 1) options_.log_level = LogLevel::info;
-  if (verbose.count > 1) options_.log_level = LogLevel::debug;
+  if (verbose.count == 1) options_.output.log_level = LogLevel::info;
+  if (verbose.count > 1) options_.output.log_level = LogLevel::debug;
   const GivenOptions::Times quiet = values_.times("quiet");
-  if (quiet.count > 0 && quiet.origin >= verbose.origin) options_.log_level = LogLevel::error;
-  for (const auto& [name, file] : {std::pair{"result-file", &options_.result_file},
-                                   std::pair{"metrics-file", &options_.metrics_file}}) {
+  if (quiet.count > 0 && quiet.origin >= verbose.origin)
+    options_.output.log_level = LogLevel::error;
+  for (const auto& [name, file] : {std::pair{"result-file", &options_.output.result_file},
+                                   std::pair{"metrics-file", &options_.output.metrics_file}}) {
     const std::optional<Given> path = values_.last(name);
     if (!path) continue;
     if (path->value.empty()) values_.fail(fmt::format("--{} is empty", name));
@@ -362,24 +376,9 @@ void Parser::read_rest() {
 
 }  // namespace
 
-bool may_read_pipe(const std::vector<std::string>& args, GetEnv get_env) {
-  constexpr std::string_view kFlag = "--config";
-  const char* const preset = get_env("REDLOCK_RUN_CONFIG");
-  if (preset != nullptr && is_pipe(preset)) return true;
-  // Some of these may be COMMAND's.
-  for (std::size_t i = 0; i < args.size(); ++i) {
-    const std::string_view word = args[i];
-    if (!word.starts_with(kFlag)) continue;
-    const bool joined = word.size() > kFlag.size() && word[kFlag.size()] == '=';
-    if (joined && is_pipe(args[i].substr(kFlag.size() + 1))) return true;
-    if (word == kFlag && i + 1 < args.size() && is_pipe(args[i + 1])) return true;
-  }
-  return false;
-}
-
-std::variant<Options, Information, UsageError> parse_options(const std::vector<std::string>& args,
-                                                             GetEnv get_env) {
+std::variant<config::Config, Information, UsageError> parse_options(
+    const std::vector<std::string>& args, config::GetEnv get_env) {
   return Parser(get_env).parse(args);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -10,17 +10,17 @@
 #include <vector>
 
 #include "base/path.h"
-#include "cli/exit_code.h"
+#include "config/exit_code.h"
 #include "redis/lock_text.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 /// A URL and where it stands.
 struct Text {
   std::string source;
   std::string url;
-  int code = kExitUsage;  ///< if it is wrong
+  int code = config::kExitUsage;  ///< if it is wrong
 };
 
 constexpr const char* kBlanks = " \t\n";
@@ -28,7 +28,7 @@ constexpr const char* kBlanks = " \t\n";
 std::vector<Text> url_texts(const GivenOptions& values) {
   std::vector<Text> texts;
   for (const Given& given : values.given("redis")) {
-    const int code = given.origin == Origin::file ? kExitConfig : kExitUsage;
+    const int code = given.origin == Origin::file ? config::kExitConfig : config::kExitUsage;
     std::size_t at = 0;
     while (given.is_preset() &&
            (at = given.value.find_first_not_of(kBlanks, at)) != std::string::npos) {
@@ -65,19 +65,19 @@ struct Credentials {
   bool changes = false;
 };
 
-Credentials read_credentials(GivenOptions& values, Options& options) {
+Credentials read_credentials(GivenOptions& values, config::Config& options) {
   Credentials common{.user = text_of(values, "user")};
-  options.password = {.file = text_of(values, "password-file"),
-                      .command = text_of(values, "password-command")};
+  options.servers.password = {.file = text_of(values, "password-file"),
+                              .command = text_of(values, "password-command")};
   // Where that is unknown, only absolute paths will do.
-  if (options.password.exists()) options.password.directory = current_directory();
-  if (!options.password.file.empty() && !options.password.command.empty()) {
+  if (options.servers.password.exists()) options.servers.password.directory = current_directory();
+  if (!options.servers.password.file.empty() && !options.servers.password.command.empty()) {
     values.fail("--password-file and --password-command contradict each other: give one of them");
   }
-  common.changes = options.password.exists();
-  if (!options.password.file.empty()) {
-    Result<std::string> password = read_password({.file = options.password.file});
-    if (!password.ok()) values.fail(password.error().message, kExitConfig);
+  common.changes = options.servers.password.exists();
+  if (!options.servers.password.file.empty()) {
+    Result<std::string> password = redis::read_password({.file = options.servers.password.file});
+    if (!password.ok()) values.fail(password.error().message, config::kExitConfig);
     if (password.ok()) common.password = std::move(password).value();
   }
   for (const char* name : {"REDLOCK_RUN_PASSWORD", "REDISCLI_AUTH"}) {
@@ -86,18 +86,18 @@ Credentials read_credentials(GivenOptions& values, Options& options) {
   return common;
 }
 
-void read_sentinel_login(GivenOptions& values, Options& options) {
-  options.sentinel.user = text_of(values, "sentinel-user");
-  options.sentinel.password = variable(values, "REDLOCK_RUN_SENTINEL_PASSWORD");
+void read_sentinel_login(GivenOptions& values, config::Config& options) {
+  options.servers.sentinel.user = text_of(values, "sentinel-user");
+  options.servers.sentinel.password = variable(values, "REDLOCK_RUN_SENTINEL_PASSWORD");
   const std::string file = text_of(values, "sentinel-password-file");
   if (file.empty()) return;
-  Result<std::string> password = read_password({.file = file});
-  if (!password.ok()) return values.fail(password.error().message, kExitConfig);
-  options.sentinel.password = std::move(password).value();
+  Result<std::string> password = redis::read_password({.file = file});
+  if (!password.ok()) return values.fail(password.error().message, config::kExitConfig);
+  options.servers.sentinel.password = std::move(password).value();
 }
 
-void read_tls(GivenOptions& values, Options& options) {
-  redis::TlsOptions& tls = options.tls;
+void read_tls(GivenOptions& values, config::Config& options) {
+  redis::TlsOptions& tls = options.servers.tls;
   tls = {.ca_file = text_of(values, "cacert"),
          .ca_directory = text_of(values, "cacertdir"),
          .certificate = text_of(values, "cert"),
@@ -107,7 +107,7 @@ void read_tls(GivenOptions& values, Options& options) {
   if (tls.certificate.empty() != tls.key.empty()) {
     values.fail("--cert and --key belong together: give both");
   }
-  const bool used = std::any_of(options.servers.begin(), options.servers.end(),
+  const bool used = std::any_of(options.servers.urls.begin(), options.servers.urls.end(),
                                 [](const redis::Url& server) { return server.tls; });
   // In the environment they may be for other runs.
   for (const char* name : {"cacert", "cacertdir", "cert", "sni"}) {
@@ -119,27 +119,27 @@ void read_tls(GivenOptions& values, Options& options) {
 }
 
 /// Mostly a mistake that would cost the quorum its point.
-void check_listed_once(GivenOptions& values, const Options& options, const std::string& source,
-                       const redis::Url& server) {
-  for (const redis::Url& other : options.servers) {
+void check_listed_once(GivenOptions& values, const config::Config& options,
+                       const std::string& source, const redis::Url& server) {
+  for (const redis::Url& other : options.servers.urls) {
     if (!redis::certainly_same(server, other)) continue;
     const std::string one = other.display();
     const std::string two = server.display();
     return values.fail(fmt::format("{}: {} {}; a server votes once, so list each once", source, one,
                                    one == two ? "is listed twice"
                                               : fmt::format("and {} are the same server", two)),
-                       kExitConfig);
+                       config::kExitConfig);
   }
 }
 
-void read_wait_replicas(GivenOptions& values, Options& options) {
+void read_wait_replicas(GivenOptions& values, config::Config& options) {
   constexpr std::int64_t kMost = 1000;
-  options.wait_replicas = values.number("wait-replicas", 0, kMost).value_or(0);
+  options.servers.wait_replicas = values.number("wait-replicas", 0, kMost).value_or(0);
 }
 
 }  // namespace
 
-void read_servers(GivenOptions& values, Options& options) {
+void read_servers(GivenOptions& values, config::Config& options) {
   const Credentials common = read_credentials(values, options);
   const std::vector<Text> texts = url_texts(values);
   if (texts.empty()) {
@@ -147,7 +147,7 @@ void read_servers(GivenOptions& values, Options& options) {
         "REDLOCK_RUN_REDIS is empty: set it to the server that all hosts share, such as "
         "redis://lock-server");
   }
-  options.default_server = values.given("redis").empty();
+  options.servers.is_default = values.given("redis").empty();
   constexpr std::size_t kServersMost = 100;
   if (texts.size() > kServersMost) {
     return values.fail(fmt::format("{} servers are too many: {} at most; 3 or 5 are usual",
@@ -165,17 +165,17 @@ void read_servers(GivenOptions& values, Options& options) {
       server.password_changes = common.changes;
     }
     check_listed_once(values, options, text.source, server);
-    if (server.kind == redis::Url::Kind::cluster && !redis::fits_cluster(options.key)) {
+    if (server.kind == redis::Url::Kind::cluster && !redis::fits_cluster(options.lock.key)) {
       values.fail(
           "NAME contains a '}' but no tag such as {job}: in a Redis Cluster nothing can be kept "
           "beside such a key; choose another NAME",
-          kExitConfig);
+          config::kExitConfig);
     }
-    options.servers.push_back(std::move(server));
+    options.servers.urls.push_back(std::move(server));
   }
   read_sentinel_login(values, options);
   read_tls(values, options);
   read_wait_replicas(values, options);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

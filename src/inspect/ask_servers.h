@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "base/log.h"
-#include "cli/options.h"
+#include "config/config.h"
 #include "inspect/job_history.h"
 #include "inspect/lock_report.h"
-#include "servers/survey.h"
+#include "redis/survey.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// What all servers say of a lock.
 struct LockAnswers {
@@ -20,7 +20,7 @@ struct LockAnswers {
   JobHistory job = {};
 };
 /// Asks every server about the lock of `options`.
-LockAnswers ask_for_lock(const Options& options, Survey& survey);
+LockAnswers ask_for_lock(const config::Config& config, redis::Survey& survey);
 
 /// Whether one of `slots` is in this state.
 bool has_state(const std::vector<NamedView>& slots, LockView::State state);
@@ -29,9 +29,9 @@ bool has_state(const std::vector<NamedView>& slots, LockView::State state);
 int unknown_code(const std::vector<NamedView>& slots);
 
 /// Logs a line for each server that has not answered; returns the exit status, 0 if a quorum has.
-int judge_failures(const Options& options, const std::vector<Visit>& visits, Log& log);
+int judge_failures(const config::Config& config, const std::vector<redis::Visit>& visits, Log& log);
 
 /// Writes `text` to stdout; an error shows when stdout is flushed.
 void print(const std::string& text);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

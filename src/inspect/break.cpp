@@ -12,16 +12,16 @@
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
 #include "base/text.h"
-#include "cli/exit_code.h"
+#include "config/exit_code.h"
 #include "inspect/ask_servers.h"
 #include "inspect/lock_report.h"
 #include "os/clock.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 /// False unless the user answers yes.
@@ -38,42 +38,42 @@ bool is_agreed(bool runs) {
 }
 
 /// Has each server remove the lock, unless its holder there has changed since it was shown.
-std::vector<Visit> remove_shown(const Options& options, Survey& survey,
-                                const std::vector<NamedView>& slots) {
-  return survey.ask(Scope::one, [&](std::size_t deployment) {
+std::vector<redis::Visit> remove_shown(const config::Config& config, redis::Survey& survey,
+                                       const std::vector<NamedView>& slots) {
+  return survey.ask(redis::Scope::one, [&](std::size_t deployment) {
     redis::Query::Batch batch;
     for (std::size_t i = 0; i < slots.size(); ++i) {
       const LockView& lock = slots[i].lock;
       const std::optional<redis::LockStatus>& seen = lock.servers[deployment].seen;
       if (!seen || !seen->exists) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
-      batch.push_back(redis::take_away(lock.key, options.key, seen->holder, slot));
+      batch.push_back(redis::take_away(lock.key, config.lock.key, seen->holder, slot));
     }
-    return std::make_unique<OneQuestion>(std::move(batch));
+    return std::make_unique<redis::OneQuestion>(std::move(batch));
   });
 }
 
 /// 0 if each server has removed it.
-int judge_removals(const std::vector<Visit>& removals, Log& log) {
-  for (const Visit& visit : removals) {
-    const auto* const talk = visit.talk_as<OneQuestion>();
+int judge_removals(const std::vector<redis::Visit>& removals, Log& log) {
+  for (const redis::Visit& visit : removals) {
+    const auto* const talk = visit.talk_as<redis::OneQuestion>();
     if (talk == nullptr) continue;
     for (const redis::Reply& reply : talk->replies) {
       const std::optional<redis::Removal> removal = redis::parse_removal(reply);
       if (removal == redis::Removal::changed) {
         log.error(visit.server + ": the holder has changed; the lock was left alone");
-        return kExitHeld;
+        return config::kExitHeld;
       }
       if (removal) continue;
       log.error(visit.server + ": " + redis::judge_instead(reply).reason);
-      return kExitDenied;
+      return config::kExitDenied;
     }
   }
   return 0;
 }
 
-int remove_if_agreed(const Options& options, Survey& survey, const std::vector<NamedView>& slots,
-                     Log& log) {
+int remove_if_agreed(const config::Config& config, redis::Survey& survey,
+                     const std::vector<NamedView>& slots, Log& log) {
   const bool odd = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     // Of a longer text only the beginning is known, so it cannot be compared.
     const std::size_t size = slot.lock.holder ? slot.lock.holder->holder.size() : 1;
@@ -81,26 +81,26 @@ int remove_if_agreed(const Options& options, Survey& survey, const std::vector<N
   });
   if (odd) {
     log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
-    return kExitHeld;
+    return config::kExitHeld;
   }
-  if (!options.is_sure && ::isatty(STDIN_FILENO) != 1) {
+  if (!config.inspect.assume_yes && ::isatty(STDIN_FILENO) != 1) {
     log.error("stdin is not a terminal: use --yes to break the lock");
-    return kExitUsage;
+    return config::kExitUsage;
   }
   const bool runs = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     const auto holder = redis::parse_holder(slot.lock.holder ? slot.lock.holder->holder : "");
     return slot.lock.holder && !(holder && holder->over);
   });
-  if (!options.is_sure && !is_agreed(runs)) return kExitHeld;
-  const std::vector<Visit> removals = remove_shown(options, survey, slots);
+  if (!config.inspect.assume_yes && !is_agreed(runs)) return config::kExitHeld;
+  const std::vector<redis::Visit> removals = remove_shown(config, survey, slots);
   const int code = judge_removals(removals, log);
-  return code == 0 ? judge_failures(options, removals, log) : code;
+  return code == 0 ? judge_failures(config, removals, log) : code;
 }
 
 }  // namespace
 
-int take_lock_away(const Options& options, Survey& survey, Log& log) {
-  const std::vector<NamedView> slots = ask_for_lock(options, survey).slots;
+int take_lock_away(const config::Config& config, redis::Survey& survey, Log& log) {
+  const std::vector<NamedView> slots = ask_for_lock(config, survey).slots;
   const bool exists = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     return slot.lock.holder.has_value();
   });
@@ -110,15 +110,16 @@ int take_lock_away(const Options& options, Survey& survey, Log& log) {
     }
     return unknown_code(slots);
   }
-  if (!options.json) print(status_text(options.name.get(), slots, os::boot_now()));
-  const int code = exists ? remove_if_agreed(options, survey, slots, log) : 0;
-  if (options.json) {
-    print(status_json(options.name.get(), slots).flag("taken_away", exists && code == 0).done() +
-          '\n');
+  if (!config.output.json) print(status_text(config.lock.name.get(), slots, os::boot_now()));
+  const int code = exists ? remove_if_agreed(config, survey, slots, log) : 0;
+  if (config.output.json) {
+    print(
+        status_json(config.lock.name.get(), slots).flag("taken_away", exists && code == 0).done() +
+        '\n');
   } else if (exists && code == 0) {
-    print(redis::printable(options.name.get()) + ": taken away\n");
+    print(printable(config.lock.name.get()) + ": taken away\n");
   }
   return code;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

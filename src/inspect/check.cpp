@@ -9,21 +9,21 @@
 #include <utility>
 #include <vector>
 
+#include "base/printable.h"
 #include "base/text.h"
-#include "cli/exit_code.h"
+#include "config/exit_code.h"
 #include "core/validity.h"
 #include "inspect/check_report.h"
 #include "inspect/failover.h"
 #include "inspect/findings.h"
-#include "messages/server_watch.h"
-#include "messages/table.h"
 #include "os/clock.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
 #include "redis/scripts.h"
+#include "report/server_watch.h"
+#include "report/table.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 using redis::Reply;
@@ -31,8 +31,8 @@ using redis::Reply;
 constexpr std::size_t kRoundTrips = 10;
 
 /// A key that no lock has. Nothing is left under it.
-LockKey scratch_key(const Options& options) {
-  return LockKey(options.prefix + "redlock-run --check");
+LockKey scratch_key(const config::Config& config) {
+  return LockKey(config.lock.prefix + "redlock-run --check");
 }
 
 /// How far the server's clock is ahead of ours, if it was read about half a round trip ago.
@@ -43,19 +43,19 @@ std::optional<Duration> ahead_by(const Reply& time, Duration took) {
   return Duration::milliseconds(ms - os::wall_ms()) + took / 2;
 }
 
-std::string scratch_channel(const Options& options) {
-  return redis::wake_channel(scratch_key(options)) + "check";
+std::string scratch_channel(const config::Config& config) {
+  return redis::wake_channel(scratch_key(config)) + "check";
 }
 
-redis::Command try_commands(const Options& options) {
-  const LockKey key = scratch_key(options);
+redis::Command try_commands(const config::Config& config) {
+  const LockKey key = scratch_key(config);
   return {"EVAL",
           redis::scripts::kTry,
           "3",
           key.get(),
           redis::fence_key(key),
           redis::waiters_key(key),
-          scratch_channel(options)};
+          scratch_channel(config)};
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {
@@ -65,12 +65,12 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
 
 /// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
 /// its clock: the first reply may be delayed while other connections are made.
-class ReplicaTalk : public Talk {
+class ReplicaTalk : public redis::Talk {
  public:
-  explicit ReplicaTalk(const Options& options) : options_(options) {}
+  explicit ReplicaTalk(const config::Config& config) : config_(config) {}
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (replies.empty()) return {try_commands(options_)};
+    if (replies.empty()) return {try_commands(config_)};
     const Reply& reply = replies.front();
     if (std::exchange(tried_, true)) {
       ahead = ahead_by(reply, took);
@@ -92,21 +92,21 @@ class ReplicaTalk : public Talk {
     }
   }
 
-  const Options& options_;
+  const config::Config& config_;
   bool tried_ = false;
 };
 
 /// Asks one server for everything that --check wants to know.
-class CheckTalk : public Talk {
+class CheckTalk : public redis::Talk {
  public:
-  CheckTalk(const Options& options, const redis::Url& url)
-      : options_(options), in_cluster_(url.kind == redis::Url::Kind::cluster), db_(url.db) {
+  CheckTalk(const config::Config& config, const redis::Url& url)
+      : config_(config), in_cluster_(url.kind == redis::Url::Kind::cluster), db_(url.db) {
     facts.in_cluster = in_cluster_;
   }
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
     const std::size_t step = step_++;
-    const std::string channel = scratch_channel(options_);
+    const std::string channel = scratch_channel(config_);
     if (step == 0) return first_batch();
     if (step == 1) {
       note_first(replies);
@@ -141,9 +141,9 @@ class CheckTalk : public Talk {
 
   /// A script that declares the keys of an acquire and does nothing.
   redis::Command declare_keys(redis::HistoryKey history) const {
-    const LockKey key = scratch_key(options_);
-    const std::vector<LockKey> slots =
-        redis::slot_keys(key, static_cast<std::uint32_t>(options_.slot_keys.size()), in_cluster_);
+    const LockKey key = scratch_key(config_);
+    const std::vector<LockKey> slots = redis::slot_keys(
+        key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), in_cluster_);
     redis::Command command{"EVAL", "return 1", "", redis::fence_key(slots.front())};
     for (const LockKey& slot : slots) command.push_back(slot.get());
     if (history != redis::HistoryKey::none) command.push_back(redis::history_key(key, history));
@@ -155,13 +155,13 @@ class CheckTalk : public Talk {
     redis::Query::Batch batch{{"INFO"},
                               {"ROLE"},
                               {"CONFIG", "GET", "save"},
-                              try_commands(options_),
+                              try_commands(config_),
                               declare_keys(redis::HistoryKey::none),
                               declare_keys(redis::HistoryKey::standard),
                               declare_keys(redis::HistoryKey::tagged)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
-    if (options_.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
+    if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
     // A sample shows whose keys they are. It comes last: KeyDB does not answer what follows a SCAN.
     batch.push_back({"SCAN", "0", "COUNT", "1000"});
     return batch;
@@ -182,9 +182,9 @@ class CheckTalk : public Talk {
     if (in_cluster_ && replies[8].elements.size() == 2) {
       cluster_node_timeout = parse_milliseconds(replies[8].elements[1].text);
     }
-    if (options_.wait_replicas > 0) note_failure("wait", replies[replies.size() - 2]);
+    if (config_.servers.wait_replicas > 0) note_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
-    if (!replies[1].elements.empty()) facts.role = redis::printable(replies[1].elements[0].text);
+    if (!replies[1].elements.empty()) facts.role = printable(replies[1].elements[0].text);
     if (facts.role == "master" && replies[1].elements.size() > 2)
       note_replicas(replies[1].elements[2]);
     if (replies[2].elements.size() == 2) facts.snapshots = replies[2].elements[1].text;
@@ -197,18 +197,18 @@ class CheckTalk : public Talk {
 
   /// Without a prefix nobody can tell a lock from another key.
   void note_others(const Reply& scan) {
-    if (scan.elements.size() != 2 || facts.info.empty() || options_.prefix.empty()) return;
+    if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
     // An empty server may be a cache that has restarted.
     if (keys.empty() && !facts.info.has_others_than(db_)) return;
     facts.serves_others = facts.info.has_others_than(db_) ||
                           std::any_of(keys.begin(), keys.end(), [this](const Reply& key) {
-                            return !key.text.starts_with(options_.prefix) &&
-                                   !key.text.starts_with("{" + options_.prefix);
+                            return !key.text.starts_with(config_.lock.prefix) &&
+                                   !key.text.starts_with("{" + config_.lock.prefix);
                           });
   }
 
-  const Options& options_;
+  const config::Config& config_;
   const bool in_cluster_;
   const std::uint32_t db_;
   std::size_t step_ = 0;
@@ -223,7 +223,7 @@ bool is_local(const redis::Url& url) {
 
 /// A server that wants a password, and gets none, refuses every command: that is all there is to
 /// say.
-void note_missing_password(Visit& visit) {
+void note_missing_password(redis::Visit& visit) {
   const auto* const talk = visit.talk_as<CheckTalk>();
   if (talk == nullptr || visit.failure) return;
   const auto refusal = talk->facts.failures.find("eval");
@@ -232,14 +232,16 @@ void note_missing_password(Visit& visit) {
 }
 
 /// Adds the permissions and clocks of its replicas to the facts about a master.
-void check_replicas(const Options& options, const Visit& visit, Survey& survey) {
+void check_replicas(const config::Config& config, const redis::Visit& visit,
+                    redis::Survey& survey) {
   auto* const talk = visit.talk_as<CheckTalk>();
   if (talk == nullptr || visit.failure) return;
   ServerFacts& facts = talk->facts;
   // Behind one fixed name, clients never connect to the addresses of the replicas.
-  const bool direct = options.servers[visit.deployment].kind != redis::Url::Kind::server;
-  const auto make_talk = [&options](std::size_t) { return std::make_unique<ReplicaTalk>(options); };
-  for (const Visit& replica : survey.ask_nodes(visit.deployment, talk->replicas, make_talk)) {
+  const bool direct = config.servers.urls[visit.deployment].kind != redis::Url::Kind::server;
+  const auto make_talk = [&config](std::size_t) { return std::make_unique<ReplicaTalk>(config); };
+  for (const redis::Visit& replica :
+       survey.ask_nodes(visit.deployment, talk->replicas, make_talk)) {
     const ReplicaTalk& result = *replica.talk_as<ReplicaTalk>();
     if (result.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *result.denial);
@@ -252,62 +254,65 @@ void check_replicas(const Options& options, const Visit& visit, Survey& survey) 
   }
 }
 
-Examined examine(const Options& options, const Visit& visit) {
+Examined examine(const config::Config& config, const redis::Visit& visit) {
   Examined one{.server = visit.server};
   const auto* const talk = visit.talk_as<CheckTalk>();
   if (visit.failure) {
     const bool refused = visit.failure->answer == core::Answer::refused;
-    one.findings.push_back({Tone::bad, refused ? "access" : "reachable", visit.failure->reason});
+    one.findings.push_back(
+        {report::Tone::bad, refused ? "access" : "reachable", visit.failure->reason});
     return one;
   }
   ServerFacts facts = talk->facts;
   facts.certificate_ends = visit.certificate_ends;
-  facts.user = options.servers[visit.deployment].user;
-  facts.is_local = is_local(options.servers[visit.deployment]);
+  facts.user = config.servers.urls[visit.deployment].user;
+  facts.is_local = is_local(config.servers.urls[visit.deployment]);
   one.summary = summary_of(facts);
-  one.findings = findings_of(facts, options, os::wall_ms() / 1000);
+  one.findings = findings_of(facts, config, os::wall_ms() / 1000);
   if (facts.in_cluster && (!talk->replicas.empty() || facts.role.empty())) {
-    one.findings.push_back(check_cluster_failover(talk->cluster_node_timeout, options.timing));
+    one.findings.push_back(check_cluster_failover(talk->cluster_node_timeout, config.lock.timing));
   }
   return one;
 }
 
-Examined examine_sentinel(const Options& options, const Visit& visit) {
+Examined examine_sentinel(const config::Config& config, const redis::Visit& visit) {
   Examined one{.server = visit.server, .summary = "Sentinel"};
   if (visit.failure) {
-    one.findings.push_back({Tone::doubtful, "reachable", visit.failure->reason});
+    one.findings.push_back({report::Tone::doubtful, "reachable", visit.failure->reason});
     return one;
   }
-  const std::vector<Reply>& replies = visit.talk_as<OneQuestion>()->replies;
+  const std::vector<Reply>& replies = visit.talk_as<redis::OneQuestion>()->replies;
   const Reply& answer = replies.front();
   if (answer.elements.size() != 2) {
     const std::string& words = answer.text;
-    one.findings.push_back({Tone::doubtful, "master",
-                            words.empty() ? "it knows none of that name; see its configuration"
-                                          : redis::printable(words)});
+    one.findings.push_back(
+        {report::Tone::doubtful, "master",
+         words.empty() ? "it knows none of that name; see its configuration" : printable(words)});
   } else {
     const std::string master = answer.elements[0].text + ":" + answer.elements[1].text;
-    one.findings.push_back({Tone::good, "master", redis::printable(master)});
+    one.findings.push_back({report::Tone::good, "master", printable(master)});
     const std::string down_after = redis::master_field(replies.back(), "down-after-milliseconds");
-    one.findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), options.timing));
+    one.findings.push_back(
+        check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
   }
   return one;
 }
 
 /// What is wrong about the list as a whole.
-std::vector<Finding> examine_list(const Options& options, const std::vector<Visit>& visits) {
+std::vector<Finding> examine_list(const config::Config& config,
+                                  const std::vector<redis::Visit>& visits) {
   std::vector<Finding> findings;
-  const std::string advice = list_advice(options.servers.size());
-  if (!advice.empty()) findings.push_back({Tone::doubtful, "servers", advice});
-  std::map<std::string, const Visit*> known;
-  for (const Visit& visit : visits) {
+  const std::string advice = report::list_advice(config.servers.urls.size());
+  if (!advice.empty()) findings.push_back({report::Tone::doubtful, "servers", advice});
+  std::map<std::string, const redis::Visit*> known;
+  for (const redis::Visit& visit : visits) {
     if (visit.failure || !visit.talk) continue;
     const std::string id = visit.talk_as<CheckTalk>()->facts.info.field("run_id");
     if (id.empty()) continue;
     const auto [twin, is_new] = known.emplace(id, &visit);
     if (is_new) continue;
     findings.push_back(
-        {Tone::bad, "servers",
+        {report::Tone::bad, "servers",
          fmt::format("{} and {} are the same server, which would vote twice: list it once",
                      twin->second->server, visit.server)});
   }
@@ -316,45 +321,46 @@ std::vector<Finding> examine_list(const Options& options, const std::vector<Visi
 
 bool has_bad(const std::vector<Finding>& findings) {
   return std::any_of(findings.begin(), findings.end(),
-                     [](const Finding& finding) { return finding.tone == Tone::bad; });
+                     [](const Finding& finding) { return finding.tone == report::Tone::bad; });
 }
 
 }  // namespace
 
-int check_servers(const Options& options, Survey& survey, Log& log) {
-  std::vector<Visit> visits = survey.ask(Scope::masters, [&options](std::size_t deployment) {
-    return std::make_unique<CheckTalk>(options, options.servers[deployment]);
-  });
-  for (Visit& visit : visits) note_missing_password(visit);
-  const std::vector<Visit> sentinels =
-      survey.ask(Scope::sentinels, [&options](std::size_t deployment) {
-        const redis::Url& url = options.servers[deployment];
-        return std::make_unique<OneQuestion>(redis::Query::Batch{redis::master_address_request(url),
-                                                                 redis::master_state_request(url)});
+int check_servers(const config::Config& config, redis::Survey& survey, Log& log) {
+  std::vector<redis::Visit> visits =
+      survey.ask(redis::Scope::masters, [&config](std::size_t deployment) {
+        return std::make_unique<CheckTalk>(config, config.servers.urls[deployment]);
+      });
+  for (redis::Visit& visit : visits) note_missing_password(visit);
+  const std::vector<redis::Visit> sentinels =
+      survey.ask(redis::Scope::sentinels, [&config](std::size_t deployment) {
+        const redis::Url& url = config.servers.urls[deployment];
+        return std::make_unique<redis::OneQuestion>(redis::Query::Batch{
+            redis::master_address_request(url), redis::master_state_request(url)});
       });
   std::vector<Examined> servers;
   servers.reserve(visits.size() + sentinels.size());
-  for (const Visit& visit : visits) check_replicas(options, visit, survey);
-  for (const Visit& visit : visits) servers.push_back(examine(options, visit));
-  for (const Visit& visit : sentinels) servers.push_back(examine_sentinel(options, visit));
-  const std::vector<Finding> list = examine_list(options, visits);
-  print_findings(options, servers, list);
-  std::vector<bool> reached(options.servers.size(), false);
-  for (const Visit& visit : visits) {
+  for (const redis::Visit& visit : visits) check_replicas(config, visit, survey);
+  for (const redis::Visit& visit : visits) servers.push_back(examine(config, visit));
+  for (const redis::Visit& visit : sentinels) servers.push_back(examine_sentinel(config, visit));
+  const std::vector<Finding> list = examine_list(config, visits);
+  print_findings(config, servers, list);
+  std::vector<bool> reached(config.servers.urls.size(), false);
+  for (const redis::Visit& visit : visits) {
     if (!visit.failure) reached[visit.deployment] = true;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {
-    const bool refused = std::any_of(visits.begin(), visits.end(), [](const Visit& visit) {
+    const bool refused = std::any_of(visits.begin(), visits.end(), [](const redis::Visit& visit) {
       return visit.failure && visit.failure->answer == core::Answer::refused;
     });
     log.error("too few servers can be used for any lock");
-    return refused ? kExitDenied : kExitUnavailable;
+    return refused ? config::kExitDenied : config::kExitUnavailable;
   }
   const bool bad =
       has_bad(list) || std::any_of(servers.begin(), servers.end(),
                                    [](const auto& one) { return has_bad(one.findings); });
-  return bad ? kExitConfig : 0;
+  return bad ? config::kExitConfig : 0;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -7,21 +7,21 @@
 #include <string_view>
 
 #include "base/json.h"
-#include "messages/table.h"
+#include "report/table.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 constexpr std::array kWords = {"OK", "WARN", "FAIL"};
 
 std::string text_of(const std::vector<Finding>& findings) {
-  const bool coloured = shows_colours();
+  const bool coloured = report::shows_colours();
   std::string text;
   for (const Finding& finding : findings) {
     const char* const word = kWords[static_cast<std::size_t>(finding.tone)];
     const std::string first = fmt::format("  {:<4}  {:<11}  ", word, finding.about);
-    std::string lines = wrap(first, finding.text);
-    lines.replace(2, std::string_view(word).size(), paint(word, finding.tone, coloured));
+    std::string lines = report::wrap(first, finding.text);
+    lines.replace(2, std::string_view(word).size(), report::paint(word, finding.tone, coloured));
     text += lines;
   }
   return text;
@@ -50,10 +50,10 @@ std::string json_of(const Examined& one) {
 
 }  // namespace
 
-void print_findings(const Options& options, const std::vector<Examined>& servers,
+void print_findings(const config::Config& config, const std::vector<Examined>& servers,
                     const std::vector<Finding>& list) {
   std::string text;
-  if (options.json) {
+  if (config.output.json) {
     std::vector<std::string> all;
     all.reserve(servers.size());
     for (const Examined& one : servers) all.push_back(json_of(one));
@@ -69,4 +69,4 @@ void print_findings(const Options& options, const std::vector<Examined>& servers
   std::fwrite(text.data(), 1, text.size(), stdout);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -4,10 +4,10 @@
 #include <string>
 #include <vector>
 
-#include "cli/options.h"
+#include "config/config.h"
 #include "inspect/findings.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// The findings about one server.
 struct Examined {
@@ -17,7 +17,7 @@ struct Examined {
 };
 
 /// Writes to stdout. `list`: the findings about the list of servers as a whole.
-void print_findings(const Options& options, const std::vector<Examined>& servers,
+void print_findings(const config::Config& config, const std::vector<Examined>& servers,
                     const std::vector<Finding>& list);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

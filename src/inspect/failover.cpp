@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <string>
 
+#include "base/printable.h"
 #include "core/validity.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 /// From the detection of a failure until the new master is announced.
@@ -41,14 +41,15 @@ Finding check_failover(const char* setting, bool known, Duration detection,
                        const core::Timing& timing) {
   const Duration failover = detection + kElection;
   const std::string estimate =
-      fmt::format("takes up to about {} ({}{})", redis::printable(failover), setting,
+      fmt::format("takes up to about {} ({}{})", printable(failover), setting,
                   known ? "" : " cannot be read; assuming its default");
   if (outlasts(timing, failover)) {
-    return {known ? Tone::good : Tone::doubtful, "failover", estimate + "; the lease outlasts it"};
+    return {known ? report::Tone::good : report::Tone::doubtful, "failover",
+            estimate + "; the lease outlasts it"};
   }
-  return {Tone::doubtful, "failover",
+  return {report::Tone::doubtful, "failover",
           fmt::format("{}, which can stop a running job; use --ttl {} or lower that setting",
-                      estimate, redis::printable(ttl_that_outlasts(timing, failover)))};
+                      estimate, printable(ttl_that_outlasts(timing, failover)))};
 }
 
 }  // namespace
@@ -64,4 +65,4 @@ Finding check_cluster_failover(std::optional<Duration> node_timeout, const core:
   return check_failover("cluster-node-timeout", node_timeout.has_value(), detection, timing);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -7,11 +7,11 @@
 #include "core/timing.h"
 #include "inspect/findings.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// `down_after`: the Sentinel's down-after-milliseconds; nullopt if it could not be read.
 Finding check_sentinel_failover(std::optional<Duration> down_after, const core::Timing& timing);
 /// `node_timeout`: the node's cluster-node-timeout; nullopt if it could not be read.
 Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

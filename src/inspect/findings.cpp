@@ -5,14 +5,14 @@
 #include <algorithm>
 #include <string_view>
 
+#include "base/duration.h"
+#include "base/printable.h"
 #include "base/text.h"
-#include "cli/duration.h"
-#include "messages/wording.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
+#include "report/wording.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 /// Rights that the lock can do without, and what is worse without them.
@@ -40,12 +40,12 @@ constexpr std::string_view kNeeded[] = {"eval", "get", "set", "pttl", "pexpire",
 
 class Examination {
  public:
-  Examination(const ServerFacts& facts, const Options& options, std::int64_t now)
-      : facts_(facts), options_(options), now_(now) {}
+  Examination(const ServerFacts& facts, const config::Config& config, std::int64_t now)
+      : facts_(facts), config_(config), now_(now) {}
 
   std::vector<Finding> all() {
     if (facts_.is_odd) {
-      add(Tone::bad, "answers", "none that a Redis server gives; check host and port");
+      add(report::Tone::bad, "answers", "none that a Redis server gives; check host and port");
       return std::move(findings_);
     }
     look_at_role();
@@ -58,7 +58,7 @@ class Examination {
       look_at_uptime();
       look_at_replicas();
     } else {
-      add(Tone::doubtful, "settings",
+      add(report::Tone::doubtful, "settings",
           "INFO is refused: eviction, persistence and uptime cannot be seen; allow it by ACL "
           "(+info), or look yourself");
     }
@@ -71,39 +71,40 @@ class Examination {
   }
 
  private:
-  void add(Tone tone, std::string about, std::string text) {
+  void add(report::Tone tone, std::string about, std::string text) {
     findings_.push_back({tone, std::move(about), std::move(text)});
   }
 
   void look_at_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
-      add(Tone::bad, "role", "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT");
+      add(report::Tone::bad, "role",
+          "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT");
     }
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
-      add(Tone::bad, "role",
+      add(report::Tone::bad, "role",
           "it is a replica, and locks are taken on its master: give that one's address, or "
           "redis+sentinel://");
     } else if (role == "active-replica") {
-      add(Tone::bad, "role",
+      add(report::Tone::bad, "role",
           "it accepts writes beside another master, and each of them grants the lock: switch "
           "active-replica off, or give all hosts the address of the same one");
     } else if (role == "sentinel") {
-      add(Tone::bad, "role", "it is a Sentinel: write redis+sentinel://HOST:PORT/MASTER");
+      add(report::Tone::bad, "role", "it is a Sentinel: write redis+sentinel://HOST:PORT/MASTER");
     }
   }
 
   /// The one mistake that nothing else shows: every host has a server of its own, and a lock on it.
   void look_at_address() {
     if (!facts_.is_local) return;
-    add(Tone::doubtful, "address",
+    add(report::Tone::doubtful, "address",
         "this host's own: other hosts must reach the same server, by its name");
   }
 
   /// The right that is missing if `command` failed with `words`, as ACL SETUSER takes it. What the
   /// user has already is left out: Redis refuses a pattern that a wider one covers.
   std::string right_for(const std::string& command, const std::string& words) const {
-    const std::string locks = redis::pattern_of(options_.prefix);
+    const std::string locks = redis::pattern_of(config_.lock.prefix);
     if (words.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
     if (words.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
     // Without EVAL none of the others could be tried.
@@ -122,7 +123,7 @@ class Examination {
       if (failure == facts_.failures.end()) continue;
       const redis::Judgement verdict = redis::judge_error(failure->second);
       if (verdict.follow_up == redis::FollowUp::ask_simpler) {
-        add(Tone::doubtful, "scripts",
+        add(report::Tone::doubtful, "scripts",
             fmt::format("--slots does not work there, and runs that wait poll: {}",
                         verdict.outcome.reason));
         return;
@@ -130,28 +131,28 @@ class Examination {
       if (redis::is_denied_by_acl(failure->second)) {
         add_right(missing, right_for(failure->first, failure->second));
       } else {
-        add(Tone::bad, "locks",
+        add(report::Tone::bad, "locks",
             fmt::format("none can be taken now: {}", redis::server_words(failure->second)));
         return;
       }
     }
     if (!missing.empty()) {
-      add(Tone::bad, "rights",
+      add(report::Tone::bad, "rights",
           fmt::format("no lock without these: ACL SETUSER {}{}",
                       facts_.user.empty() ? "default" : facts_.user, missing));
     }
     bool comfortable = true;
     for (const Comfort& comfort : kComforts) comfortable = look_at(comfort) && comfortable;
     if (!missing.empty() || !comfortable) return;
-    add(Tone::good, "rights",
+    add(report::Tone::good, "rights",
         facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
   }
 
   void check_keys() {
     if (!facts_.keys_error.empty()) {
-      add(Tone::bad, "keys", redis::judge_error(facts_.keys_error).outcome.reason);
+      add(report::Tone::bad, "keys", redis::judge_error(facts_.keys_error).outcome.reason);
     } else if (!facts_.history_error.empty()) {
-      add(Tone::doubtful, "history",
+      add(report::Tone::doubtful, "history",
           fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
                       redis::server_words(facts_.history_error)));
     }
@@ -166,7 +167,7 @@ class Examination {
       if (failure != facts_.failures.end()) add_right(missing, right_for(command, failure->second));
     }
     if (missing.empty()) return true;
-    add(Tone::doubtful, "rights", fmt::format("without{}: {}", missing, comfort.otherwise));
+    add(report::Tone::doubtful, "rights", fmt::format("without{}: {}", missing, comfort.otherwise));
     return false;
   }
 
@@ -187,16 +188,17 @@ class Examination {
     const std::string policy = facts_.info.field("maxmemory_policy");
     const std::int64_t most = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
-      return add(Tone::doubtful, "eviction",
+      return add(report::Tone::doubtful, "eviction",
                  fmt::format("{}: the server may evict locks when its memory is full; {}", policy,
                              against_eviction()));
     }
     if (policy.empty()) return;
     if (most == 0 && policy != "noeviction") {
-      return add(Tone::good, "eviction", policy + ", but memory is not limited (maxmemory)");
+      return add(report::Tone::good, "eviction",
+                 policy + ", but memory is not limited (maxmemory)");
     }
     const bool nearly_full = most > 0 && facts_.info.number("used_memory") > most / 10 * 9;
-    add(nearly_full ? Tone::doubtful : Tone::good, "eviction",
+    add(nearly_full ? report::Tone::doubtful : report::Tone::good, "eviction",
         nearly_full
             ? "none, but memory is nearly full, and then no lock can be taken: raise maxmemory"
             : "none");
@@ -204,39 +206,39 @@ class Examination {
 
   void look_at_persistence() {
     if (facts_.info.field("aof_enabled") == "1") {
-      return add(Tone::good, "persistence", "changes are written down (appendonly)");
+      return add(report::Tone::good, "persistence", "changes are written down (appendonly)");
     }
-    if (options_.min_uptime >= options_.timing.ttl) {
-      return add(Tone::good, "persistence",
+    if (config_.lock.min_uptime >= config_.lock.timing.ttl) {
+      return add(report::Tone::good, "persistence",
                  "not needed while jobs run: after a restart it does not vote for a ttl; for "
                  "--once-per and --min-hold switch it on in redis-cli, not in its file: see "
                  "PERSISTENCE in redlock-run-limits(7)");
     }
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
-    add(Tone::doubtful, "persistence",
+    add(report::Tone::doubtful, "persistence",
         fmt::format("{}: after a crash a lock that is held can be taken again; give all hosts "
                     "--min-uptime {}, or {}",
                     snapshots          ? "snapshots only"
                     : facts_.snapshots ? "none"
                                        : "none, or snapshots",
-                    redis::printable(options_.timing.ttl), kAppendOnly + elsewhere()));
+                    printable(config_.lock.timing.ttl), kAppendOnly + elsewhere()));
   }
 
   void look_at_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
-    if (up >= options_.min_uptime) return;
-    add(Tone::doubtful, "uptime",
+    if (up >= config_.lock.min_uptime) return;
+    add(report::Tone::doubtful, "uptime",
         fmt::format(
             "it started {} ago, and votes for new locks when it has been up for {} (--min-uptime)",
-            format_duration(up), format_duration(options_.min_uptime)));
+            format_duration(up), format_duration(config_.lock.min_uptime)));
   }
 
   void look_at_replicas() {
     const std::int64_t replicas = facts_.info.number("connected_slaves");
-    if (replicas < options_.wait_replicas) {
-      add(Tone::bad, "replicas",
+    if (replicas < config_.servers.wait_replicas) {
+      add(report::Tone::bad, "replicas",
           fmt::format("{} of the {} that --wait-replicas wants: start them, or lower it", replicas,
-                      options_.wait_replicas));
+                      config_.servers.wait_replicas));
     }
   }
 
@@ -246,9 +248,9 @@ class Examination {
                                      ? "ACLs are not replicated, so set up the user, password and "
                                        "certificates on every node"
                                      : "make it reachable from this host";
-      add(Tone::doubtful, "replica",
+      add(report::Tone::doubtful, "replica",
           fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
-                      without_full_stop(failure.reason), remedy));
+                      report::without_full_stop(failure.reason), remedy));
     }
   }
 
@@ -257,7 +259,7 @@ class Examination {
     for (const auto& [replica, ahead] : facts_.replicas_ahead) {
       const Duration off = std::max(ahead, Duration() - ahead);
       if (off < Duration::seconds(1)) continue;
-      add(Tone::doubtful, "clock",
+      add(report::Tone::doubtful, "clock",
           fmt::format("that of its replica {} is {} {}: after a failover to it locks end {} by "
                       "that much; set both by NTP",
                       replica, format_duration(off), ahead > Duration() ? "ahead" : "behind",
@@ -268,8 +270,9 @@ class Examination {
   void look_at_clock() {
     if (!facts_.ahead) return;
     const Duration off = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
-    if (off < Duration::seconds(1)) return add(Tone::good, "clock", "agrees with this host");
-    add(Tone::doubtful, "clock",
+    if (off < Duration::seconds(1))
+      return add(report::Tone::good, "clock", "agrees with this host");
+    add(report::Tone::doubtful, "clock",
         fmt::format("{} {} this host: harmless for locks, but use NTP on both",
                     format_duration(off), *facts_.ahead < Duration() ? "behind" : "ahead of"));
   }
@@ -282,22 +285,23 @@ class Examination {
     const Duration worst = sorted.back();
     const std::string text = fmt::format("{:.2f} ms for a round trip, {:.2f} ms at worst of {}",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
-    if (worst * 2 < options_.timing.node_timeout) return add(Tone::good, "distance", text);
-    add(Tone::doubtful, "distance",
+    if (worst * 2 < config_.lock.timing.node_timeout)
+      return add(report::Tone::good, "distance", text);
+    add(report::Tone::doubtful, "distance",
         fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
-                    format_duration(options_.timing.node_timeout)));
+                    format_duration(config_.lock.timing.node_timeout)));
   }
 
   void look_at_certificate() {
     if (!facts_.certificate_ends) return;
     constexpr std::int64_t kDay = 86'400;
     const std::int64_t days = (*facts_.certificate_ends - now_) / kDay;
-    add(days < 14 ? Tone::doubtful : Tone::good, "certificate",
+    add(days < 14 ? report::Tone::doubtful : report::Tone::good, "certificate",
         fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
   }
 
   const ServerFacts& facts_;
-  const Options& options_;
+  const config::Config& config_;
   const std::int64_t now_;
   std::vector<Finding> findings_;
 };
@@ -308,9 +312,9 @@ bool is_required(std::string_view command) {
   return std::ranges::find(kNeeded, command) != std::end(kNeeded);
 }
 
-std::vector<Finding> findings_of(const ServerFacts& facts, const Options& options,
+std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now) {
-  return Examination(facts, options, now).all();
+  return Examination(facts, config, now).all();
 }
 
 std::string summary_of(const ServerFacts& facts) {
@@ -321,7 +325,7 @@ std::string summary_of(const ServerFacts& facts) {
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
   if (!redis.empty()) parts.push_back("up for " + format_duration(up));
-  return list_of(parts);
+  return report::list_of(parts);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

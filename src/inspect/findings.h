@@ -9,11 +9,11 @@
 #include <vector>
 
 #include "base/time.h"
-#include "cli/options.h"
-#include "messages/table.h"
+#include "config/config.h"
 #include "redis/server_info.h"
+#include "report/table.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// What a server let us see.
 struct ServerFacts {
@@ -53,7 +53,7 @@ struct ServerFacts {
 };
 
 struct Finding {
-  Tone tone = Tone::good;
+  report::Tone tone = report::Tone::good;
   /// One word or two.
   std::string about;
   /// What was found and, if it is not good, what to do about it.
@@ -64,10 +64,10 @@ struct Finding {
 bool is_required(std::string_view command);
 
 /// `now`: seconds since the epoch.
-std::vector<Finding> findings_of(const ServerFacts& facts, const Options& options,
+std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now);
 
 /// `redis 7.0.15, master, up for 12d01h`, as far as known.
 std::string summary_of(const ServerFacts& facts);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

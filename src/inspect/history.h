@@ -2,14 +2,14 @@
 #pragma once
 
 #include "base/log.h"
-#include "cli/options.h"
-#include "servers/survey.h"
+#include "config/config.h"
+#include "redis/survey.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// Prints the runs of the lock of `options`, or the jobs that match their `glob`. Returns the exit
-/// status: 0, or 69 or 77 if too few servers tell. With `options.within`: 0 if each job has
+/// status: 0, or 69 or 77 if too few servers tell. With `options.inspect.within`: 0 if each job has
 /// succeeded in that time, 1 if one has not, 69 or 77 if nobody can tell.
-int show_history(const Options& options, Survey& survey, Log& log);
+int show_history(const config::Config& config, redis::Survey& survey, Log& log);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

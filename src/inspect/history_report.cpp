@@ -6,14 +6,14 @@
 #include <cstring>
 #include <optional>
 
+#include "base/duration.h"
 #include "base/json.h"
-#include "cli/duration.h"
-#include "cli/signal_name.h"
-#include "messages/table.h"
-#include "messages/wording.h"
-#include "redis/printable.h"
+#include "base/printable.h"
+#include "os/signal_name.h"
+#include "report/table.h"
+#include "report/wording.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 using Row = std::vector<std::string>;
@@ -23,7 +23,7 @@ std::string result_of(const JobRun& run) {
   const std::string lost = run.lost_lock ? ", after the lock was lost" : "";
   if (run.outcome == "success") return "ok" + lost;
   if (run.outcome == "failure") return fmt::format("exit status {}{}", value, lost);
-  if (run.outcome == "killed") return fmt::format("killed by {}{}", signal_name(value), lost);
+  if (run.outcome == "killed") return fmt::format("killed by {}{}", os::signal_name(value), lost);
   if (run.outcome == "not_started") return fmt::format("not started: {}", std::strerror(value));
   if (run.outcome == "max_run") return "stopped by --max-run" + lost;
   if (run.outcome == "lost") return "stopped: lock lost, or guard killed";
@@ -37,7 +37,8 @@ std::string result_of(const JobRun& run) {
 Row cells_of(const JobRun& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.outcome == "running") took = format_duration(run.ago);
-  return {local_time(run.started), run.who.host.empty() ? "-" : run.who.host, took, result_of(run)};
+  return {report::local_time(run.started), run.who.host.empty() ? "-" : run.who.host, took,
+          result_of(run)};
 }
 
 const JobRun* last_end(const JobHistory& job) {
@@ -52,7 +53,7 @@ std::string json_of(const JobRun& run) {
   };
   const bool exited = run.outcome == "success" || run.outcome == "failure";
   JsonObject object;
-  object.text("started", utc_time(run.started));
+  object.text("started", report::utc_time(run.started));
   if (run.who.host.empty()) {
     object.json("host", "null").json("pid", "null");
   } else {
@@ -88,8 +89,9 @@ std::string runs_text(const JobHistory& job) {
   for (const JobRun& run : job.runs) rows.push_back(cells_of(run));
   const bool succeeded = std::any_of(job.runs.begin(), job.runs.end(),
                                      [](const JobRun& run) { return run.outcome == "success"; });
-  if (succeeded || !job.success_ago) return align(rows);
-  return align(rows) + fmt::format("last success {} ago\n", format_duration(*job.success_ago));
+  if (succeeded || !job.success_ago) return report::align(rows);
+  return report::align(rows) +
+         fmt::format("last success {} ago\n", format_duration(*job.success_ago));
 }
 
 std::string jobs_text(const std::vector<NamedHistory>& jobs) {
@@ -97,10 +99,10 @@ std::string jobs_text(const std::vector<NamedHistory>& jobs) {
   std::vector<Row> rows{{"NAME", "STARTED", "HOST", "TOOK", "RESULT"}};
   for (const NamedHistory& one : jobs) {
     Row row = cells_of(one.job.runs.front());
-    row.insert(row.begin(), redis::printable(one.name));
+    row.insert(row.begin(), printable(one.name));
     rows.push_back(std::move(row));
   }
-  return align(rows);
+  return report::align(rows);
 }
 
 std::string last_end_text(const JobHistory& job) {
@@ -108,13 +110,14 @@ std::string last_end_text(const JobHistory& job) {
   if (run == nullptr) return "";
   const std::string where = run->who.host.empty() ? "" : " on " + run->who.host;
   const std::string took = run->took ? " for " + format_duration(*run->took) : "";
-  return fmt::format("last run {}{}{}: {}", local_time(run->started), where, took, result_of(*run));
+  return fmt::format("last run {}{}{}: {}", report::local_time(run->started), where, took,
+                     result_of(*run));
 }
 
 std::string success_text(const NamedHistory& one, Duration within) {
   const std::optional<Duration>& ago = one.job.success_ago;
   const Succeeded answer = has_succeeded(one.job, within);
-  const std::string name = redis::printable(one.name) + ": ";
+  const std::string name = printable(one.name) + ": ";
   if (answer == Succeeded::yes) {
     return name + fmt::format("succeeded {} ago", format_duration(*ago));
   }
@@ -146,7 +149,7 @@ std::string history_json(const NamedHistory& one, std::int64_t now) {
   return JsonObject()
       .text("name", one.name)
       .text("key", one.key.get())
-      .json("last_success", success ? json_string(utc_time(*success)) : "null")
+      .json("last_success", success ? json_string(report::utc_time(*success)) : "null")
       .json("runs", json_array(runs))
       .done();
 }
@@ -156,4 +159,4 @@ std::string last_end_json(const JobHistory& job) {
   return run == nullptr ? "null" : json_of(*run);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

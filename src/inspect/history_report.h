@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "inspect/job_history.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// A table of the runs of one job, and the last success if it is none of them.
 std::string runs_text(const JobHistory& job);
@@ -24,4 +24,4 @@ std::string history_json(const NamedHistory& job, std::int64_t now);
 /// The same run as an object, or null.
 std::string last_end_json(const JobHistory& job);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -7,7 +7,7 @@
 #include "core/validity.h"
 #include "redis/lock_text.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 constexpr std::size_t kRunsMost = 20;
@@ -175,4 +175,4 @@ Succeeded has_succeeded(const JobHistory& job, Duration span) {
   return hidden ? Succeeded::unknown : Succeeded::no;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -12,7 +12,7 @@
 #include "redis/history.h"
 #include "redis/lock_status.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// What one server says of a job.
 struct JobMemory {
@@ -54,4 +54,4 @@ enum class Succeeded { yes, no, unknown };
 /// Whether a run has ended with success no longer than `span` ago.
 Succeeded has_succeeded(const JobHistory& job, Duration span);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -11,13 +11,13 @@
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 /// The keys of a lock, and those beside it, which begin with a brace.
-std::vector<std::string> patterns(const Options& options) {
-  if (!options.name.get().empty()) return {};
-  return {"*" + redis::pattern_of(options.prefix) + redis_glob(options.glob) + "*"};
+std::vector<std::string> patterns(const config::Config& config) {
+  if (!config.lock.name.get().empty()) return {};
+  return {"*" + redis::pattern_of(config.lock.prefix) + redis_glob(config.inspect.glob) + "*"};
 }
 
 /// A job as all servers remember it.
@@ -29,17 +29,17 @@ struct Memories {
 
 }  // namespace
 
-JobTalk::JobTalk(const Options& options, bool in_cluster)
-    : KeyScan(patterns(options), in_cluster), options_(options), in_cluster_(in_cluster) {
-  if (options.name.get().empty()) return;
-  slots_ = options.slot_keys;
-  look_up(options.name.get(), options.key);
+JobTalk::JobTalk(const config::Config& config, bool in_cluster)
+    : KeyScan(patterns(config), in_cluster), config_(config), in_cluster_(in_cluster) {
+  if (config.lock.name.get().empty()) return;
+  slots_ = config.lock.slot_keys;
+  look_up(config.lock.name.get(), config.lock.key);
 }
 
 void JobTalk::note_key(const std::string& key) {
   const LockKey lock = redis::lock_beside(key).value_or(LockKey(key));
-  const std::optional<std::string> name = redis::name_of(lock.get(), options_.prefix);
-  const bool wanted = name && ::fnmatch(options_.glob.c_str(), name->c_str(), 0) == 0;
+  const std::optional<std::string> name = redis::name_of(lock.get(), config_.lock.prefix);
+  const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
   if (wanted && !jobs.contains(*name)) look_up(*name, lock);
 }
 
@@ -100,19 +100,20 @@ void JobTalk::look_at(Job& job, const LockKey& key) {
   });
 }
 
-std::vector<Visit> visit_jobs(const Options& options, Survey& survey) {
-  const Scope scope = options.name.get().empty() ? Scope::masters : Scope::one;
-  return survey.ask(scope, [&options](std::size_t deployment) {
-    const bool in_cluster = options.servers[deployment].kind == redis::Url::Kind::cluster;
-    return std::make_unique<JobTalk>(options, in_cluster);
+std::vector<redis::Visit> visit_jobs(const config::Config& config, redis::Survey& survey) {
+  const redis::Scope scope =
+      config.lock.name.get().empty() ? redis::Scope::masters : redis::Scope::one;
+  return survey.ask(scope, [&config](std::size_t deployment) {
+    const bool in_cluster = config.servers.urls[deployment].kind == redis::Url::Kind::cluster;
+    return std::make_unique<JobTalk>(config, in_cluster);
   });
 }
 
-std::vector<NamedHistory> join_all(const Options& options, const std::vector<Visit>& visits,
-                                   std::int64_t now) {
+std::vector<NamedHistory> join_all(const config::Config& config,
+                                   const std::vector<redis::Visit>& visits, std::int64_t now) {
   std::map<std::string, Memories> jobs;
-  std::vector<bool> silent(options.servers.size());
-  for (const Visit& visit : visits) {
+  std::vector<bool> silent(config.servers.urls.size());
+  for (const redis::Visit& visit : visits) {
     const auto* const talk = visit.talk_as<JobTalk>();
     if (talk == nullptr || visit.failure || talk->refusal) {
       silent[visit.deployment] = true;
@@ -129,11 +130,11 @@ std::vector<NamedHistory> join_all(const Options& options, const std::vector<Vis
   const auto count = static_cast<std::size_t>(std::count(silent.begin(), silent.end(), true));
   std::vector<NamedHistory> histories;
   for (const auto& [name, memories] : jobs) {
-    if (memories.is_slot && options.name.get().empty()) continue;
-    JobHistory job = join(memories.servers, options.servers.size(), count, now);
+    if (memories.is_slot && config.lock.name.get().empty()) continue;
+    JobHistory job = join(memories.servers, config.servers.urls.size(), count, now);
     if (!job.runs.empty()) histories.push_back({name, memories.key, std::move(job)});
   }
   return histories;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

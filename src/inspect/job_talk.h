@@ -8,17 +8,17 @@
 #include <string>
 #include <vector>
 
-#include "cli/options.h"
+#include "config/config.h"
 #include "inspect/job_history.h"
 #include "inspect/key_scan.h"
 #include "redis/history.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// About the lock of the options or, without a name, about all that match their glob.
 class JobTalk : public KeyScan {
  public:
-  JobTalk(const Options& options, bool in_cluster);
+  JobTalk(const config::Config& config, bool in_cluster);
 
   struct Job {
     LockKey key;
@@ -41,17 +41,17 @@ class JobTalk : public KeyScan {
   void recall(const LockKey& key, const std::function<void(redis::History)>& take);
   void look_at(Job& job, const LockKey& key);
 
-  const Options& options_;
+  const config::Config& config_;
   const bool in_cluster_;
   /// With a name: the keys of its lock, one or several.
   std::vector<LockKey> slots_;
 };
 
 /// Talks with one server of each deployment or, without a name, with all masters.
-std::vector<Visit> visit_jobs(const Options& options, Survey& survey);
+std::vector<redis::Visit> visit_jobs(const config::Config& config, redis::Survey& survey);
 
 /// The jobs of which a run is known, by name. `now`: seconds since the epoch.
-std::vector<NamedHistory> join_all(const Options& options, const std::vector<Visit>& visits,
-                                   std::int64_t now);
+std::vector<NamedHistory> join_all(const config::Config& config,
+                                   const std::vector<redis::Visit>& visits, std::int64_t now);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

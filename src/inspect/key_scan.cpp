@@ -4,12 +4,12 @@
 
 #include <utility>
 
-#include "cli/exit_code.h"
+#include "config/exit_code.h"
 #include "redis/error_reply.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 /// Each scan covers a thousand places.
@@ -83,8 +83,8 @@ std::string redis_glob(std::string glob) {
   return glob;
 }
 
-int judge_scans(const std::vector<Visit>& visits, const char* option, int code, Log& log) {
-  for (const Visit& visit : visits) {
+int judge_scans(const std::vector<redis::Visit>& visits, const char* option, int code, Log& log) {
+  for (const redis::Visit& visit : visits) {
     const auto* const scan = visit.talk_as<KeyScan>();
     if (scan != nullptr && scan->shows_a_part) {
       log.warning(visit.server +
@@ -95,9 +95,9 @@ int judge_scans(const std::vector<Visit>& visits, const char* option, int code, 
     const bool refused = scan->problem->answer == core::Answer::refused;
     log.error(visit.server + ": " + scan->problem->reason +
               (refused ? fmt::format(" ({} needs +scan)", option) : ""));
-    if (code == 0) code = refused ? kExitDenied : kExitUnavailable;
+    if (code == 0) code = refused ? config::kExitDenied : config::kExitUnavailable;
   }
   return code;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

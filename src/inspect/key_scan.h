@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "cli/options.h"
-#include "servers/survey.h"
+#include "config/config.h"
+#include "redis/survey.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
-class KeyScan : public Talk {
+class KeyScan : public redis::Talk {
  public:
   redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took) override;
 
@@ -60,6 +60,6 @@ std::string redis_glob(std::string glob);
 
 /// Logs why scans ended early or show a part only, `option` being what asked for them. Returns the
 /// exit status: `code`, unless that is 0 and a scan has failed.
-int judge_scans(const std::vector<Visit>& visits, const char* option, int code, Log& log);
+int judge_scans(const std::vector<redis::Visit>& visits, const char* option, int code, Log& log);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -2,13 +2,13 @@
 #pragma once
 
 #include "base/log.h"
-#include "cli/options.h"
-#include "servers/survey.h"
+#include "config/config.h"
+#include "redis/survey.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// Shows them on stdout, and says on `log` what went wrong. Returns the exit status: 0 however many
 /// there are.
-int list_locks(const Options& options, Survey& survey, Log& log);
+int list_locks(const config::Config& config, redis::Survey& survey, Log& log);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

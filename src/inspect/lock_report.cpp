@@ -6,14 +6,14 @@
 #include <optional>
 
 #include "base/assert.h"
-#include "cli/duration.h"
-#include "messages/holder_text.h"
-#include "messages/table.h"
-#include "messages/wording.h"
+#include "base/duration.h"
+#include "base/printable.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
+#include "report/holder_text.h"
+#include "report/table.h"
+#include "report/wording.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 using Row = std::vector<std::string>;
@@ -24,7 +24,7 @@ std::string words_for(const redis::LockStatus& seen, const LockKey& key, TimePoi
   report.holder = seen.holder;
   report.remaining = seen.remaining;
   report.said = now;
-  return holder_text(report, key, now);
+  return report::holder_text(report, key, now);
 }
 
 std::string words_for(const LockView& lock, TimePoint now) {
@@ -46,11 +46,11 @@ std::string words_for(const LockView& lock, TimePoint now) {
 std::string more_about(const redis::LockStatus& seen) {
   std::vector<std::string> facts;
   if (const auto holder = redis::parse_holder(seen.holder); holder && !holder->over) {
-    facts.push_back("since " + local_time(holder->since));
+    facts.push_back("since " + report::local_time(holder->since));
   }
   if (seen.fence > 0) facts.push_back(fmt::format("fencing token {}", seen.fence));
   if (seen.waiting > 0) facts.push_back(fmt::format("{} in line", seen.waiting));
-  return list_of(facts);
+  return report::list_of(facts);
 }
 
 std::string server_table(const LockView& lock, TimePoint now) {
@@ -59,7 +59,7 @@ std::string server_table(const LockView& lock, TimePoint now) {
     rows.push_back(
         {server.name, server.seen ? words_for(*server.seen, lock.key, now) : server.problem});
   }
-  return align(rows, 2);
+  return report::align(rows, 2);
 }
 
 const char* state_word(LockView::State state) {
@@ -74,7 +74,7 @@ void add_holder(JsonObject& object, const redis::LockStatus& seen) {
     who = JsonObject()
               .text("host", holder->host)
               .number("pid", holder->pid)
-              .text("since", utc_time(holder->since))
+              .text("since", report::utc_time(holder->since))
               .flag("over", holder->over)
               .done();
   }
@@ -113,7 +113,7 @@ JsonObject json_of(const NamedView& view, bool with_servers) {
 }  // namespace
 
 std::string headline(const NamedView& view, TimePoint now) {
-  return redis::printable(view.name) + ": " + words_for(view.lock, now);
+  return printable(view.name) + ": " + words_for(view.lock, now);
 }
 
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,
@@ -124,13 +124,13 @@ std::string status_text(const std::string& name, const std::vector<NamedView>& s
     const auto taken = std::count_if(slots.begin(), slots.end(), [](const NamedView& slot) {
       return slot.lock.state != LockView::State::free;
     });
-    text = fmt::format("{}: {} of {} slots taken\n", redis::printable(name), taken, slots.size());
+    text = fmt::format("{}: {} of {} slots taken\n", printable(name), taken, slots.size());
     std::vector<Row> rows;
     rows.reserve(slots.size());
     for (const NamedView& slot : slots) {
-      rows.push_back({redis::printable(slot.name), words_for(slot.lock, now)});
+      rows.push_back({printable(slot.name), words_for(slot.lock, now)});
     }
-    return text + align(rows, 2);
+    return text + report::align(rows, 2);
   }
   const LockView& lock = slots.front().lock;
   text = headline({name, lock}, now) + '\n';
@@ -157,4 +157,4 @@ std::string list_json(const std::vector<NamedView>& locks) {
   return json_array(all) + '\n';
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

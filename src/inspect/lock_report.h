@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "inspect/lock_view.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 /// A lock and the name by which people know it.
 struct NamedView {
@@ -29,4 +29,4 @@ JsonObject status_json(const std::string& name, const std::vector<NamedView>& sl
 /// An array with a line end.
 std::string list_json(const std::vector<NamedView>& locks);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

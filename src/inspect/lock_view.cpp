@@ -6,7 +6,7 @@
 
 #include "core/validity.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t of) {
   LockView view{.key = key, .servers = std::move(servers)};
@@ -45,4 +45,4 @@ LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std:
   return view;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

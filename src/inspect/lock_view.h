@@ -9,7 +9,7 @@
 #include "base/strong.h"
 #include "redis/lock_status.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
 struct LockView {
   enum class State {
@@ -38,4 +38,4 @@ struct LockView {
 /// `of`: how many servers there are; those that are not in `servers` have not answered.
 LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t of);
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

@@ -3,27 +3,27 @@
 #include <string>
 #include <vector>
 
-#include "cli/exit_code.h"
+#include "base/printable.h"
+#include "config/exit_code.h"
 #include "inspect/ask_servers.h"
 #include "inspect/history_report.h"
 #include "inspect/lock_report.h"
 #include "os/clock.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::inspect {
 
-int show_status(const Options& options, Survey& survey) {
-  const auto [slots, job] = ask_for_lock(options, survey);
-  const std::string& name = options.name.get();
-  if (options.json) {
+int show_status(const config::Config& config, redis::Survey& survey) {
+  const auto [slots, job] = ask_for_lock(config, survey);
+  const std::string& name = config.lock.name.get();
+  if (config.output.json) {
     print(status_json(name, slots).json("last_run", last_end_json(job)).done() + '\n');
   } else {
     print(status_text(name, slots, os::boot_now()));
     const std::string last = last_end_text(job);
-    if (!last.empty()) print(redis::printable(name) + ": " + last + '\n');
+    if (!last.empty()) print(printable(name) + ": " + last + '\n');
   }
   if (has_state(slots, LockView::State::free)) return 0;
-  return has_state(slots, LockView::State::unknown) ? unknown_code(slots) : kExitHeld;
+  return has_state(slots, LockView::State::unknown) ? unknown_code(slots) : config::kExitHeld;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::inspect

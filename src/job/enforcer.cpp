@@ -10,7 +10,7 @@
 #include "os/clock.h"
 #include "os/forbidden_calls.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 /// What is left of the job may end, or leave the session, without a SIGCHLD to us: so it is counted
@@ -161,4 +161,4 @@ TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
   return std::min(schedule_.wakeup(deadlines), recount_at_);
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

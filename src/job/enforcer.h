@@ -10,7 +10,7 @@
 #include "os/cgroup.h"
 #include "os/process_tree.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// Is told what happens. Called from within Enforcer's functions; must not call back.
 class EnforcerListener {
@@ -73,4 +73,4 @@ class Enforcer {
   Duration recount_pause_;
 };
 
-}  // namespace redlock::app
+}  // namespace redlock::job

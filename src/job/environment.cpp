@@ -13,7 +13,7 @@
 
 #include "base/assert.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 constexpr std::string_view kServers = "REDLOCK_RUN_REDIS=";
@@ -149,7 +149,7 @@ std::size_t image_room(const std::vector<std::string>& arguments,
 }
 
 std::vector<std::string> kept_environment(char* const* inherited,
-                                          const std::optional<LockFacts>& joined,
+                                          const std::optional<config::LockFacts>& joined,
                                           ManagerVariables manager) {
   std::vector<std::string> environment;
   const bool listens = holds(inherited, std::string(kListenPid) + std::to_string(::getpid()));
@@ -176,7 +176,7 @@ std::vector<std::string> kept_environment(char* const* inherited,
   return environment;
 }
 
-std::vector<std::string> lock_environment(const LockFacts& facts) {
+std::vector<std::string> lock_environment(const config::LockFacts& facts) {
   std::vector<std::string> environment = {
       "REDLOCK_NAME=" + facts.name.get(), "REDLOCK_KEY=" + facts.key.get(),
       "REDLOCK_TOKEN=" + facts.token.get(), fmt::format("REDLOCK_FENCE={}", facts.fence.get()),
@@ -209,4 +209,4 @@ KeptEnvironment hide_passwords(int argc, char** argv, char** environment) {
   return kept;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/lock_facts.h"
+#include "config/lock_facts.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// Appended to the name of each variable that is about an outer run's lock: once for the nearest
 /// outer run, twice for the next, and so on.
@@ -25,11 +25,11 @@ enum class ManagerVariables { removed, kept };
 /// run's lock are kept, with kOuterVariable, unless they are about `joined`, whose lease this run
 /// has joined.
 std::vector<std::string> kept_environment(char* const* inherited,
-                                          const std::optional<LockFacts>& joined = {},
+                                          const std::optional<config::LockFacts>& joined = {},
                                           ManagerVariables manager = ManagerVariables::removed);
 
 /// The variables that tell COMMAND of its lock.
-std::vector<std::string> lock_environment(const LockFacts& facts);
+std::vector<std::string> lock_environment(const config::LockFacts& facts);
 
 /// COMMAND as exec wants it.
 struct CommandImage {
@@ -60,4 +60,4 @@ struct KeptEnvironment {
 /// ps and /proc show them to others. Returns the environment with those that COMMAND gets as well.
 KeptEnvironment hide_passwords(int argc, char** argv, char** environment);
 
-}  // namespace redlock::app
+}  // namespace redlock::job

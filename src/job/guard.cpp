@@ -20,7 +20,7 @@
 #include "os/procfs.h"
 #include "os/spawn.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 /// Without the guard there is no grace: SIGKILL at once, and so much time for everything to end.
@@ -331,4 +331,4 @@ void Guard::on_unkillable(const Pids& pids) {
   news_.emplace_back(core::Unkillable{});
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

@@ -16,7 +16,7 @@
 #include "job/enforcer.h"
 #include "job/guard_process.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// One guard with one COMMAND.
 class Guard : private EnforcerListener {
@@ -138,4 +138,4 @@ class Guard : private EnforcerListener {
   std::vector<core::RunInput> news_;
 };
 
-}  // namespace redlock::app
+}  // namespace redlock::job

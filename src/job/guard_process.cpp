@@ -25,7 +25,7 @@
 #include "os/procfs.h"
 #include "os/spawn.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 constexpr Duration kSecondLook = Duration::milliseconds(20);
@@ -375,4 +375,4 @@ void run_guard(const GuardSpec& spec, GuardLink link, GuardPage& page) {
   process.run();
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

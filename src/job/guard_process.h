@@ -12,7 +12,7 @@
 #include "os/cgroup.h"
 #include "os/signals.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// What the guard is called in lists of processes.
 inline constexpr char kGuardName[] = "redlock-guard";
@@ -49,4 +49,4 @@ struct GuardLink {
 /// The whole life of the guard, from just after its fork.
 [[noreturn]] void run_guard(const GuardSpec& spec, GuardLink link, GuardPage& page);
 
-}  // namespace redlock::app
+}  // namespace redlock::job

@@ -13,7 +13,7 @@
 #include "core/supervision.h"
 #include "job/environment.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// Shared by runner and guard; times are CLOCK_BOOTTIME in nanoseconds.
 struct GuardPage {
@@ -69,4 +69,4 @@ struct GuardMessage {
 };
 static_assert(std::is_trivially_copyable_v<GuardMessage>);
 
-}  // namespace redlock::app
+}  // namespace redlock::job

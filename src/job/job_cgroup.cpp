@@ -5,7 +5,7 @@
 
 #include "os/own_cgroup.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
@@ -37,4 +37,4 @@ NewCgroup make_job_cgroup(const std::string& where, Log& log) {
   return group;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

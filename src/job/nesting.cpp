@@ -13,7 +13,7 @@
 #include "os/procfs.h"
 #include "redis/lock_text.h"
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 std::optional<std::uint64_t> number_of(const char* text) {
@@ -38,13 +38,14 @@ bool lives_elsewhere(const redis::Holder& outer) {
 
 }  // namespace
 
-std::vector<LockFacts> find_outer_leases(const Options& options, GetEnv get_env) {
-  std::vector<LockFacts> leases;
+std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
+                                                 config::GetEnv get_env) {
+  std::vector<config::LockFacts> leases;
   for (std::string outer;; outer += kOuterVariable) {
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
-    const auto& keys = options.slot_keys;
+    const auto& keys = config.lock.slot_keys;
     if (std::find(keys.begin(), keys.end(), LockKey(key)) == keys.end()) continue;
     const char* const token = value("REDLOCK_TOKEN");
     const auto fence = number_of(value("REDLOCK_FENCE"));
@@ -57,7 +58,7 @@ std::vector<LockFacts> find_outer_leases(const Options& options, GetEnv get_env)
     if (*ttl < least || *ttl > most) continue;
     if (lives_elsewhere(*holder)) continue;
     leases.push_back(
-        {.name = options.name,
+        {.name = config.lock.name,
          .key = LockKey(key),
          .token = Token(token),
          .fence = FencingToken(*fence),
@@ -66,24 +67,24 @@ std::vector<LockFacts> find_outer_leases(const Options& options, GetEnv get_env)
   }
 }
 
-Options joining(Options options, const LockFacts& outer) {
-  options.outer_lease = outer;
-  options.slot_keys = {outer.key};
-  if (options.timing.ttl != outer.ttl) {
-    const Duration kill_after = options.timing.kill_after;
-    const Duration connect_timeout = options.timing.connect_timeout;
-    options.timing = core::Timing::for_ttl(outer.ttl);
-    options.timing.connect_timeout = connect_timeout;
-    core::Timing wanted = options.timing;
+config::Config joining(config::Config config, const config::LockFacts& outer) {
+  config.lock.outer_lease = outer;
+  config.lock.slot_keys = {outer.key};
+  if (config.lock.timing.ttl != outer.ttl) {
+    const Duration kill_after = config.lock.timing.kill_after;
+    const Duration connect_timeout = config.lock.timing.connect_timeout;
+    config.lock.timing = core::Timing::for_ttl(outer.ttl);
+    config.lock.timing.connect_timeout = connect_timeout;
+    core::Timing wanted = config.lock.timing;
     wanted.kill_after = kill_after;
     const bool fits = core::check(wanted) == core::TimingFault::none;
-    if (options.kill_after_given && fits) options.timing = wanted;
+    if (config.job.kill_after_given && fits) config.lock.timing = wanted;
   }
   // What becomes of the lock is the outer run's affair.
-  options.min_hold = Duration();
-  options.once_per = Duration();
-  if (options.on_lost == OnLost::retake) options.on_lost = OnLost::stop;
-  return options;
+  config.lock.min_hold = Duration();
+  config.lock.once_per = Duration();
+  if (config.lock.on_lost == config::OnLost::retake) config.lock.on_lost = config::OnLost::stop;
+  return config;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::job

@@ -4,14 +4,15 @@
 
 #include <vector>
 
-#include "cli/lock_facts.h"
-#include "cli/options.h"
+#include "config/config.h"
+#include "config/lock_facts.h"
 
-namespace redlock::app {
+namespace redlock::job {
 
 /// The leases that outer runs hold on the lock of `options`, the nearest first, by the variables
 /// that they gave to their COMMANDs. Each may have ended since, or be on other servers.
-std::vector<LockFacts> find_outer_leases(const Options& options, GetEnv get_env);
+std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
+                                                 config::GetEnv get_env);
 
 /// The process name (at most 15 bytes) of a run that joins a lease. The outer run keeps its lease
 /// as long as a process of that name lives below it.
@@ -19,6 +20,6 @@ inline constexpr char kJoinedName[] = "redlock-joined";
 
 /// `options` for a run that joins `outer`: it renews that lease with its ttl while COMMAND runs,
 /// stops COMMAND when it is lost, and never gives it back.
-Options joining(Options options, const LockFacts& outer);
+config::Config joining(config::Config config, const config::LockFacts& outer);
 
-}  // namespace redlock::app
+}  // namespace redlock::job

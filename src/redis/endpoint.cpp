@@ -11,7 +11,7 @@
 #include <optional>
 
 #include "base/assert.h"
-#include "redis/printable.h"
+#include "base/printable.h"
 
 namespace redlock::redis {
 namespace {

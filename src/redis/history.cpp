@@ -4,8 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/printable.h"
 #include "base/text.h"
-#include "redis/printable.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {

@@ -4,8 +4,8 @@
 #include <cstddef>
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "base/text.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "redis/printable.h"
+#include "base/printable.h"
 
 namespace redlock::redis {
 namespace {

@@ -2,8 +2,6 @@
 // and passwords that come from a file or a command.
 #pragma once
 
-#include <sys/socket.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,14 +9,11 @@
 #include <vector>
 
 #include "base/result.h"
+#include "os/host_names.h"
 
 namespace redlock::redis {
 
-/// One address to connect to, with the port already in it.
-struct Address {
-  sockaddr_storage storage{};
-  socklen_t length = 0;
-};
+using os::Address;
 
 /// Never blocks. Each `done` is called from the event loop, never from here, and at most once.
 class Lookups {

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "redis/error_reply.h"
-#include "redis/printable.h"
 #include "redis/server_info.h"
 
 namespace redlock::redis {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
+#include "base/printable.h"
 #include "redis/error_reply.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 

@@ -1,10 +1,10 @@
 #include "redis/reply.h"
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "base/text.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/printable.h"
 #include "base/text.h"
 #include "redis/error_reply.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 namespace {

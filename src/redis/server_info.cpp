@@ -4,8 +4,8 @@
 #include <charconv>
 #include <string_view>
 
+#include "base/printable.h"
 #include "base/text.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "redis/error_reply.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 namespace {

@@ -66,4 +66,7 @@ class Tls {
   virtual std::unique_ptr<TlsSession> session(std::vector<std::string> names, bool sentinel) = 0;
 };
 
+/// Loads the files; the error names the one that is invalid.
+Result<std::unique_ptr<Tls>> make_tls(TlsOptions options);
+
 }  // namespace redlock::redis

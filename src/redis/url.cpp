@@ -8,8 +8,8 @@
 #include <cctype>
 #include <limits>
 
+#include "base/printable.h"
 #include "base/text.h"
-#include "redis/printable.h"
 
 namespace redlock::redis {
 namespace {

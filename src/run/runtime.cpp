@@ -11,22 +11,22 @@
 #include <optional>
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "os/clock.h"
 #include "os/cpu_quota.h"
 #include "os/entropy.h"
 #include "os/own_memory.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::run {
 namespace {
 
-bool shares_group(Group choice, const os::Terminal& terminal) {
+bool shares_group(config::Group choice, const os::Terminal& terminal) {
   switch (choice) {
-    case Group::automatic:
+    case config::Group::automatic:
       return terminal.exists();
-    case Group::share:
+    case config::Group::share:
       return true;
-    case Group::own:
+    case config::Group::own:
       return false;
   }
   RR_ASSERT(false);
@@ -60,22 +60,22 @@ bool was_killed(const core::Verdict& verdict) {
 constexpr double kLittleCpu = 0.2;
 constexpr int kKillWorkMs = 400;
 
-core::RunConfig config_of(const Options& options, bool shares_terminal) {
+core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
   return {
-      .lease = {.nodes = options.servers.size(),
-                .slots = static_cast<std::uint32_t>(options.slot_keys.size()),
-                .timing = options.timing,
-                .wait = options.wait,
-                .retakes = options.on_lost == OnLost::retake,
-                .min_hold = options.min_hold,
+      .lease = {.nodes = config.servers.urls.size(),
+                .slots = static_cast<std::uint32_t>(config.lock.slot_keys.size()),
+                .timing = config.lock.timing,
+                .wait = config.lock.wait,
+                .retakes = config.lock.on_lost == config::OnLost::retake,
+                .min_hold = config.lock.min_hold,
                 .id = os::random_id()},
-      .supervision = {.timing = options.timing,
-                      .max_run = options.max_run,
-                      .min_hold = options.min_hold,
-                      .once_per = options.once_per,
-                      .outlives_lease = options.on_lost == OnLost::warn,
-                      .runs_unlocked = options.on_error == OnError::run,
-                      .kill_after_signal = options.kill_after_given,
+      .supervision = {.timing = config.lock.timing,
+                      .max_run = config.job.max_run,
+                      .min_hold = config.lock.min_hold,
+                      .once_per = config.lock.once_per,
+                      .outlives_lease = config.lock.on_lost == config::OnLost::warn,
+                      .runs_unlocked = config.lock.on_error == config::OnError::run,
+                      .kill_after_signal = config.job.kill_after_given,
                       .shares_terminal = shares_terminal},
   };
 }
@@ -92,52 +92,52 @@ std::string host_name() {
 
 }  // namespace
 
-Runtime::Runtime(const Options& options, const Surroundings& surroundings, Log& log)
-    : options_(options),
+Runtime::Runtime(const config::Config& config, const Surroundings& surroundings, Log& log)
+    : config_(config),
       surroundings_(surroundings),
       log_(log),
       terminal_(os::is_ignored(SIGINT)),
-      shares_terminal_(shares_group(options.group, terminal_)),
-      lookups_(loop_, options.password, surroundings.signals),
-      lookup_cache_(loop_, lookups_, options.timing.connect_timeout),
+      shares_terminal_(shares_group(config.job.group, terminal_)),
+      lookups_(loop_, config.servers.password, surroundings.signals),
+      lookup_cache_(loop_, lookups_, config.lock.timing.connect_timeout),
       random_(os::random_bits),
-      run_(config_of(options, shares_terminal_), random_),
-      service_manager_(options, run_,
+      run_(config_of(config, shares_terminal_), random_),
+      service_manager_(config, run_,
                        [](const char* name) -> const char* { return std::getenv(name); }),
       host_(host_name()),
       guard_spec_{.signals = surroundings.signals,
-                  .joined = options.outer_lease.has_value(),
+                  .joined = config.lock.outer_lease.has_value(),
                   .own_group = !shares_terminal_,
                   .arguments = surroundings.arguments,
                   .cgroup = surroundings.cgroup,
-                  .stop_signal = options.stop_signal,
-                  .kill_after = options.timing.kill_after,
-                  .kill_margin = options.timing.kill_margin,
-                  .spare = options.timing.ttl - core::least_ttl(options.timing),
-                  .leftover = options.leftover} {
-  identity_.key = options.key;
-  identity_.slots = options.slot_keys;
-  if (options.outer_lease) identity_.outer_fence = options.outer_lease->fence;
+                  .stop_signal = config.job.stop_signal,
+                  .kill_after = config.lock.timing.kill_after,
+                  .kill_margin = config.lock.timing.kill_margin,
+                  .spare = config.lock.timing.ttl - core::least_ttl(config.lock.timing),
+                  .leftover = config.job.leftover} {
+  identity_.key = config.lock.key;
+  identity_.slots = config.lock.slot_keys;
+  if (config.lock.outer_lease) identity_.outer_fence = config.lock.outer_lease->fence;
   identity_.run_id = run_.lease().config().id;
-  identity_.ttl = options.timing.ttl;
+  identity_.ttl = config.lock.timing.ttl;
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
   identity_.wall_ms = [this](core::Attempt attempt) { return begun_ms(attempt); };
-  identity_.min_uptime = options.min_uptime;
+  identity_.min_uptime = config.lock.min_uptime;
   identity_.asks_for_memory = log.shows(LogLevel::info);
-  identity_.several = options.servers.size() > 1;
-  identity_.wait_replicas = options.wait_replicas;
-  identity_.wait_limit = options.timing.node_timeout;
-  identity_.strict_wait_limit = options.timing.strict_node_timeout;
+  identity_.several = config.servers.urls.size() > 1;
+  identity_.wait_replicas = config.servers.wait_replicas;
+  identity_.wait_limit = config.lock.timing.node_timeout;
+  identity_.strict_wait_limit = config.lock.timing.strict_node_timeout;
   std::vector<std::string> names;
-  for (std::size_t i = 0; i < options.servers.size(); ++i) {
-    add_node(NodeIndex(i), options.servers[i]);
+  for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
+    add_node(NodeIndex(i), config.servers.urls[i]);
     names.push_back(nodes_.back()->name());
   }
-  if (!options.result_file.empty() || !options.metrics_file.empty()) {
-    recorder_ = std::make_unique<Recorder>(run_, names);
+  if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
+    recorder_ = std::make_unique<report::Recorder>(run_, names);
   }
   const auto pending = [this](std::size_t node) { return nodes_[node]->pending(); };
-  narrator_ = std::make_unique<Narrator>(options, run_, std::move(names), pending, log_);
+  narrator_ = std::make_unique<report::Narrator>(config, run_, std::move(names), pending, log_);
   loop_.watch(inbox_.fd(), {.readable = true}, [this](os::Readiness) { signals_ready_ = true; });
 }
 
@@ -167,8 +167,8 @@ void Runtime::add_node(NodeIndex node, const redis::Url& server) {
           },
       .notice = [this](const std::string& text) { narrator_->on_notice(text); },
   };
-  nodes_.push_back(std::make_unique<redis::Node>(server, options_.sentinel, node_limits(), outside,
-                                                 identity_, sinks));
+  nodes_.push_back(std::make_unique<redis::Node>(server, config_.servers.sentinel, node_limits(),
+                                                 outside, identity_, sinks));
 }
 
 std::int64_t Runtime::begun_ms(core::Attempt attempt) {
@@ -183,7 +183,7 @@ std::int64_t Runtime::begun_ms(core::Attempt attempt) {
 }
 
 Token Runtime::token(core::Attempt attempt) {
-  if (options_.outer_lease) return options_.outer_lease->token;
+  if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
   if (attempt != token_of_) {
     token_of_ = attempt;
     token_ =
@@ -208,7 +208,7 @@ core::Verdict Runtime::run() {
   feed(core::Begin{});
   feed_answers();
   // While the servers answer.
-  environment_ = inherited_environment(options_.outer_lease);
+  environment_ = inherited_environment(config_.lock.outer_lease);
   while (!run_.done()) {
     loop_.wait_until(wakeup());
     turn();
@@ -217,7 +217,7 @@ core::Verdict Runtime::run() {
   return verdict_;
 }
 
-std::optional<RunRecord> Runtime::record() const {
+std::optional<report::RunRecord> Runtime::record() const {
   return recorder_ ? std::optional(recorder_->record(os::boot_now())) : std::nullopt;
 }
 
@@ -248,7 +248,7 @@ void Runtime::turn() {
 void Runtime::notice_slip() {
   const Duration ahead = wall_ahead();
   const Duration missed = ahead - std::exchange(wall_ahead_, ahead);
-  if (missed > options_.timing.drift()) feed(core::TimeSlipped{missed});
+  if (missed > config_.lock.timing.drift()) feed(core::TimeSlipped{missed});
 }
 
 TimePoint Runtime::wakeup() const {
@@ -302,7 +302,7 @@ void Runtime::check_quota() {
   if (!share || *share > kLittleCpu) return;
   const Duration margin =
       Duration::milliseconds(std::llround(static_cast<double>(kKillWorkMs) / *share));
-  if (options_.timing.kill_margin < margin) narrator_->on_cpu_quota(*share, margin);
+  if (config_.lock.timing.kill_margin < margin) narrator_->on_cpu_quota(*share, margin);
 }
 
 void Runtime::perform(const core::RunEffect& effect) {
@@ -334,4 +334,4 @@ void Runtime::perform(const core::RunEffect& effect) {
   }
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::run

@@ -28,22 +28,22 @@
 #include <vector>
 
 #include "base/log.h"
-#include "cli/options.h"
+#include "config/config.h"
 #include "core/run.h"
 #include "job/environment.h"
 #include "job/guard.h"
-#include "messages/narrator.h"
 #include "os/event_loop.h"
 #include "os/foreign_children.h"
 #include "os/signals.h"
 #include "os/terminal.h"
+#include "redis/forked_lookups.h"
 #include "redis/lock_text.h"
 #include "redis/node.h"
-#include "run/result_file.h"
+#include "report/narrator.h"
+#include "report/result_file.h"
 #include "run/service_manager.h"
-#include "servers/forked_lookups.h"
 
-namespace redlock::app {
+namespace redlock::run {
 
 /// What this process was given or has made for COMMAND.
 struct Surroundings {
@@ -61,13 +61,13 @@ struct Surroundings {
 class Runtime {
  public:
   /// All that is referred to must outlive the runtime.
-  Runtime(const Options& options, const Surroundings& surroundings, Log& log);
+  Runtime(const config::Config& config, const Surroundings& surroundings, Log& log);
   ~Runtime();
 
   /// To be called once. Returns when everything is over and given back.
   core::Verdict run();
   /// What is to be written down of it; nullopt unless `options` name a file for that.
-  std::optional<RunRecord> record() const;
+  std::optional<report::RunRecord> record() const;
 
  private:
   /// When an attempt was begun, by the wall clock in ms: the same for every server.
@@ -87,7 +87,8 @@ class Runtime {
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
-  std::vector<std::string> inherited_environment(const std::optional<LockFacts>& joined) const;
+  std::vector<std::string> inherited_environment(
+      const std::optional<config::LockFacts>& joined) const;
   void make_guard();
   bool fork_guard();
   void fork_guard_ahead();
@@ -101,7 +102,7 @@ class Runtime {
   void note_foreign_children();
   void check_quota();
 
-  const Options& options_;
+  const config::Config& config_;
   const Surroundings surroundings_;
   Log& log_;
   os::ForeignChildren foreign_children_;
@@ -109,15 +110,15 @@ class Runtime {
   const bool shares_terminal_;
   os::EventLoop loop_;
   os::SignalInbox inbox_;
-  ForkedLookups lookups_;
+  redis::ForkedLookups lookups_;
   redis::LookupCache lookup_cache_;
   core::Random random_;
   core::Run run_;
   redis::LockIdentity identity_;
   std::deque<core::RunInput> answers_;
   std::vector<std::unique_ptr<redis::Node>> nodes_;
-  std::unique_ptr<Narrator> narrator_;
-  std::unique_ptr<Recorder> recorder_;
+  std::unique_ptr<report::Narrator> narrator_;
+  std::unique_ptr<report::Recorder> recorder_;
   ServiceManager service_manager_;
 
   TimePoint now_;
@@ -130,8 +131,8 @@ class Runtime {
   core::Attempt token_of_;
   /// What COMMAND gets of ours.
   std::vector<std::string> environment_;
-  const GuardSpec guard_spec_;
-  std::unique_ptr<Guard> guard_;
+  const job::GuardSpec guard_spec_;
+  std::unique_ptr<job::Guard> guard_;
   /// What a guard that waits for its order was forked with.
   std::string guard_limits_;
   /// We were stopped and go on.
@@ -142,4 +143,4 @@ class Runtime {
   core::Verdict verdict_;
 };
 
-}  // namespace redlock::app
+}  // namespace redlock::run

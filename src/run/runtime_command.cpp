@@ -16,7 +16,7 @@
 #include "os/process_tree.h"
 #include "run/runtime.h"
 
-namespace redlock::app {
+namespace redlock::run {
 namespace {
 
 constexpr Duration kCheckQuotaAfter = Duration::milliseconds(200);
@@ -24,22 +24,22 @@ constexpr Duration kCheckQuotaAfter = Duration::milliseconds(200);
 }  // namespace
 
 void Runtime::spawn(const core::Spawn& order) {
-  const auto slots = static_cast<std::uint32_t>(options_.slot_keys.size());
-  std::optional<LockFacts> facts = options_.outer_lease;
+  const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
+  std::optional<config::LockFacts> facts = config_.lock.outer_lease;
   std::vector<std::string> environment = environment_;
   if (order.attempt == core::Attempt()) {
     facts.reset();
     environment = inherited_environment({});
   } else if (!facts) {
-    facts = {.name = options_.name,
+    facts = {.name = config_.lock.name,
              .key = identity_.key_of(order.attempt),
              .token = token(order.attempt),
              .fence = order.fence,
-             .ttl = options_.timing.ttl,
+             .ttl = config_.lock.timing.ttl,
              .slot = slots > 1 ? core::slot_of(order.attempt, slots) + 1 : 0};
   }
-  if (facts) std::ranges::move(lock_environment(*facts), std::back_inserter(environment));
-  const TimePoint latest_start = order.start_by - options_.timing.renew_interval;
+  if (facts) std::ranges::move(job::lock_environment(*facts), std::back_inserter(environment));
+  const TimePoint latest_start = order.start_by - config_.lock.timing.renew_interval;
   note_foreign_children();
   if (!order_command(environment, order.deadlines, latest_start)) {
     const int error = errno;
@@ -55,21 +55,21 @@ bool Runtime::order_command(const std::vector<std::string>& environment,
   // COMMAND gets what the guard was forked with, and others may have changed that since (renice).
   const bool waits = guard_ && !has_command() && guard_limits_ == os::child_limits();
   if (!waits) make_guard();
-  return guard_ && guard_->order(options_.command, environment, deadlines, latest_start) &&
+  return guard_ && guard_->order(config_.job.command, environment, deadlines, latest_start) &&
          (waits || fork_guard());
 }
 
 std::vector<std::string> Runtime::inherited_environment(
-    const std::optional<LockFacts>& joined) const {
-  const auto manager =
-      options_.notify == Notify::child ? ManagerVariables::kept : ManagerVariables::removed;
-  return kept_environment(surroundings_.environment, joined, manager);
+    const std::optional<config::LockFacts>& joined) const {
+  const auto manager = config_.job.notify == config::Notify::child ? job::ManagerVariables::kept
+                                                                   : job::ManagerVariables::removed;
+  return job::kept_environment(surroundings_.environment, joined, manager);
 }
 
 /// Leaves no guard, and errno set, when the system refuses.
 void Runtime::make_guard() {
   dismiss_guard();
-  guard_ = Guard::make(guard_spec_, image_room(options_.command, environment_));
+  guard_ = job::Guard::make(guard_spec_, job::image_room(config_.job.command, environment_));
 }
 
 /// Forking takes as long as all else between our turn and COMMAND's start.
@@ -206,4 +206,4 @@ void Runtime::note_foreign_children() {
   foreign_children_.note(own_children(), [this] { return !guard_ || guard_->alive(); });
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::run

@@ -9,10 +9,10 @@
 #include <optional>
 #include <variant>
 
+#include "base/printable.h"
 #include "redis/lock_text.h"
-#include "redis/printable.h"
 
-namespace redlock::app {
+namespace redlock::run {
 namespace {
 
 /// How often more time is asked for; each time for twice as long.
@@ -33,13 +33,13 @@ bool means_us(const char* pid) {
 }
 
 /// What a service starts beside its work does not speak for it.
-const char* socket_of(const Options& options, GetEnv get_env) {
-  const bool speaks = options.notify_given || means_us(get_env("SYSTEMD_EXEC_PID"));
-  return options.notify == Notify::self && speaks ? get_env("NOTIFY_SOCKET") : nullptr;
+const char* socket_of(const config::Config& config, config::GetEnv get_env) {
+  const bool speaks = config.job.notify_given || means_us(get_env("SYSTEMD_EXEC_PID"));
+  return config.job.notify == config::Notify::self && speaks ? get_env("NOTIFY_SOCKET") : nullptr;
 }
 
 /// Zero when nobody watches us.
-Duration watchdog_of(GetEnv get_env) {
+Duration watchdog_of(config::GetEnv get_env) {
   const char* const usec = get_env("WATCHDOG_USEC");
   if (usec == nullptr || !means_us(get_env("WATCHDOG_PID"))) return Duration();
   const std::int64_t span = std::strtoll(usec, nullptr, 10);
@@ -52,13 +52,14 @@ Duration watchdog_of(GetEnv get_env) {
 
 }  // namespace
 
-ServiceManager::ServiceManager(const Options& options, const core::Run& run, GetEnv get_env)
+ServiceManager::ServiceManager(const config::Config& config, const core::Run& run,
+                               config::GetEnv get_env)
     : run_(run),
-      socket_(socket_of(options, get_env)),
-      name_(redis::printable(options.name.get())),
-      stop_time_(options.timing.kill_after + options.timing.kill_margin),
-      waits_(options.wait > Duration()),
-      outlives_lease_(options.on_lost == OnLost::warn),
+      socket_(socket_of(config, get_env)),
+      name_(printable(config.lock.name.get())),
+      stop_time_(config.lock.timing.kill_after + config.lock.timing.kill_margin),
+      waits_(config.lock.wait > Duration()),
+      outlives_lease_(config.lock.on_lost == config::OnLost::warn),
       watchdog_(socket_.exists() ? watchdog_of(get_env) : Duration()) {}
 
 void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
@@ -135,4 +136,4 @@ TimePoint ServiceManager::wakeup() const {
   return std::min({more_time_at_, alive_at_, still_stopping_at_});
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::run

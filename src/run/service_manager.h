@@ -5,17 +5,17 @@
 #include <string>
 
 #include "base/time.h"
-#include "cli/options.h"
+#include "config/config.h"
 #include "core/run.h"
 #include "os/notify_socket.h"
 
-namespace redlock::app {
+namespace redlock::run {
 
 class ServiceManager {
  public:
   /// Says nothing unless `options` and NOTIFY_SOCKET want it, nor, unless that is asked for, as a
   /// mere part of a service. The run must outlive it.
-  ServiceManager(const Options& options, const core::Run& run, GetEnv get_env);
+  ServiceManager(const config::Config& config, const core::Run& run, config::GetEnv get_env);
 
   /// To be told before the run is.
   void on_input(const core::RunInput& input, TimePoint now);
@@ -47,4 +47,4 @@ class ServiceManager {
   TimePoint alive_at_ = TimePoint::never();
 };
 
-}  // namespace redlock::app
+}  // namespace redlock::run

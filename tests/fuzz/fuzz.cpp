@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "cli/duration.h"
+#include "base/duration.h"
 #include "redis/cluster.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
@@ -62,7 +62,7 @@ void hide_password(std::string_view text) {
 }
 
 void read_duration(std::string_view text) {
-  const auto span = app::parse_duration(std::string(text));
+  const auto span = parse_duration(std::string(text));
   if (span) insist(*span >= Duration());
 }
 

@@ -10,7 +10,7 @@
 
 TEST_SUITE_BEGIN("cli.command_line");
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 /// Each option as "NAME" or "NAME=VALUE".
@@ -110,4 +110,4 @@ TEST_CASE("what follows NAME never reaches the options, whatever it is") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -13,7 +13,7 @@
 
 TEST_SUITE_BEGIN("cli.config_file");
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 struct Fixture {
@@ -24,15 +24,16 @@ struct Fixture {
   Fixture(const Fixture&) = delete;
   Fixture& operator=(const Fixture&) = delete;
 
-  std::variant<Options, Information, UsageError> parse(const std::string& text, Words args = {}) {
+  std::variant<config::Config, Information, UsageError> parse(const std::string& text,
+                                                              Words args = {}) {
     dir.write("redlock-run.conf", text);
     args.insert(args.end(), {"job", "true"});
     return parse_options(args, look_up);
   }
-  Options options(const std::string& text, const Words& args = {}) {
+  config::Config options(const std::string& text, const Words& args = {}) {
     const auto result = parse(text, args);
     if (const auto* error = std::get_if<UsageError>(&result)) FAIL(error->message);
-    return std::get<Options>(result);
+    return std::get<config::Config>(result);
   }
   std::string refusal(const std::string& text) {
     const auto result = parse(text);
@@ -43,14 +44,14 @@ struct Fixture {
 };
 
 TEST_CASE_FIXTURE(Fixture, "options are read from the file as they stand there") {
-  const Options options = this->options(
+  const config::Config options = this->options(
       "\xEF\xBB\xBF# all hosts\n\n  ttl = 10s  \nredis=redis://a redis://b:1\r\nredis = redis://c\n"
       "prefix = x = y\nverbose = 2\nwait=5\n");
-  CHECK(options.timing.ttl == Duration::seconds(10));
-  CHECK(options.servers.size() == 3);
-  CHECK(options.prefix == "x = y");
-  CHECK(options.log_level == LogLevel::debug);
-  CHECK(options.wait == Duration::seconds(5));
+  CHECK(options.lock.timing.ttl == Duration::seconds(10));
+  CHECK(options.servers.urls.size() == 3);
+  CHECK(options.lock.prefix == "x = y");
+  CHECK(options.output.log_level == LogLevel::debug);
+  CHECK(options.lock.wait == Duration::seconds(5));
 }
 
 TEST_CASE_FIXTURE(Fixture, "a file means the same however it was saved and written") {
@@ -65,11 +66,11 @@ TEST_CASE_FIXTURE(Fixture, "a file means the same however it was saved and writt
   };
   for (const char* const file : files) {
     CAPTURE(std::string(file));
-    const Options options = this->options(file);
-    CHECK(options.timing.ttl == Duration::seconds(10));
-    CHECK(options.max_run == Duration::seconds(3600));
-    REQUIRE(options.servers.size() == 1);
-    CHECK(options.servers[0].endpoints[0].host == "a");
+    const config::Config options = this->options(file);
+    CHECK(options.lock.timing.ttl == Duration::seconds(10));
+    CHECK(options.job.max_run == Duration::seconds(3600));
+    REQUIRE(options.servers.urls.size() == 1);
+    CHECK(options.servers.urls[0].endpoints[0].host == "a");
   }
 }
 
@@ -88,26 +89,26 @@ TEST_CASE_FIXTURE(Fixture, "what cannot be read that way is told with its cause"
 
 TEST_CASE_FIXTURE(Fixture, "a password command may have quotes and # in it") {
   const std::string command = "printf '%s' \"a #b\"";
-  CHECK(options("password-command = " + command + "\n").password.command == command);
+  CHECK(options("password-command = " + command + "\n").servers.password.command == command);
   const std::string quoted = "\"/opt/my tools/password\"";
-  CHECK(options("password-command = " + quoted + "\n").password.command == quoted);
+  CHECK(options("password-command = " + quoted + "\n").servers.password.command == quoted);
 }
 
 TEST_CASE_FIXTURE(Fixture, "a file may have # in its name, and a prefix a dash") {
-  CHECK(options("result-file = /srv/job #1.json\n").result_file == "/srv/job #1.json");
-  CHECK(options("prefix = a\xE2\x80\x93z:\n").prefix == "a\xE2\x80\x93z:");
+  CHECK(options("result-file = /srv/job #1.json\n").output.result_file == "/srv/job #1.json");
+  CHECK(options("prefix = a\xE2\x80\x93z:\n").lock.prefix == "a\xE2\x80\x93z:");
 }
 
 TEST_CASE_FIXTURE(Fixture, "the environment goes before the file, and a flag before both") {
   const std::string file = "ttl = 10s\nquiet = 1\nwait = 5\n";
-  CHECK(options(file).log_level == LogLevel::error);
+  CHECK(options(file).output.log_level == LogLevel::error);
   variables["REDLOCK_RUN_TTL"] = "20s";
-  CHECK(options(file).timing.ttl == Duration::seconds(20));
-  CHECK(options(file, {"--ttl", "40s"}).timing.ttl == Duration::seconds(40));
-  CHECK(options(file, {"-v"}).log_level == LogLevel::info);
-  CHECK(options(file, {"-n"}).wait == Duration());
+  CHECK(options(file).lock.timing.ttl == Duration::seconds(20));
+  CHECK(options(file, {"--ttl", "40s"}).lock.timing.ttl == Duration::seconds(40));
+  CHECK(options(file, {"-v"}).output.log_level == LogLevel::info);
+  CHECK(options(file, {"-n"}).lock.wait == Duration());
   variables["REDLOCK_RUN_NONBLOCK"] = "1";
-  CHECK(options(file).wait == Duration());
+  CHECK(options(file).lock.wait == Duration());
 }
 
 TEST_CASE_FIXTURE(Fixture, "a mistake is told with file and line, and is one of configuration") {
@@ -127,8 +128,9 @@ TEST_CASE_FIXTURE(Fixture, "a mistake is told with file and line, and is one of 
 
 TEST_CASE_FIXTURE(Fixture, "a file that is named has to be there, and is the only one") {
   const std::string named = dir.write("named", "ttl = 7s\n");
-  CHECK(options("wait = 5\nttl = 9s\n", {"--config", named}).timing.ttl == Duration::seconds(7));
-  CHECK(options("wait = 5\n", {"--config", named}).wait == Duration());
+  CHECK(options("wait = 5\nttl = 9s\n", {"--config", named}).lock.timing.ttl ==
+        Duration::seconds(7));
+  CHECK(options("wait = 5\n", {"--config", named}).lock.wait == Duration());
   for (const std::string& path : {dir.file("missing"), dir.path()}) {
     variables["REDLOCK_RUN_CONFIG"] = path;
     CHECK(refusal("").starts_with("cannot read " + path + ": "));
@@ -152,6 +154,6 @@ TEST_CASE("the usual places are asked in their order") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::cli
 
 TEST_SUITE_END();

@@ -8,7 +8,7 @@
 
 TEST_SUITE_BEGIN("cli.help");
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 TEST_CASE("-h fits on a screen of 24 lines, and has what people use every day") {
@@ -25,4 +25,4 @@ TEST_CASE("the version is one line, and begins with the program's name") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::cli

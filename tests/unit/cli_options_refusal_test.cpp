@@ -12,7 +12,7 @@
 
 TEST_SUITE_BEGIN("cli.options_refusal");
 
-namespace redlock::app {
+namespace redlock::cli {
 namespace {
 
 UsageError refused_option(Words args, const Variables& environment = {}) {
@@ -302,4 +302,4 @@ TEST_CASE("no error text contains a password, wherever it was given") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::cli

@@ -7,17 +7,17 @@
 
 TEST_SUITE_BEGIN("inspect.findings");
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 constexpr std::int64_t kNow = 1'800'000'000;
 
-Options some_options() {
-  Options options;
-  options.prefix = "lock:";
-  options.timing = core::Timing::for_ttl(Duration::seconds(30));
-  options.servers.emplace_back();
-  return options;
+config::Config some_options() {
+  config::Config config;
+  config.lock.prefix = "lock:";
+  config.lock.timing = core::Timing::for_ttl(Duration::seconds(30));
+  config.servers.urls.emplace_back();
+  return config;
 }
 
 redis::ServerInfo info(const std::string& text) {
@@ -37,10 +37,11 @@ ServerFacts good_server() {
 }
 
 /// What is not good, each as "about: text".
-std::vector<std::string> faults(const ServerFacts& facts, const Options& options = some_options()) {
+std::vector<std::string> faults(const ServerFacts& facts,
+                                const config::Config& config = some_options()) {
   std::vector<std::string> texts;
-  for (const Finding& finding : findings_of(facts, options, kNow)) {
-    if (finding.tone != Tone::good) texts.push_back(finding.about + ": " + finding.text);
+  for (const Finding& finding : findings_of(facts, config, kNow)) {
+    if (finding.tone != report::Tone::good) texts.push_back(finding.about + ": " + finding.text);
   }
   return texts;
 }
@@ -95,14 +96,14 @@ TEST_CASE("what a restart may forget matters only to those who would vote at onc
   facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   REQUIRE(faults(facts).size() == 1);
   CHECK(faults(facts)[0].find("--min-uptime 30s") != std::string::npos);
-  Options patient = some_options();
-  patient.min_uptime = patient.timing.ttl;
+  config::Config patient = some_options();
+  patient.lock.min_uptime = patient.lock.timing.ttl;
   CHECK(faults(facts, patient).empty());
   facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   CHECK(faults(facts, patient).size() == 1);
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::inspect
 
 TEST_SUITE_END();

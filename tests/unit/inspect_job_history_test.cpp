@@ -7,7 +7,7 @@
 
 TEST_SUITE_BEGIN("inspect.job_history");
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 constexpr std::int64_t kToday = 1'700'000'000;
@@ -165,6 +165,6 @@ TEST_CASE("a success counts from its end; a later run that left no history may h
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::inspect
 
 TEST_SUITE_END();

@@ -7,7 +7,7 @@
 
 TEST_SUITE_BEGIN("inspect.lock_view");
 
-namespace redlock::app {
+namespace redlock::inspect {
 namespace {
 
 using State = LockView::State;
@@ -54,6 +54,6 @@ TEST_CASE("of those that agree the one with the longest lease is shown") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::inspect
 
 TEST_SUITE_END();

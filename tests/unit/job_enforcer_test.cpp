@@ -19,7 +19,7 @@
 
 TEST_SUITE_BEGIN("job.enforcer");
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 using test::fork_off;
@@ -390,4 +390,4 @@ TEST_CASE("what cannot be killed is named when patience ends") {
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::job

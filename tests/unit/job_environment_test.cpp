@@ -13,7 +13,7 @@
 
 TEST_SUITE_BEGIN("job.environment");
 
-namespace redlock::app {
+namespace redlock::job {
 namespace {
 
 using namespace std::string_literals;
@@ -38,8 +38,8 @@ class Block {
   std::vector<char*> pointers_;
 };
 
-const LockFacts kFacts{LockName("night ly"), LockKey("lock:night ly"), Token("id.1@h:2:3"),
-                       FencingToken(18'446'744'073'709'551'615U), Duration::seconds(30)};
+const config::LockFacts kFacts{LockName("night ly"), LockKey("lock:night ly"), Token("id.1@h:2:3"),
+                               FencingToken(18'446'744'073'709'551'615U), Duration::seconds(30)};
 
 const Words kOurs = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
                      "REDLOCK_TOKEN=id.1@h:2:3", "REDLOCK_FENCE=18446744073709551615",
@@ -47,7 +47,7 @@ const Words kOurs = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
 
 /// As the guard gets it, in no more memory than it is given.
 struct Image : CommandImage {
-  Image(const Words& arguments, Words environment, const LockFacts& facts = kFacts)
+  Image(const Words& arguments, Words environment, const config::LockFacts& facts = kFacts)
       : memory(image_room(arguments, environment)) {
     for (const std::string& entry : lock_environment(facts)) environment.push_back(entry);
     static_cast<CommandImage&>(*this) = write_image(memory, arguments, environment);
@@ -83,7 +83,7 @@ TEST_CASE("COMMAND keeps every other variable, byte for byte and in its order") 
 
 TEST_CASE("COMMAND is told of its lock, and of its slot if there are several") {
   CHECK(lock_environment(kFacts) == kOurs);
-  LockFacts one_of_some = kFacts;
+  config::LockFacts one_of_some = kFacts;
   one_of_some.slot = 3;
   CHECK(lock_environment(one_of_some).back() == "REDLOCK_SLOT=3");
 }
@@ -159,8 +159,9 @@ TEST_CASE("arguments and environment reach exec byte for byte, in the room that 
   Words given = {"A=", "REDLOCK_TOKEN=outer", std::string(5000, 'B') + "=1"};
   given.resize(2000, "REDLOCK_NAME=n");
   Block block(given);
-  const LockFacts longest{LockName(std::string(1024, 'n')), LockKey(std::string(2100, 'k')),
-                          Token(std::string(400, 't')), FencingToken(1), Duration::seconds(30)};
+  const config::LockFacts longest{LockName(std::string(1024, 'n')), LockKey(std::string(2100, 'k')),
+                                  Token(std::string(400, 't')), FencingToken(1),
+                                  Duration::seconds(30)};
   Words environment = kept_environment(block.pointers());
   const Image image(arguments, environment, longest);
   for (const std::string& entry : lock_environment(longest)) environment.push_back(entry);
@@ -226,4 +227,4 @@ TEST_CASE("the program's own name is not searched for passwords, and none is nee
 }
 
 }  // namespace
-}  // namespace redlock::app
+}  // namespace redlock::job

@@ -10,7 +10,7 @@
 #include "cli/options.h"
 #include "unit/words.h"
 
-namespace redlock::app {
+namespace redlock::cli {
 
 using Variables = std::map<std::string, std::string>;
 
@@ -36,4 +36,4 @@ inline UsageError refusal(const Words& args, const Variables& environment = {}) 
   return error;
 }
 
-}  // namespace redlock::app
+}  // namespace redlock::cli

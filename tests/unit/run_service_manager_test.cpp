@@ -20,9 +20,9 @@ TEST_SUITE_BEGIN("run.service_manager");
 namespace redlock::test {
 namespace {
 
-using app::Notify;
-using app::Options;
-using app::ServiceManager;
+using config::Config;
+using config::Notify;
+using run::ServiceManager;
 
 std::map<std::string, std::string> environment;
 
@@ -33,7 +33,7 @@ const char* get_env(const char* name) {
 
 /// A run of which the service manager is told; nothing of it runs.
 struct Told {
-  explicit Told(const Options& options, const std::map<std::string, std::string>& more = {})
+  explicit Told(const Config& options, const std::map<std::string, std::string>& more = {})
       : run({.lease = lease_config(1), .supervision = {}}, draw) {
     environment = more;
     environment["NOTIFY_SOCKET"] = stub.address();
@@ -67,11 +67,11 @@ struct Told {
   std::size_t read = 0;
 };
 
-Options options(Duration wait = Duration()) {
-  Options options;
-  options.name = LockName("night\nly");
-  options.timing = lease_config(1).timing;
-  options.wait = wait;
+Config options(Duration wait = Duration()) {
+  Config options;
+  options.lock.name = LockName("night\nly");
+  options.lock.timing = lease_config(1).timing;
+  options.lock.wait = wait;
   return options;
 }
 
@@ -105,8 +105,8 @@ TEST_CASE("who does not wait asks for no time, and who gives up is never ready")
 TEST_CASE("a mere part of a service says nothing for it, unless it is told to") {
   for (const bool main : {true, false}) {
     for (const bool given : {true, false}) {
-      Options some = options();
-      some.notify_given = given;
+      Config some = options();
+      some.job.notify_given = given;
       Told told(some, {{"SYSTEMD_EXEC_PID", main ? std::to_string(::getpid()) : "1"}});
       told.input(core::Begin{});
       told.input(core::Started{});
@@ -186,8 +186,8 @@ TEST_CASE("a watchdog that is somebody else's, or nonsense, is not answered") {
 
 TEST_CASE("with child and off nothing is said") {
   for (const Notify notify : {Notify::child, Notify::off}) {
-    Options quiet = options(Duration::infinite());
-    quiet.notify = notify;
+    Config quiet = options(Duration::infinite());
+    quiet.job.notify = notify;
     Told told(quiet, {{"WATCHDOG_USEC", "1000"}});
     told.input(core::Begin{});
     told.input(core::Started{});

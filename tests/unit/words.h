@@ -3,9 +3,9 @@
 #include <string>
 #include <vector>
 
-namespace redlock::app {
+namespace redlock {
 
 /// Of a command line or an environment.
 using Words = std::vector<std::string>;
 
-}  // namespace redlock::app
+}  // namespace redlock

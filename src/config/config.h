@@ -1,0 +1,121 @@
+// The validated settings of one invocation, independent of where they were given.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "base/strong.h"
+#include "base/time.h"
+#include "config/exit_code.h"
+#include "config/lock_facts.h"
+#include "core/stop_schedule.h"
+#include "core/timing.h"
+#include "redis/server_config.h"
+
+namespace redlock::config {
+
+/// The process group of COMMAND (--pgrp).
+enum class Group {
+  automatic,  ///< `share` if there is a terminal, otherwise `own`
+  share,      ///< the runner's, so that job control and ^C reach COMMAND
+  own,
+};
+
+/// Which process notifies the service manager (--notify).
+enum class Notify { self, child, off };
+
+/// The policy when the servers are unreachable or deny access (--on-error).
+enum class OnError {
+  fail,
+  skip,  ///< exit as if the lock were held
+  run,   ///< run COMMAND without a lock
+};
+
+/// The policy when the lease is lost (--on-lost).
+enum class OnLost {
+  stop,
+  retake,  ///< continue if the key has only disappeared and can be reacquired
+  warn,    ///< continue, even if another copy is running
+};
+
+enum class Action { run, status, list, history, break_lock, check };
+
+struct LockConfig {
+  std::string prefix;
+  /// `name` and `key` are empty if the action is not about a single lock.
+  LockName name;
+  LockKey key;
+  /// One key for each concurrent holder; just `key` without --slots.
+  std::vector<LockKey> slot_keys;
+  /// In a nested run, the lease to join instead of acquiring one.
+  std::optional<LockFacts> outer_lease;
+  core::Timing timing;
+  /// Servers started less than this ago do not vote for a new lock.
+  Duration min_uptime;
+  /// Zero means do not wait.
+  Duration wait;
+  OnError on_error = OnError::fail;
+  OnLost on_lost = OnLost::stop;
+  /// Minimum hold times, counted from the acquisition. `once_per` applies only after a success.
+  Duration min_hold;
+  Duration once_per;
+  /// Which of these two options were given; a nested run cannot honour them.
+  struct HoldOption {
+    std::string name;
+    /// It comes from the environment or the configuration file.
+    bool is_preset = false;
+  };
+  std::vector<HoldOption> hold_options;
+};
+
+struct JobConfig {
+  /// The argument vector, unmodified. Not empty for Action::run.
+  std::vector<std::string> command;
+  /// With an explicit -k, SIGKILL also follows forwarded signals.
+  bool kill_after_given = false;
+  int stop_signal = 0;
+  Duration max_run = Duration::infinite();
+  core::Leftover leftover = core::Leftover::wait;
+  Group group = Group::automatic;
+  Notify notify = Notify::self;
+  /// `notify` was set explicitly.
+  bool notify_given = false;
+  /// `off`, `auto` or a directory.
+  std::string cgroup = "off";
+};
+
+struct OutputConfig {
+  LogLevel log_level = LogLevel::warning;
+  /// Write JSON instead of text, to both stdout and stderr.
+  bool json = false;
+  /// The exit status when the lock is held (-E).
+  int held_code = kExitHeld;
+  /// Absolute paths; empty if the file is not requested.
+  std::string result_file;
+  std::string metrics_file;
+};
+
+struct InspectConfig {
+  /// The names for --list, and for --history without a NAME, in the syntax of SCAN MATCH.
+  std::string glob = "*";
+  /// --history fails unless there was a success within this time.
+  std::optional<Duration> within;
+  /// --break does not prompt for confirmation.
+  bool assume_yes = false;
+};
+
+struct Config {
+  Action action = Action::run;
+  redis::ServerConfig servers;
+  LockConfig lock;
+  JobConfig job;
+  OutputConfig output;
+  InspectConfig inspect;
+};
+
+/// Looks up an environment variable; returns nullptr if it is not set.
+using GetEnv = const char* (*)(const char* name);
+
+}  // namespace redlock::config

@@ -1,9 +1,0 @@
-#include "heavy/heavy.h"
-
-namespace redlock::heavy {
-
-std::optional<Error> provide(char* const*, char* const*, int) {
-  return std::nullopt;
-}
-
-}  // namespace redlock::heavy

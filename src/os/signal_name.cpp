@@ -1,0 +1,52 @@
+#include "os/signal_name.h"
+
+#include <fmt/format.h>
+#include <signal.h>
+#include <string.h>
+
+#include <algorithm>
+#include <cctype>
+
+#include "base/text.h"
+
+namespace redlock::os {
+namespace {
+
+/// RTMIN, RTMIN+3, RTMAX-3 or RTMAX, as kill(1) has them.
+std::optional<int> real_time_signal(std::string_view name) {
+  const bool from_least = name.starts_with("RTMIN");
+  if (!from_least && !name.starts_with("RTMAX")) return std::nullopt;
+  const int base = from_least ? SIGRTMIN : SIGRTMAX;
+  name.remove_prefix(5);
+  if (name.empty()) return base;
+  if (name.front() != (from_least ? '+' : '-')) return std::nullopt;
+  const auto distance = whole_number<int>(name.substr(1));
+  if (!distance || *distance < 0 || *distance > SIGRTMAX - SIGRTMIN) return std::nullopt;
+  return from_least ? base + *distance : base - *distance;
+}
+
+}  // namespace
+
+std::optional<int> parse_signal(std::string_view text) {
+  if (const auto number = whole_number<int>(text)) {
+    return *number > 0 && *number <= SIGRTMAX ? number : std::nullopt;
+  }
+  std::string name(text);
+  std::transform(name.begin(), name.end(), name.begin(),
+                 [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  if (name.starts_with("SIG")) name.erase(0, 3);
+  if (name.starts_with("RTM")) return real_time_signal(name);
+  for (int signal = 1; signal < SIGRTMIN; ++signal) {
+    const char* const known = ::sigabbrev_np(signal);
+    if (known != nullptr && name == known) return signal;
+  }
+  return std::nullopt;
+}
+
+std::string signal_name(int signal) {
+  if (signal >= SIGRTMIN) return fmt::format("SIGRTMIN+{}", signal - SIGRTMIN);
+  const char* const known = ::sigabbrev_np(signal);
+  return known != nullptr ? fmt::format("SIG{}", known) : fmt::format("signal {}", signal);
+}
+
+}  // namespace redlock::os

@@ -1,0 +1,199 @@
+#include "redis/forked_lookups.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <functional>
+#include <utility>
+#include <vector>
+
+#include "base/unique_fd.h"
+#include "os/descriptors.h"
+#include "os/host_names.h"
+
+namespace redlock::redis {
+namespace {
+
+/// One child process. When it has ended, `done` gets what it wrote; nothing if it never started.
+class ForkedLookup : public Lookups::Lookup {
+ public:
+  using Work = std::function<std::string()>;
+  using Done = std::function<void(const std::string& text)>;
+
+  ForkedLookup(os::EventLoop& loop, std::vector<pid_t>& children, Done done)
+      : loop_(loop), children_(children), done_(std::move(done)) {}
+  ~ForkedLookup() override { end_child(); }
+
+  void start(const Work& work) {
+    int ends[2];
+    if (::pipe2(ends, O_CLOEXEC) != 0) return fail_later();
+    answer_.reset(ends[0]);
+    UniqueFd out(ends[1]);
+    const pid_t parent = ::getpid();
+    child_ = ::fork();
+    if (child_ == 0) run(work, out.get(), parent);
+    out.reset();
+    if (child_ > 0) children_.push_back(child_);
+    // A failed fork shows as an answer that ends at once.
+    loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
+  }
+
+ private:
+  [[noreturn]] static void run(const Work& work, int out, pid_t parent) {
+    ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
+    if (::getppid() != parent) ::_exit(0);
+    ::prctl(PR_SET_NAME, "redlock-lookup");
+    // So that it can be killed with all that it starts.
+    ::setpgid(0, 0);
+    // The guard must notice when the runner dies, so no child may hold the runner's socket open.
+    int kept[] = {out};
+    os::close_all_but(kept);
+    // Less than a pipe holds, so one write takes all of it.
+    const std::string text = work();
+    const bool written = ::write(out, text.data(), text.size()) >= 0;
+    ::_exit(written ? 0 : 1);
+  }
+
+  void fail_later() {
+    // Something that is readable at once, so that the answer does not come before the caller has
+    // the lookup.
+    answer_.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    if (answer_) {
+      loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
+    }
+  }
+
+  void read() {
+    char buffer[4096];
+    const ssize_t got = ::read(answer_.get(), buffer, sizeof buffer);
+    if (got < 0 && errno == EINTR) return;
+    if (got > 0) {
+      text_.append(buffer, static_cast<std::size_t>(got));
+      return;
+    }
+    end_child();
+    // The callback may destroy this object.
+    const Done done = std::move(done_);
+    const std::string text = std::move(text_);
+    done(text);
+  }
+
+  void end_child() {
+    if (answer_) loop_.forget(answer_.get());
+    answer_.reset();
+    if (child_ <= 0) return;
+    ::kill(-child_, SIGKILL);
+    ::kill(child_, SIGKILL);
+    ::waitpid(child_, nullptr, 0);
+    std::erase(children_, child_);
+    child_ = 0;
+  }
+
+  os::EventLoop& loop_;
+  std::vector<pid_t>& children_;
+  Done done_;
+  UniqueFd answer_;
+  pid_t child_ = 0;
+  std::string text_;
+};
+
+// --- addresses -----------------------------------------------------------------------------------
+
+constexpr char kGood = '+';
+constexpr char kBad = '-';
+constexpr char kTransient = '?';
+
+std::string find(const std::string& host, std::uint16_t port) {
+  const Result<std::vector<os::Address>> found = os::find_addresses(host, port);
+  if (!found.ok()) return (found.error().transient ? kTransient : kBad) + found.error().message;
+  const std::vector<os::Address>& addresses = found.value();
+  std::string text(1, kGood);
+  text.append(reinterpret_cast<const char*>(addresses.data()),
+              addresses.size() * sizeof(os::Address));
+  return text;
+}
+
+Result<std::vector<os::Address>> parse_addresses(const std::string& host, const std::string& text) {
+  if (text.empty()) {
+    return Error{fmt::format("cannot resolve '{}': no process to ask for it", host)};
+  }
+  if (text.front() != kGood) {
+    return Error{.message = fmt::format("cannot resolve '{}': {}", host, text.substr(1)),
+                 .transient = text.front() == kTransient};
+  }
+  std::vector<os::Address> addresses((text.size() - 1) / sizeof(os::Address));
+  std::memcpy(addresses.data(), text.data() + 1, addresses.size() * sizeof(os::Address));
+  return addresses;
+}
+
+/// For a host that is known already.
+class KnownAddresses : public Lookups::Lookup {
+ public:
+  KnownAddresses(os::EventLoop& loop, std::vector<os::Address> addresses, Lookups::Addresses done)
+      : addresses_(std::move(addresses)), done_(std::move(done)), alarm_(loop, [this] { tell(); }) {
+    alarm_.set(os::EventLoop::now());
+  }
+
+ private:
+  void tell() {
+    // The callback may destroy this object.
+    const Lookups::Addresses done = std::move(done_);
+    done(std::move(addresses_));
+  }
+
+  std::vector<os::Address> addresses_;
+  Lookups::Addresses done_;
+  os::Alarm alarm_;
+};
+
+// --- passwords -----------------------------------------------------------------------------------
+
+std::string fetch(const PasswordSource& source, const os::InheritedSignals& signals) {
+  os::restore_signals(signals);
+  ::signal(SIGCHLD, SIG_DFL);  // else nobody learns how the command ended
+  // stdin belongs to COMMAND.
+  os::let_go_of_surroundings(false);
+  if (::chdir(source.directory.c_str()) != 0) {
+    return kBad + fmt::format("cannot enter {}: {}", source.directory, std::strerror(errno));
+  }
+  const Result<std::string> password = read_password(source);
+  return password.ok() ? kGood + password.value() : kBad + password.error().message;
+}
+
+Result<std::string> parse_password(const std::string& text) {
+  if (text.empty()) return Error{"no process to fetch the password"};
+  if (text.front() == kGood) return text.substr(1);
+  return Error{text.substr(1)};
+}
+
+}  // namespace
+
+std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host, std::uint16_t port,
+                                                        Addresses done) {
+  std::vector<os::Address> known = os::find_in_hosts_file(host, port);
+  if (!known.empty()) {
+    return std::make_unique<KnownAddresses>(loop_, std::move(known), std::move(done));
+  }
+  auto lookup = std::make_unique<ForkedLookup>(
+      loop_, children_, [host, done = std::move(done)](const std::string& text) {
+        done(parse_addresses(host, text));
+      });
+  lookup->start([&] { return find(host, port); });
+  return lookup;
+}
+
+std::unique_ptr<Lookups::Lookup> ForkedLookups::fetch_password(Password done) {
+  auto lookup = std::make_unique<ForkedLookup>(
+      loop_, children_,
+      [done = std::move(done)](const std::string& text) { done(parse_password(text)); });
+  lookup->start([this] { return fetch(password_, signals_); });
+  return lookup;
+}
+
+}  // namespace redlock::redis

@@ -1,0 +1,60 @@
+#include "redis/password_source.h"
+
+#include <fmt/format.h>
+#include <sys/wait.h>
+
+#include <cerrno>
+#include <cstring>
+#include <string_view>
+
+#include "base/printable.h"
+#include "base/small_file.h"
+#include "os/output_of.h"
+
+namespace redlock::redis {
+namespace {
+
+constexpr std::size_t kPasswordMost = 65'536;
+
+std::string first_line(std::string_view text) {
+  std::string_view line = text.substr(0, text.find('\n'));
+  if (line.ends_with('\r')) line.remove_suffix(1);
+  return std::string(line);
+}
+
+std::string how_it_ended(int status) {
+  if (WIFSIGNALED(status)) return fmt::format("was killed by signal {}", WTERMSIG(status));
+  return fmt::format("ended with status {}", WEXITSTATUS(status));
+}
+
+Result<std::string> from_file(const std::string& name) {
+  const std::string shown = printable(name);
+  const Result<std::string> text = read_small_file(name, kPasswordMost);
+  if (!text.ok()) {
+    return Error{fmt::format("the password file {}: {}", shown, text.error().message)};
+  }
+  std::string password = first_line(text.value());
+  if (password.empty()) return Error{fmt::format("the password file {} is empty", shown)};
+  return password;
+}
+
+Result<std::string> from_command(const std::string& command) {
+  const char* const shell[] = {"/bin/sh", "-c", command.c_str(), nullptr};
+  const auto output = os::output_of(shell, os::Until::line_end, kPasswordMost);
+  if (!output) {
+    return Error{fmt::format("--password-command cannot be started: {}", std::strerror(errno))};
+  }
+  std::string password = first_line(output->text);
+  if (output->status != 0) return Error{"--password-command " + how_it_ended(output->status)};
+  if (password.empty()) return Error{"--password-command printed nothing"};
+  if (password.size() > kPasswordMost) return Error{"--password-command printed more than 64 KiB"};
+  return password;
+}
+
+}  // namespace
+
+Result<std::string> read_password(const PasswordSource& source) {
+  return source.command.empty() ? from_file(source.file) : from_command(source.command);
+}
+
+}  // namespace redlock::redis

@@ -1,0 +1,27 @@
+// Which servers hold the lock, and how to connect to them.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "redis/password_source.h"
+#include "redis/sentinel.h"
+#include "redis/tls.h"
+#include "redis/url.h"
+
+namespace redlock::redis {
+
+struct ServerConfig {
+  /// One URL for each vote in the quorum.
+  std::vector<Url> urls;
+  /// No server was configured, so the lock is on localhost and does not exclude other hosts.
+  bool is_default = false;
+  /// Supplies the password for URLs that have none. It may change during a run.
+  PasswordSource password;
+  SentinelLogin sentinel;
+  TlsOptions tls;
+  /// The number of replicas that must acknowledge a write before the server's vote counts.
+  std::int64_t wait_replicas = 0;
+};
+
+}  // namespace redlock::redis

@@ -1,0 +1,128 @@
+#include "report/metrics.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <cstddef>
+#include <map>
+#include <string_view>
+
+#include "base/printable.h"
+#include "base/text.h"
+
+namespace redlock::report {
+namespace {
+
+struct Metric {
+  std::string_view name;
+  const char* type;
+  const char* help;
+};
+
+constexpr Metric kMetrics[] = {
+    {"redlock_run_runs_total", "counter", "Runs, by how they ended."},
+    {"redlock_run_last_end_timestamp_seconds", "gauge", "End of the last run."},
+    {"redlock_run_last_success_timestamp_seconds", "gauge",
+     "Last end of a COMMAND that exited with 0; 0: none yet."},
+    {"redlock_run_last_wait_seconds", "gauge",
+     "Time until the lock was granted or given up, last run."},
+    {"redlock_run_last_duration_seconds", "gauge", "Time that COMMAND took when it ran last."},
+    {"redlock_run_last_exit_status", "gauge", "Exit status of the last run in which COMMAND ran."},
+    {"redlock_run_last_renewals", "gauge", "Renewals of the lease when COMMAND ran last."},
+    {"redlock_run_last_least_left_seconds", "gauge",
+     "What was left of the lease at its latest renewal when COMMAND ran last."},
+};
+
+/// By series, `name{labels}`.
+using Values = std::map<std::string, std::string>;
+
+/// Whether a line of the file is about a metric of ours.
+bool is_ours(std::string_view line) {
+  for (const std::string_view start : {"# HELP ", "# TYPE "}) {
+    if (line.starts_with(start)) line.remove_prefix(start.size());
+  }
+  const std::string_view name = line.substr(0, line.find_first_of(" {"));
+  return std::any_of(std::begin(kMetrics), std::end(kMetrics),
+                     [name](const Metric& metric) { return metric.name == name; });
+}
+
+/// Of ours; lines of other programs go to `others`.
+Values parse(std::string_view text, std::string& others) {
+  Values values;
+  while (!text.empty()) {
+    const std::string_view line = take_piece(text, "\n");
+    const std::size_t blank = line.rfind(' ');
+    if (!line.empty() && !is_ours(line)) {
+      others.append(line) += '\n';
+    } else if (!line.starts_with('#') && blank != std::string_view::npos) {
+      values[std::string(line.substr(0, blank))] = line.substr(blank + 1);
+    }
+  }
+  return values;
+}
+
+std::string escaped_label(const std::string& text) {
+  std::string label;
+  for (const char c : text) {
+    if (c == '\\' || c == '"') label += '\\';
+    label += c == '\n' ? "\\n" : std::string(1, c);
+  }
+  return label;
+}
+
+std::string seconds(Duration span) {
+  return fmt::format("{:.3f}", static_cast<double>(span.ns()) / 1e9);
+}
+
+}  // namespace
+
+std::string metrics_text(const config::Config& config, const RunRecord& record,
+                         const core::Verdict& verdict, const config::ProcessEnd& end,
+                         const std::string& before) {
+  std::string text;
+  Values values = parse(before, text);
+  const std::string lock =
+      "name=\"" + escaped_label(printable(config.lock.name.get(), 1024)) + "\"";
+  const auto set = [&](std::string_view metric, std::string value) {
+    values[fmt::format("{}{{{}}}", metric, lock)] = std::move(value);
+  };
+  const auto runs_with = [&](const char* outcome) -> std::string& {
+    return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", lock, outcome)];
+  };
+  // Prometheus sees no increase in what begins with 1.
+  for (const char* const outcome : core::kOutcomes) {
+    std::string& runs = runs_with(outcome);
+    if (runs.empty()) runs = "0";
+  }
+  std::string& runs = runs_with(core::outcome_of(verdict));
+  std::uint64_t count = 0;
+  std::from_chars(runs.data(), runs.data() + runs.size(), count);
+  runs = std::to_string(count + 1);
+  const std::string ended = fmt::format("{:.3f}", static_cast<double>(record.ended_ms) / 1e3);
+  set("redlock_run_last_end_timestamp_seconds", ended);
+  set("redlock_run_last_wait_seconds", seconds(record.waited));
+  if (record.command) {
+    set("redlock_run_last_duration_seconds", seconds(record.ran));
+    set("redlock_run_last_exit_status", std::to_string(end.code));
+    set("redlock_run_last_renewals", std::to_string(record.renewals));
+    values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", lock));
+    if (record.least_left) set("redlock_run_last_least_left_seconds", seconds(*record.least_left));
+    const bool success = verdict.ending == core::Ending::command_exited && verdict.value == 0;
+    if (success) set("redlock_run_last_success_timestamp_seconds", ended);
+    // One that never succeeds is to be noticed; a host that never got the lock has no say in that.
+    values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", lock), "0");
+  }
+  for (const Metric& metric : kMetrics) {
+    const std::string begin = std::string(metric.name) + "{";
+    const auto first = values.lower_bound(begin);
+    if (first == values.end() || !first->first.starts_with(begin)) continue;
+    text += fmt::format("# HELP {0} {1}\n# TYPE {0} {2}\n", metric.name, metric.help, metric.type);
+    for (auto it = first; it != values.end() && it->first.starts_with(begin); ++it) {
+      text += it->first + ' ' + it->second + '\n';
+    }
+  }
+  return text;
+}
+
+}  // namespace redlock::report

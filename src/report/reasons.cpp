@@ -1,0 +1,108 @@
+#include "report/reasons.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "base/duration.h"
+#include "core/validity.h"
+#include "report/wording.h"
+
+namespace redlock::report {
+namespace {
+
+std::string too_slow(const core::NodeReport& report) {
+  return fmt::format("answered too late: its reply took {}, too long for this --ttl",
+                     format_duration(report.round_trip));
+}
+
+}  // namespace
+
+/// What is the matter with one server, as far as it has been said; empty when nothing is.
+std::string Reasons::of_one(std::size_t server, bool held_too, TimePoint now) const {
+  const core::NodeReport& report = lease_.report(NodeIndex(server));
+  if (report.twin) {
+    return fmt::format("it is the same server as {}; list each server once",
+                       servers_[report.twin->get()]);
+  }
+  const core::Timing& timing = lease_.config().timing;
+  if (report.answer == core::Answer::granted && report.round_trip > timing.renew_interval) {
+    return too_slow(report);
+  }
+  if (report.answer == core::Answer::granted) return {};
+  if (report.answer == core::Answer::held) return held_too ? "held by another" : "";
+  if (!report.reason.empty()) return without_full_stop(report.reason);
+  // An attempt that has only just begun says less than the one before it.
+  const Duration waited = now - report.wanting_since;
+  if (waited < timing.node_timeout && !report.previous_reason.empty()) {
+    return without_full_stop(report.previous_reason);
+  }
+  if (!report.silent && waited < timing.node_timeout) return {};
+  if (std::string pending = pending_(server); !pending.empty()) return pending;
+  if (timing.strict_node_timeout) {
+    return fmt::format("no answer within {}", format_duration(timing.node_timeout));
+  }
+  if (report.round_trip > timing.renew_interval) return too_slow(report);
+  return fmt::format("no answer within {}", format_duration(std::max(waited, timing.node_timeout)));
+}
+
+std::string Reasons::of_servers(bool held_too, TimePoint now) const {
+  std::vector<std::string> all;
+  std::vector<std::string> open;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const std::string reason = of_one(i, held_too, now);
+    if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
+    const bool owes = !lease_.report(NodeIndex(i)).wanting_since.is_never();
+    if (!reason.empty() || !owes) continue;
+    const std::string pending = pending_(i);
+    open.push_back(servers_[i] + ": " + (pending.empty() ? "no answer yet" : pending));
+  }
+  // Those that were simply not waited for are no reason as long as there are enough others.
+  const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
+  if (held_too ? all.size() < enough : all.empty()) all.insert(all.end(), open.begin(), open.end());
+  return fmt::format("{}", fmt::join(all, "; "));
+}
+
+std::string Reasons::of_refusal(bool held_too, TimePoint now) const {
+  std::string reasons = of_servers(held_too, now);
+  if (!reasons.empty()) return reasons;
+  return fmt::format("{}: answered too late to start COMMAND", fmt::join(servers_, ", "));
+}
+
+std::string Reasons::of_renewal(TimePoint now) const {
+  std::vector<std::string> all;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    std::string reason = without_full_stop(report.reason);
+    if (report.answer == core::Answer::gone) {
+      reason = "it has lost the key";
+    } else if (report.answer == core::Answer::held || report.answer == core::Answer::foreign) {
+      reason = "held by another";
+    } else if (report.wanting_since.is_never()) {
+      continue;
+    } else if (std::string pending = pending_(i);
+               (reason.empty() || now - report.said > lease_.connect_limit()) && !pending.empty()) {
+      reason = std::move(pending);
+    } else if (reason.empty()) {
+      reason = fmt::format("no answer for {}", format_duration(now - report.wanting_since));
+    }
+    all.push_back(servers_[i] + ": " + reason);
+  }
+  return all.empty() ? "redlock-run was not scheduled in time"
+                     : fmt::format("{}", fmt::join(all, "; "));
+}
+
+std::string Reasons::of_release() const {
+  std::vector<std::string> all;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    if (!lease_.may_have_key(NodeIndex(i))) continue;
+    const std::string reason =
+        report.reason.empty() ? pending_(i) : without_full_stop(report.reason);
+    all.push_back(servers_[i] + ": " + (reason.empty() ? "no answer" : reason));
+  }
+  return fmt::format("{}", fmt::join(all, "; "));
+}
+
+}  // namespace redlock::report

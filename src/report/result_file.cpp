@@ -1,0 +1,129 @@
+#include "report/result_file.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "base/assert.h"
+#include "base/json.h"
+#include "os/clock.h"
+#include "report/wording.h"
+
+namespace redlock::report {
+namespace {
+
+const char* loss_word(core::Loss loss) {
+  switch (loss) {
+    case core::Loss::expired:
+      return "expired";
+    case core::Loss::foreign:
+      return "foreign";
+    case core::Loss::gone:
+      return "gone";
+  }
+  RR_ASSERT(false);
+  return "";
+}
+
+std::string json_of(const core::CommandStatus& status, Duration ran) {
+  const std::optional<std::int64_t> value = status.value;
+  return JsonObject()
+      .number("exit_status", status.signalled ? std::nullopt : value)
+      .number("signal", status.signalled ? value : std::nullopt)
+      .number("ran_ms", ran.ms())
+      .done();
+}
+
+std::string json_of(const RunRecord::Server& server) {
+  JsonObject one;
+  one.text("server", server.name).text("last_answer", word_for(server.answer));
+  if (!server.reason.empty()) one.text("reason", server.reason);
+  return one.done();
+}
+
+}  // namespace
+
+Recorder::Recorder(const core::Run& run, std::vector<std::string> servers)
+    : run_(run), servers_(std::move(servers)) {}
+
+void Recorder::on_input(const core::RunInput& input, TimePoint now) {
+  if (std::holds_alternative<core::Begin>(input)) {
+    began_ = now;
+    record_.began_ms = os::wall_ms();
+  } else if (std::holds_alternative<core::Started>(input)) {
+    started_ = now;
+  } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
+    record_.command = ended->status;
+    if (started_) record_.ran = now - *started_;
+  } else if (std::holds_alternative<core::StopLineCrossed>(input)) {
+    record_.loss = record_.loss.value_or(core::Loss::expired);
+  }
+}
+
+void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
+  if (const auto* granted = std::get_if<core::Granted>(&effect)) {
+    granted_ = now;
+    valid_until_ = granted->valid_until;
+    record_.fence = granted->fence;
+    const std::uint32_t slots = run_.lease().config().slots;
+    if (slots > 1) record_.slot = core::slot_of(granted->attempt, slots) + 1;
+  } else if (const auto* extended = std::get_if<core::Extended>(&effect)) {
+    note_renewal(extended->valid_until, now);
+  } else if (const auto* retaken = std::get_if<core::Retaken>(&effect)) {
+    record_.fence = retaken->fence;
+    record_.loss = core::Loss::gone;
+  } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
+    record_.loss = lost->why;
+  } else if (const auto* released = std::get_if<core::Released>(&effect)) {
+    if (!record_.loss) record_.loss = released->loss;
+  }
+}
+
+/// Several servers extend the lease one after the other: all in one round are one renewal.
+void Recorder::note_renewal(TimePoint valid_until, TimePoint now) {
+  if (valid_until - valid_until_ < run_.lease().config().timing.renew_interval / 2) return;
+  ++record_.renewals;
+  const Duration left = valid_until_ - now;
+  record_.least_left = std::min(record_.least_left.value_or(left), left);
+  valid_until_ = valid_until;
+}
+
+RunRecord Recorder::record(TimePoint now) const {
+  RunRecord record = record_;
+  record.ended_ms = os::wall_ms();
+  record.waited = granted_.value_or(now) - began_;
+  if (granted_) record.held = now - *granted_;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::NodeReport& report = run_.lease().report(NodeIndex(i));
+    record.servers.push_back({servers_[i], report.answer, report.reason});
+  }
+  return record;
+}
+
+std::string result_text(const config::Config& options, const RunRecord& record,
+                        const core::Verdict& verdict, const config::ProcessEnd& end) {
+  std::vector<std::string> servers;
+  servers.reserve(record.servers.size());
+  for (const RunRecord::Server& server : record.servers) servers.push_back(json_of(server));
+  const auto fence = static_cast<std::int64_t>(record.fence.get());
+  JsonObject object;
+  object.text("name", options.lock.name.get())
+      .text("key", options.lock.key.get())
+      .text("outcome", core::outcome_of(verdict))
+      .number("exit_status", end.code)
+      .text("began", utc_time(record.began_ms / 1000))
+      .text("ended", utc_time(record.ended_ms / 1000))
+      .number("waited_ms", record.waited.ms())
+      .number("held_ms", record.held.ms())
+      .json("command", record.command ? json_of(*record.command, record.ran) : "null")
+      .number("fencing_token", fence == 0 ? std::nullopt : std::optional(fence));
+  if (record.slot > 0) object.number("slot", record.slot);
+  object.number("renewals", record.renewals)
+      .number("least_left_ms",
+              record.least_left ? std::optional(record.least_left->ms()) : std::nullopt)
+      .json("lost", record.loss ? json_string(loss_word(*record.loss)) : "null")
+      .json("servers", json_array(servers));
+  return object.done() + '\n';
+}
+
+}  // namespace redlock::report

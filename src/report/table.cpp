@@ -1,0 +1,76 @@
+#include "report/table.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+
+#include "base/text.h"
+
+namespace redlock::report {
+namespace {
+
+constexpr std::size_t kColumns = 80;
+
+/// Of valid UTF-8, as far as each character takes one column.
+std::size_t width(std::string_view text) {
+  return static_cast<std::size_t>(std::count_if(
+      text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; }));
+}
+
+}  // namespace
+
+std::string align(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
+  std::vector<std::size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+  }
+  std::string text;
+  for (const auto& row : rows) {
+    std::string line(indent, ' ');
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      line += row[i];
+      line.append(widths[i] - width(row[i]) + 2, ' ');
+    }
+    line.erase(line.find_last_not_of(' ') + 1);
+    text += line + '\n';
+  }
+  return text;
+}
+
+std::string wrap(std::string_view first, std::string_view text) {
+  const std::size_t indent = width(first);
+  std::string lines(first);
+  std::size_t column = indent;
+  while (!text.empty()) {
+    const std::string_view word = take_piece(text, " ");
+    const bool begins = column == indent;
+    if (!begins && column + 1 + width(word) > kColumns) {
+      lines += '\n' + std::string(indent, ' ');
+      column = indent;
+    } else if (!begins) {
+      lines += ' ';
+      ++column;
+    }
+    lines += word;
+    column += width(word);
+  }
+  return lines + '\n';
+}
+
+bool shows_colours() {
+  const char* const none = std::getenv("NO_COLOR");
+  const char* const type = std::getenv("TERM");
+  const bool dumb = type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
+  return (none == nullptr || *none == '\0') && !dumb && ::isatty(STDOUT_FILENO) == 1;
+}
+
+std::string paint(std::string text, Tone tone, bool coloured) {
+  if (!coloured) return text;
+  // Those that can be read on dark and on light ground.
+  static constexpr const char* kColours[] = {"\x1b[32m", "\x1b[33m", "\x1b[31m"};
+  return kColours[static_cast<std::size_t>(tone)] + std::move(text) + "\x1b[0m";
+}
+
+}  // namespace redlock::report

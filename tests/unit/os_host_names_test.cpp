@@ -1,0 +1,42 @@
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "os/host_names.h"
+
+TEST_SUITE_BEGIN("servers.host_names");
+
+namespace redlock::os {
+namespace {
+
+void check(const std::string& file, const std::string& services, bool all) {
+  CAPTURE(file);
+  const BuiltIn found = built_in_services(file);
+  CHECK(found.services == services);
+  CHECK(found.all == all);
+}
+
+TEST_CASE("what /etc/hosts and DNS can answer is asked without the system's libraries") {
+  check("hosts: files dns\n", "files dns", true);
+  check("passwd: files systemd\nhosts:\t\tfiles\n", "files", true);
+  check("  hosts:dns [!UNAVAIL=return] files # as always", "dns [!UNAVAIL=return] files", true);
+}
+
+TEST_CASE("other services, and all behind them, are left to the system") {
+  check("hosts: files mdns4_minimal [NOTFOUND=return] dns", "files", false);
+  check("hosts: files dns myhostname", "files dns", false);
+  check("hosts: mymachines resolve [!UNAVAIL=return] files dns", "", false);
+}
+
+TEST_CASE("a system that says nothing about it has /etc/hosts and DNS") {
+  check("", "files dns", true);
+  check("#hosts: ldap\npasswd: files\n", "files dns", true);
+}
+
+TEST_CASE("the last hosts line counts, as in glibc") {
+  check("hosts: files\nhosts: dns\n", "dns", true);
+  check("hosts: ldap\nhosts : files\n# hosts: dns\nhostsx: dns", "files", true);
+}
+
+}  // namespace
+}  // namespace redlock::os

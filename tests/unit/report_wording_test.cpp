@@ -1,0 +1,36 @@
+#include "report/wording.h"
+
+#include <doctest/doctest.h>
+
+#include <cerrno>
+
+#include "support/text.h"
+
+TEST_SUITE_BEGIN("messages.wording");
+
+namespace redlock::report {
+namespace {
+
+using test::contains;
+
+TEST_CASE("the name of a program that starts others is asked about, and no other") {
+  for (const char* const name : {"sh", "/bin/sh", "python3", "sudo"}) {
+    CHECK(contains(advice_on_name(LockName(name)), "is NAME missing"));
+  }
+  CHECK(contains(advice_on_name(LockName("redis://prod")), "is -r missing"));
+  for (const char* const name : {"nightly", "shell", "/srv/report", ""}) {
+    CHECK(advice_on_name(LockName(name)).empty());
+  }
+}
+
+TEST_CASE("a command that cannot be run may be the argument of a program that stands for NAME") {
+  const std::string forgotten = cannot_run("/data", EACCES, LockName("/bin/ls"));
+  CHECK(contains(forgotten, "cannot run '/data': Permission denied; is NAME missing?"));
+  CHECK(contains(cannot_run("-a", ENOENT, LockName("ls")), "is NAME missing?"));
+  CHECK(!contains(cannot_run("/data", EACCES, LockName("nightly")), "NAME"));
+}
+
+}  // namespace
+}  // namespace redlock::report
+
+TEST_SUITE_END();
