@@ -1,9 +1,14 @@
 cmake_minimum_required(VERSION 3.25)
+# Distributions pass hardening macros in CPPFLAGS, which CMake does not read.
+string(APPEND CMAKE_CXX_FLAGS_INIT " $ENV{CPPFLAGS}")
 project(redlock-run VERSION 0.1.0 LANGUAGES CXX
         DESCRIPTION "Run a command under a lock kept in Redis")
 
 option(BUILD_TESTING "Build the tests" ON)
-option(RR_STATIC "Link all libraries statically, including the C library and OpenSSL" OFF)
+set(RR_STATIC OFF CACHE STRING
+    "Static linking: OFF, PARTIAL (everything except the C library and OpenSSL) or ON (everything)")
+set_property(CACHE RR_STATIC PROPERTY STRINGS OFF PARTIAL ON)
+option(CMAKE_POSITION_INDEPENDENT_CODE "Build a position-independent executable" ON)
 option(RR_WERROR "Treat warnings as errors" OFF)
 set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
 set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
@@ -17,9 +22,20 @@ set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
+include(CheckLinkerFlag)
+include(CheckPIESupported)
 include(GNUInstallDirs)
 
-# ---- Compiler options. Optimization and hardening flags come from the caller or a preset.
+string(TOUPPER "${RR_STATIC}" static_mode)
+if(static_mode MATCHES "^(ON|YES|TRUE|1)$")
+  set(static_libc 1)
+elseif(NOT static_mode OR static_mode STREQUAL "PARTIAL")
+  set(static_libc 0)
+else()
+  message(FATAL_ERROR "RR_STATIC must be OFF, PARTIAL or ON, not '${RR_STATIC}'")
+endif()
+
+# ---- Compiler options
 
 add_library(rr_options INTERFACE)
 target_include_directories(rr_options INTERFACE src)
@@ -36,12 +52,23 @@ if(RR_SANITIZE)
   target_link_options(rr_options INTERFACE -fsanitize=${RR_SANITIZE})
 endif()
 
+# Hardening defaults for the installed code. The caller's flags take precedence.
+add_library(rr_hardening INTERFACE)
+if(NOT CMAKE_CXX_FLAGS MATCHES "stack-protector")
+  target_compile_options(rr_hardening INTERFACE -fstack-protector-strong)
+endif()
+if(NOT CMAKE_CXX_FLAGS MATCHES "_FORTIFY_SOURCE" AND NOT RR_SANITIZE)
+  target_compile_options(rr_hardening INTERFACE
+    $<$<CONFIG:Release,MinSizeRel,RelWithDebInfo>:-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3>)
+endif()
+string(PREPEND CMAKE_EXE_LINKER_FLAGS "-Wl,-z,relro,-z,now ")
+
 # ---- Dependencies
 
 find_package(CLI11 REQUIRED)
 find_package(fmt REQUIRED)
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl>=3.0)
+pkg_check_modules(OPENSSL REQUIRED openssl>=3.0)
 list(APPEND CMAKE_PREFIX_PATH "${RR_HIREDIS_ROOT}")
 pkg_check_modules(HIREDIS QUIET IMPORTED_TARGET hiredis_ssl>=1.0 hiredis>=1.0)
 if(NOT HIREDIS_FOUND)
@@ -51,19 +78,33 @@ if(NOT HIREDIS_FOUND)
     "newer version into ${RR_HIREDIS_ROOT}.")
 endif()
 
+# The copy built by scripts/hiredis is not installed, so it is always linked statically.
+cmake_path(IS_PREFIX RR_HIREDIS_ROOT "${HIREDIS_LINK_LIBRARIES}" private_hiredis)
+if(RR_STATIC OR private_hiredis)
+  list(TRANSFORM HIREDIS_LINK_LIBRARIES REPLACE "\\.so$" ".a" OUTPUT_VARIABLE archives)
+  set_target_properties(PkgConfig::HIREDIS PROPERTIES INTERFACE_LINK_LIBRARIES "${archives}")
+endif()
+target_include_directories(PkgConfig::HIREDIS INTERFACE ${OPENSSL_INCLUDE_DIRS})
+if(static_libc)
+  target_link_libraries(PkgConfig::HIREDIS INTERFACE ${OPENSSL_STATIC_LDFLAGS})
+else()
+  target_link_libraries(PkgConfig::HIREDIS INTERFACE ${OPENSSL_LDFLAGS})
+endif()
+
 # ---- The program. scripts/check-layers applies the same dependency rules to the includes.
 
 # rr_add_layer(NAME LIBRARIES...): builds src/NAME as the static library rr_NAME.
 function(rr_add_layer name)
   file(GLOB sources CONFIGURE_DEPENDS src/${name}/*.cpp src/${name}/*.h)
   add_library(rr_${name} STATIC ${sources})
-  target_link_libraries(rr_${name} PUBLIC rr_options ${ARGN})
+  target_link_libraries(rr_${name} PUBLIC rr_options ${ARGN} PRIVATE rr_hardening)
+  set_target_properties(rr_${name} PROPERTIES CXX_VISIBILITY_PRESET hidden)
 endfunction()
 
-rr_add_layer(base fmt::fmt)
+rr_add_layer(base $<IF:$<BOOL:${RR_STATIC}>,fmt::fmt-header-only,fmt::fmt>)
 rr_add_layer(core rr_base)
 rr_add_layer(os rr_base)
-rr_add_layer(redis rr_core rr_os PkgConfig::HIREDIS PkgConfig::OPENSSL)
+rr_add_layer(redis rr_core rr_os PkgConfig::HIREDIS)
 rr_add_layer(config rr_redis)
 rr_add_layer(cli rr_config CLI11::CLI11)
 rr_add_layer(report rr_config)
@@ -79,7 +120,19 @@ endif()
 target_compile_definitions(rr_cli PRIVATE RR_VERSION="${version}")
 
 add_executable(redlock-run src/main.cpp)
-target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_inspect)
+target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_inspect rr_hardening)
+set_source_files_properties(src/base/linkage.cpp PROPERTIES COMPILE_DEFINITIONS RR_STATIC_LIBC=${static_libc})
+if(static_libc)
+  # src/base/linkage.h explains the linker's warnings.
+  check_linker_flag(CXX -static-pie RR_HAVE_STATIC_PIE)
+  target_link_options(redlock-run PRIVATE
+    $<IF:$<AND:$<BOOL:${RR_HAVE_STATIC_PIE}>,$<BOOL:${CMAKE_POSITION_INDEPENDENT_CODE}>>,-static-pie,-static>)
+else()
+  check_pie_supported()
+endif()
+if(RR_STATIC)
+  target_link_options(redlock-run PRIVATE -static-libstdc++ -static-libgcc -Wl,--gc-sections,--as-needed)
+endif()
 
 # ---- Installation
 

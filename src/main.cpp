@@ -48,46 +48,33 @@
 namespace redlock {
 namespace {
 
-/// `code`, unless what was printed did not get out. A reader that has seen enough is no failure.
-int end_output(int code, Log& log) {
+/// Flushes stdout. Returns `code`, or kExitOsError after a write error other than EPIPE.
+int flush_output(int code, Log& log) {
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return code;
   if (errno == EPIPE) return code;
-  log.error(fmt::format("stdout cannot be written to: {}", std::strerror(errno)));
+  log.error(fmt::format("cannot write to stdout: {}", std::strerror(errno)));
   return config::kExitOsError;
 }
 
-/// Asked for each option there is, and mostly none is set.
 const char* get_environment(const char* name) {
-  static constexpr std::string_view kOurs = "REDLOCK_RUN_";
-  static const bool has_ours = [] {
-    char** entry = environ;
-    while (*entry != nullptr && !std::string_view(*entry).starts_with(kOurs)) ++entry;
-    return *entry != nullptr;
-  }();
-  return has_ours || !std::string_view(name).starts_with(kOurs) ? std::getenv(name) : nullptr;
+  return std::getenv(name);
 }
 
-/// The kernel puts the arguments one behind the other.
+/// The kernel stores the arguments contiguously.
 std::span<char> argument_area(int argc, char** argv) {
   if (argc < 1) return {};
   return {argv[0], argv[argc - 1] + std::strlen(argv[argc - 1]) + 1};
 }
 
-/// Why COMMAND cannot be run, as an errno, as far as can be told now; 0 when nothing is known. What
-/// is looked up in PATH is left to exec.
-int find_obstacle(const std::string& command) {
+/// Returns the errno with which exec would fail, or 0 if none is known. PATH is not searched.
+int check_executable(const std::string& command) {
   if (command.find('/') == std::string::npos) return 0;
   if (::faccessat(AT_FDCWD, command.c_str(), X_OK, AT_EACCESS) == 0) return 0;
-  // A container's filter may answer EPERM to a system call that is newer than the filter.
+  // An old seccomp profile may reject faccessat2 with EPERM.
   return errno == EPERM ? 0 : errno;
 }
 
 using Parsed = std::variant<config::Config, cli::Information, cli::UsageError>;
-
-bool wants_tls(const config::Config& options) {
-  return std::any_of(options.servers.urls.begin(), options.servers.urls.end(),
-                     [](const redis::Url& server) { return server.tls; });
-}
 
 std::string text_of(cli::Information what) {
   switch (what) {
@@ -102,42 +89,43 @@ std::string text_of(cli::Information what) {
   return {};
 }
 
-/// nullptr when no server wants it.
+/// Returns nullptr if no server uses TLS.
 Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& options) {
-  if (!wants_tls(options)) return std::unique_ptr<redis::Tls>();
+  if (std::ranges::none_of(options.servers.urls, &redis::Url::tls))
+    return std::unique_ptr<redis::Tls>();
   return redis::make_tls(options.servers.tls);
 }
 
-/// Says why and returns the exit status, or 0 if a run can begin.
-int find_fault(const config::Config& options, char* const* environment, Log& log) {
-  for (const std::string& fault : cli::unknown_variables(environment)) log.warning(fault);
+/// Returns 0 if a run can start; otherwise logs the error and returns the exit status.
+int check_preconditions(const config::Config& options, char* const* environment, Log& log) {
+  for (const std::string& warning : cli::unknown_variables(environment)) log.warning(warning);
   if (const std::string advice = report::advice_on_name(options.lock.name); !advice.empty())
     log.warning(advice);
   if (!os::prepare_procfs()) {
     log.error(
-        "/proc does not show this pid namespace, and without it what COMMAND starts cannot be "
-        "found, nor stopped: give unshare --mount-proc, which mounts one for this namespace alone");
+        "/proc does not show this pid namespace, so the processes of COMMAND cannot be tracked; "
+        "mount a new /proc, for example with unshare --mount-proc");
     return config::kExitOsError;
   }
-  // Nobody is to hear of a typo only after an hour in the queue.
+  // Check that COMMAND is executable before waiting for the lock.
   const std::string& command = options.job.command.front();
-  const int obstacle = options.lock.wait > Duration() ? find_obstacle(command) : 0;
-  if (obstacle == 0) return 0;
-  log.error(report::cannot_run(command, obstacle, options.lock.name));
-  return config::exec_failure_code(obstacle);
+  const int error = options.lock.wait > Duration() ? check_executable(command) : 0;
+  if (error == 0) return 0;
+  log.error(report::cannot_run(command, error, options.lock.name));
+  return config::exec_failure_code(error);
 }
 
-/// For a file system to take a report.
-constexpr Duration kReportLimit = Duration::seconds(2);
+/// Limits the delay that a hung file system can cause.
+constexpr Duration kReportTimeout = Duration::seconds(2);
 
-/// The job is over and its lock given back: nothing that goes wrong here changes that.
-void write_down(const config::Config& options, const std::optional<report::RunRecord>& record,
-                const core::Verdict& verdict, const config::ProcessEnd& end, Log& log) {
+/// Runs after the release. A failure is only a warning and does not change the exit status.
+void write_reports(const config::Config& options, const std::optional<report::RunRecord>& record,
+                   const core::Verdict& verdict, const config::ProcessEnd& end, Log& log) {
   if (!record) return;
   const auto write = [&log](const std::string& path, report::Sharing sharing,
                             const report::MakeText& make_text) {
     if (path.empty()) return;
-    const auto failure = report::write_report(path, sharing, make_text, kReportLimit);
+    const auto failure = report::write_report(path, sharing, make_text, kReportTimeout);
     if (failure) log.warning(failure->message);
   };
   write(options.output.result_file, report::Sharing::alone,
@@ -150,10 +138,10 @@ void write_down(const config::Config& options, const std::optional<report::RunRe
 config::ProcessEnd run_command(const config::Config& options, const run::Surroundings& surroundings,
                                Log& log) {
   const bool skips = options.lock.on_error == config::OnError::skip;
-  const auto end_of = [&](const config::Config& what, const run::Runtime& runtime,
+  const auto finish = [&](const config::Config& what, const run::Runtime& runtime,
                           const core::Verdict& verdict) {
     const config::ProcessEnd end = config::process_end(verdict, options.output.held_code, skips);
-    write_down(what, runtime.record(), verdict, end, log);
+    write_reports(what, runtime.record(), verdict, end, log);
     return end;
   };
   for (const config::LockFacts& outer : job::find_outer_leases(options, get_environment)) {
@@ -161,21 +149,21 @@ config::ProcessEnd run_command(const config::Config& options, const run::Surroun
     ::prctl(PR_SET_NAME, job::kJoinedName);
     run::Runtime runtime(joined, surroundings, log);
     const core::Verdict verdict = runtime.run();
-    // Otherwise that lease has ended, and the lock is anybody's.
-    if (verdict.ending != core::Ending::misconfigured) return end_of(joined, runtime, verdict);
+    // `misconfigured` means that the outer lease has ended, so the lock must be acquired normally.
+    if (verdict.ending != core::Ending::misconfigured) return finish(joined, runtime, verdict);
     ::prctl(PR_SET_NAME, "redlock-run");
   }
   run::Runtime runtime(options, surroundings, log);
   const core::Verdict verdict = runtime.run();
-  return end_of(options, runtime, verdict);
+  return finish(options, runtime, verdict);
 }
 
 int run_inspection(const config::Config& options, const os::InheritedSignals& signals,
                    redis::Tls* tls, Log& log) {
-  // ^C is to end it.
+  // Let ^C interrupt the inspection.
   os::restore_signals(signals);
   ::signal(SIGPIPE, SIG_IGN);
-  // --check has a finding for that.
+  // --check reports this itself.
   if (options.servers.is_default && options.action != config::Action::check)
     log.warning(report::kNoServerNamed);
   redis::Survey survey(options.servers, options.lock.timing, tls, signals);
@@ -199,15 +187,15 @@ int run_inspection(const config::Config& options, const os::InheritedSignals& si
     case config::Action::run:
       RR_ASSERT(false);
   }
-  return end_output(code, log);
+  return flush_output(code, log);
 }
 
 config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
-  // Passwords are in our memory, and COMMAND gets the old state back by its exec.
+  // Keep passwords out of core dumps. exec resets the flag for COMMAND.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   os::occupy_standard_descriptors();
   const std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
-  // A file to be read may be a pipe: until here every signal still ends us.
+  // Parse before blocking signals, because reading the configuration from a pipe can block.
   Parsed parsed = cli::parse_options(arguments, get_environment);
   const os::InheritedSignals signals = os::block_signals();
   const job::KeptEnvironment for_command = job::hide_passwords(argc, argv, environment);
@@ -215,13 +203,13 @@ config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
     const std::string text = text_of(*information);
     std::fwrite(text.data(), 1, text.size(), stdout);
     Log log("redlock-run", LogLevel::warning);
-    return {.code = end_output(0, log)};
+    return {.code = flush_output(0, log)};
   }
-  if (const auto* mistake = std::get_if<cli::UsageError>(&parsed)) {
+  if (const auto* error = std::get_if<cli::UsageError>(&parsed)) {
     Log log("redlock-run", LogLevel::error);
-    if (mistake->json) log.write_objects("");
-    log.error(mistake->message);
-    return {.code = mistake->code};
+    if (error->json) log.write_objects("");
+    log.error(error->message);
+    return {.code = error->code};
   }
   const config::Config& options = std::get<config::Config>(parsed);
   const std::string name = printable(options.lock.name.get());
@@ -235,7 +223,8 @@ config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
   if (options.action != config::Action::run) {
     return {.code = run_inspection(options, signals, tls.value().get(), log)};
   }
-  if (const int code = find_fault(options, environment, log); code != 0) return {.code = code};
+  if (const int code = check_preconditions(options, environment, log); code != 0)
+    return {.code = code};
   const auto cgroup = job::make_job_cgroup(options.job.cgroup, log);
   if (!cgroup.ok()) {
     log.error(cgroup.error().message);
@@ -255,11 +244,10 @@ config::ProcessEnd run_or_fail(int argc, char** argv, char** environment) {
     return dispatch(argc, argv, environment);
   } catch (const std::system_error& error) {
     Log("redlock-run", LogLevel::error)
-        .error(fmt::format("the system refused what it needs to begin: {}; see ulimit -n",
-                           error.what()));
+        .error(fmt::format("cannot allocate system resources: {}; see ulimit -n", error.what()));
     return {.code = config::kExitOsError};
   } catch (const std::exception& error) {
-    // Of a library, or memory ran out. On the way here the guard lost its runner and stops COMMAND.
+    // Unwinding has closed the guard's socket, so the guard stops COMMAND.
     Log("redlock-run", LogLevel::error).error(std::string("internal error: ") + error.what());
     return {.code = config::kExitInternal};
   }
@@ -271,6 +259,6 @@ config::ProcessEnd run_or_fail(int argc, char** argv, char** environment) {
 int main(int argc, char** argv) {
   const redlock::config::ProcessEnd end = redlock::run_or_fail(argc, argv, environ);
   if (end.signal != 0) redlock::os::die_by(end.signal);
-  // Nothing is left to be torn down; what is freed now would only cost time.
+  // All output is flushed, so the exit handlers are not needed.
   _exit(end.code);
 }

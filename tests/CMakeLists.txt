@@ -100,7 +100,7 @@ foreach(source IN LISTS helpers)
 endforeach()
 # What it shares with other tests of its build is its own.
 set_target_properties(shaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY shaky)
-target_compile_definitions(e2e PRIVATE RR_SHAKY="$<TARGET_FILE:shaky>")
+target_compile_definitions(e2e PRIVATE RR_SHAKY="$<TARGET_FILE:shaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
 # For scripts/fuzz: all that reads text from outside, compiled anew for it.
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
@@ -130,7 +130,7 @@ endforeach()
 
 add_subdirectory(bench EXCLUDE_FROM_ALL)
 
-# All that tests consist of. A plain build leaves it out.
+# Builds all test executables.
 add_custom_target(tests DEPENDS unit sim model e2e)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")

@@ -1,21 +1,14 @@
-// Two of our programs have the C library linked in: the small one (src/heavy/heavy.h) and the
-// portable one (CMake option RR_PORTABLE). These must never load the system's libraries, which need
-// the system's C library.
-//
-// The linker warns of the functions in them that may do so:
-//   getaddrinfo      in servers/host_names.cpp, which allows only linked-in name services
-//   gethostbyname    in OpenSSL, for connections that it makes itself; it makes none of ours
-//   dlopen           in OpenSSL, for what its configuration file names; heavy/openssl.cpp skips
-//   that
+// A static build (RR_STATIC=ON) must never load shared libraries, because they need the system's C
+// library. The linker warns about three functions that could do so:
+//   getaddrinfo     os/host_names.cpp restricts it to the built-in name services
+//   gethostbyname   used only for connections that OpenSSL opens itself, and there are none
+//   dlopen          used for OpenSSL's configuration file, which redis/tls_openssl.cpp skips
 #pragma once
-
-#include <sys/auxv.h>
 
 namespace redlock {
 
-/// Whether this program has the C library linked in: then nothing else had to load it.
-inline bool has_own_libc() {
-  return ::getauxval(AT_BASE) == 0;
-}
+/// Whether the C library is linked statically. Not inline, so that switching RR_STATIC between
+/// PARTIAL and ON recompiles only one file.
+bool is_static_build();
 
 }  // namespace redlock

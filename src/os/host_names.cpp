@@ -21,15 +21,15 @@ namespace {
 
 using Addresses = std::vector<Address>;
 
-/// There is no time to try more addresses than this.
-constexpr std::size_t kAddressesMost = 8;
-constexpr std::size_t kTextMost = 65'536;
+/// Trying more addresses would exceed the connect timeout.
+constexpr std::size_t kMaxAddresses = 8;
+constexpr std::size_t kMaxTextSize = 65'536;
 
-constexpr const char* kUsualServices = "files dns";
+constexpr const char* kDefaultServices = "files dns";
 
-Addresses copied(const addrinfo* found) {
+Addresses copy_addresses(const addrinfo* found) {
   Addresses addresses;
-  for (; found != nullptr && addresses.size() < kAddressesMost; found = found->ai_next) {
+  for (; found != nullptr && addresses.size() < kMaxAddresses; found = found->ai_next) {
     Address address;
     if (found->ai_addrlen > sizeof address.storage) continue;
     std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
@@ -39,27 +39,27 @@ Addresses copied(const addrinfo* found) {
   return addresses;
 }
 
-/// One question to getaddrinfo(3); returns its error.
-int ask(const std::string& host, std::uint16_t port, int flags, Addresses& addresses) {
+/// Returns 0 or an EAI_* code.
+int call_getaddrinfo(const std::string& host, std::uint16_t port, int flags, Addresses& addresses) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = flags | AI_NUMERICSERV;
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0) return error;
-  addresses = copied(found);
+  addresses = copy_addresses(found);
   ::freeaddrinfo(found);
   return 0;
 }
 
-Result<Addresses> ask_library(const std::string& host, std::uint16_t port) {
+Result<Addresses> resolve_with_libc(const std::string& host, std::uint16_t port) {
   Addresses addresses;
-  const int error = ask(host, port, AI_ADDRCONFIG, addresses);
+  const int error = call_getaddrinfo(host, port, AI_ADDRCONFIG, addresses);
   const int system = errno;
   // AI_ADDRCONFIG hides loopback addresses of a family in which this host has no other ones.
-  if (error != 0) ask(host, port, 0, addresses);
+  if (error != 0) call_getaddrinfo(host, port, 0, addresses);
   if (!addresses.empty()) return addresses;
-  if (error == 0) return Error{"it has no address"};
+  if (error == 0) return Error{"no address found"};
   if (error == EAI_AGAIN) {
     return Error{
         .message =
@@ -69,34 +69,35 @@ Result<Addresses> ask_library(const std::string& host, std::uint16_t port) {
   return Error{error == EAI_SYSTEM ? std::strerror(system) : ::gai_strerror(error)};
 }
 
-/// nullopt when the system does not have that program.
-std::optional<Result<Addresses>> ask_getent(const std::string& host, std::uint16_t port) {
+/// Returns nullopt if getent is not installed.
+std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, std::uint16_t port) {
   const char* const command[] = {"getent", "ahosts", "--", host.c_str(), nullptr};
-  const std::optional<Output> output = output_of(command, Until::end, kTextMost);
-  constexpr int kNoProgram = 127;
-  if (!output || WEXITSTATUS(output->status) == kNoProgram) return std::nullopt;
+  const std::optional<Output> output = output_of(command, Until::end, kMaxTextSize);
+  constexpr int kCommandNotFound = 127;
+  if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
   Addresses all;
-  for (std::string_view text = output->text; !text.empty() && all.size() < kAddressesMost;) {
+  for (std::string_view text = output->text; !text.empty() && all.size() < kMaxAddresses;) {
     // ADDRESS KIND NAME, once for each kind of socket.
     std::string_view line = take_piece(text, "\n");
     const std::string address(take_piece(line, " "));
     if (line.find("STREAM") == std::string_view::npos) continue;
     Addresses one;
-    if (ask(address, port, AI_NUMERICHOST, one) == 0) all.insert(all.end(), one.begin(), one.end());
+    if (call_getaddrinfo(address, port, AI_NUMERICHOST, one) == 0)
+      all.insert(all.end(), one.begin(), one.end());
   }
   if (all.empty()) return Error{::gai_strerror(EAI_NONAME)};
   return all;
 }
 
-BuiltIn services_here() {
-  const Result<std::string> file = read_small_file("/etc/nsswitch.conf", kTextMost);
+BuiltIn configured_services() {
+  const Result<std::string> file = read_small_file("/etc/nsswitch.conf", kMaxTextSize);
   return built_in_services(file.ok() ? file.value() : "");
 }
 
 }  // namespace
 
 BuiltIn built_in_services(std::string_view file) {
-  BuiltIn found{.services = kUsualServices, .all = true};
+  BuiltIn found{.services = kDefaultServices, .all = true};
   while (!file.empty()) {
     std::string_view line = take_piece(file, "\n");
     line = line.substr(0, line.find('#'));
@@ -107,41 +108,42 @@ BuiltIn built_in_services(std::string_view file) {
     found = {.services = "", .all = true};
     bool in_action = false;
     while (!line.empty()) {
-      const std::string_view word = take_piece(line, " \t");
-      if (word.empty()) continue;
-      in_action = in_action || word.starts_with('[');
-      if (!in_action && word != "files" && word != "dns") {
+      const std::string_view token = take_piece(line, " \t");
+      if (token.empty()) continue;
+      in_action = in_action || token.starts_with('[');
+      if (!in_action && token != "files" && token != "dns") {
         found.all = false;
         break;
       }
-      if (word.ends_with(']')) in_action = false;
-      found.services += (found.services.empty() ? "" : " ") + std::string(word);
+      if (token.ends_with(']')) in_action = false;
+      found.services += (found.services.empty() ? "" : " ") + std::string(token);
     }
   }
   return found;
 }
 
 Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
-  if (!has_own_libc()) return ask_library(host, port);
-  const BuiltIn known = services_here();
+  if (!is_static_build()) return resolve_with_libc(host, port);
+  const BuiltIn known = configured_services();
   std::optional<Error> dns_failure;
   if (!known.services.empty()) {
     ::__nss_configure_lookup("hosts", known.services.c_str());
-    Result<Addresses> found = ask_library(host, port);
+    Result<Addresses> found = resolve_with_libc(host, port);
     if (found.ok() || known.all) return found;
     if (found.error().transient) dns_failure = found.error();
   }
-  // The others are libraries that this program cannot load. getent reports no cause.
-  if (auto found = ask_getent(host, port))
+  // The other services are shared libraries, which a static build cannot load. getent reports no
+  // cause.
+  if (auto found = resolve_with_getent(host, port))
     return !found->ok() && dns_failure ? *dns_failure : *found;
-  ::__nss_configure_lookup("hosts", kUsualServices);
-  return ask_library(host, port);
+  ::__nss_configure_lookup("hosts", kDefaultServices);
+  return resolve_with_libc(host, port);
 }
 
 Addresses find_in_hosts_file(const std::string& host, std::uint16_t port) {
-  if (!has_own_libc() || !services_here().services.starts_with("files")) return {};
+  if (!is_static_build() || !configured_services().services.starts_with("files")) return {};
   ::__nss_configure_lookup("hosts", "files");
-  const Result<Addresses> found = ask_library(host, port);
+  const Result<Addresses> found = resolve_with_libc(host, port);
   return found.ok() ? found.value() : Addresses();
 }
 

@@ -1,4 +1,4 @@
-// The addresses of a host, as the system's own programs find them.
+// Host name resolution that follows nsswitch.conf(5), also in a static build.
 #pragma once
 
 #include <sys/socket.h>
@@ -18,18 +18,17 @@ struct Address {
   socklen_t length = 0;
 };
 
-/// Asks whatever services the system has for names, which may take long. At least one address, or
-/// the reason why there is none.
+/// Returns at least one address, or an error. May block for a long time.
 Result<std::vector<Address>> find_addresses(const std::string& host, std::uint16_t port);
 
-/// The same from /etc/hosts alone, which takes no time; empty if that does not decide.
+/// In a static build, resolves from /etc/hosts without blocking. Empty if a full lookup is needed.
 std::vector<Address> find_in_hosts_file(const std::string& host, std::uint16_t port);
 
-/// Which services a program with the C library linked in has itself.
+/// The name services that a static build can use directly.
 struct BuiltIn {
-  /// Those at the beginning of the line `hosts:`, with what is to be done after each.
+  /// The leading `files` and `dns` entries of the `hosts:` line, with their actions.
   std::string services;
-  /// There are no others behind them.
+  /// The line has no other services.
   bool all = false;
 };
 

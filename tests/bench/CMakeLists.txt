@@ -4,13 +4,12 @@ enable_language(C)
 add_executable(bench EXCLUDE_FROM_ALL
   bench.cpp cost.cpp execution.cpp holding.cpp monitor.cpp peers.cpp phases.cpp rush.cpp
   waiting.cpp)
-target_link_libraries(bench PRIVATE rr_options hiredis fmt::fmt-header-only)
+target_link_libraries(bench PRIVATE rr_options PkgConfig::HIREDIS fmt::fmt-header-only)
 
-# The yardsticks and the stand-ins for COMMAND start as fast as redlock-run: position-dependent.
+# Baselines, and stand-ins for COMMAND.
 foreach(name floor floor_tls pubsub section stamp)
   add_executable(${name} EXCLUDE_FROM_ALL ${name}.c)
-  target_compile_options(${name} PRIVATE -O2 -Wall -Wextra -fno-pie)
-  target_link_options(${name} PRIVATE -no-pie)
+  target_compile_options(${name} PRIVATE -O2 -Wall -Wextra)
 endforeach()
-target_link_libraries(floor_tls PRIVATE hiredis_ssl)
+target_link_libraries(floor_tls PRIVATE PkgConfig::HIREDIS)
 add_dependencies(bench floor floor_tls pubsub section stamp)

@@ -4,7 +4,7 @@
 
 #include "os/host_names.h"
 
-TEST_SUITE_BEGIN("servers.host_names");
+TEST_SUITE_BEGIN("os.host_names");
 
 namespace redlock::os {
 namespace {
@@ -16,19 +16,19 @@ void check(const std::string& file, const std::string& services, bool all) {
   CHECK(found.all == all);
 }
 
-TEST_CASE("what /etc/hosts and DNS can answer is asked without the system's libraries") {
+TEST_CASE("files and dns are built in") {
   check("hosts: files dns\n", "files dns", true);
   check("passwd: files systemd\nhosts:\t\tfiles\n", "files", true);
   check("  hosts:dns [!UNAVAIL=return] files # as always", "dns [!UNAVAIL=return] files", true);
 }
 
-TEST_CASE("other services, and all behind them, are left to the system") {
+TEST_CASE("the built-in list ends at the first other service") {
   check("hosts: files mdns4_minimal [NOTFOUND=return] dns", "files", false);
   check("hosts: files dns myhostname", "files dns", false);
   check("hosts: mymachines resolve [!UNAVAIL=return] files dns", "", false);
 }
 
-TEST_CASE("a system that says nothing about it has /etc/hosts and DNS") {
+TEST_CASE("the default without a hosts line is files and dns") {
   check("", "files dns", true);
   check("#hosts: ldap\npasswd: files\n", "files dns", true);
 }

@@ -5,6 +5,7 @@ Release:  %{its_revision}
 Summary:  Run a command under a lock kept in Redis
 License:  MIT AND BSD-3-Clause AND Apache-2.0 AND LGPL-2.1-or-later AND GPL-3.0-or-later WITH GCC-exception-3.1
 Packager: %{its_maintainer}
+Provides: %{its_bundled}
 
 %description
 redlock-run is flock(1) for more than one machine: of all the hosts that start
@@ -21,7 +22,6 @@ cp -a "%{its_tree}/." "%{buildroot}"
 %files
 %config(noreplace) /etc/redlock-run.conf
 /usr/bin/redlock-run
-/usr/libexec/redlock-run
 /usr/lib/systemd/system/redlock-run@.service
 /usr/lib/systemd/system/redlock-run@.timer
 # Without bash-completion and zsh, nobody else has these folders.

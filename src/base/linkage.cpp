@@ -1,0 +1,9 @@
+#include "base/linkage.h"
+
+namespace redlock {
+
+bool is_static_build() {
+  return RR_STATIC_LIBC != 0;
+}
+
+}  // namespace redlock

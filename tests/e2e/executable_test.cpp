@@ -1,0 +1,72 @@
+// How the executable is built and deployed.
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <string>
+
+#include "base/linkage.h"
+#include "support/certificates.h"
+#include "support/lock_run.h"
+
+TEST_SUITE_BEGIN("executable");
+
+namespace redlock::test {
+namespace {
+
+TEST_CASE("a copy of the executable works alone and can be replaced under a holder and a waiter") {
+  const TempDir dir;
+  const std::string program = dir.file("redlock-run");
+  std::filesystem::copy_file(binary(), program);
+  CHECK_ENDING(Launch({program, "--help"}).run(), exit_with(0));
+  RedisServer server;
+  Run holder =
+      Launch({program, "-r", server.url(), "job", probe(), "await", dir.file("go")}).start();
+  holder.reach([&] { return server.exists(kJobKey); });
+  Run waiter =
+      Launch({program, "-r", server.url(), "-w", "inf", "job", "sh", "-c", "exit 5"}).start();
+  waiter.reach([&] { return server.calls("subscribe") > 0; });
+  dir.write("new", "not an executable");
+  std::filesystem::rename(dir.file("new"), program);
+  touch(dir.file("go"));
+  CHECK_ENDING(holder.wait(), exit_with(0));
+  CHECK_ENDING(waiter.wait(), exit_with(5));
+}
+
+TEST_CASE("the executable is PIE and uses the system's OpenSSL" *
+          doctest::skip(is_static_build())) {
+  const std::string dynamic = Launch({"readelf", "--dynamic", binary()}).run().out;
+  CHECK(contains(dynamic, " PIE"));
+  CHECK(contains(dynamic, "libssl.so"));
+  CHECK(contains(dynamic, "libc.so"));
+}
+
+TEST_CASE("the build does not override the caller's flags") {
+  const TempDir dir;
+  CHECK_ENDING(Launch({"cmake", "-S", RR_SOURCE_DIR, "-B", dir.path(), "-G", RR_GENERATOR,
+                       "-DBUILD_TESTING=OFF"})
+                   .env("CXXFLAGS", "-O1 -fstack-protector-all")
+                   .env("CPPFLAGS", "-D_FORTIFY_SOURCE=1")
+                   .run(),
+               exit_with(0));
+  const std::string commands = read_file(dir.file("compile_commands.json"));
+  for (const std::string flag : {" -O1", "-fstack-protector-all", "-D_FORTIFY_SOURCE=1"}) {
+    CHECK_MESSAGE(contains(commands, flag), flag);
+  }
+  for (const std::string flag :
+       {" -O2", " -O3", " -Os", "protector-strong", "-U_FORTIFY", "no-pie"}) {
+    CHECK_MESSAGE(!contains(commands, flag), flag);
+  }
+}
+
+TEST_CASE("TLS can be configured through a pipe") {
+  const Certificates certificates;
+  const std::uint16_t port = ReservedPort().number();
+  RedisServer server({.arguments = certificates.server_arguments(port, "server", "no")});
+  const std::string lines = "redis = rediss://127.0.0.1:" + std::to_string(port) +
+                            "\\ncacert = " + certificates.authority();
+  const std::string run = binary() + " --config <(printf '" + lines + "\\n') job sh -c 'exit 5'";
+  CHECK_ENDING(Launch({"bash", "-c", run}).run(), exit_with(5));
+}
+
+}  // namespace
+}  // namespace redlock::test
