@@ -1,5 +1,4 @@
-// TLS as connections use it. heavy/openssl.cpp implements it; a program without that speaks plain
-// text only.
+// The interface between connections and the TLS library.
 #pragma once
 
 #include <cstdint>
@@ -8,28 +7,30 @@
 #include <string>
 #include <vector>
 
+#include "base/result.h"
+
 struct redisContext;
 
 namespace redlock::redis {
 
-/// As given by the user; empty: not given.
+/// An empty string means that the option is not set.
 struct TlsOptions {
   std::string ca_file;
   std::string ca_directory;  ///< hashed, as by `openssl rehash`
-  std::string certificate;   ///< ours, with its chain
+  std::string certificate;   ///< the client certificate and its chain
   std::string key;
-  std::string server_name;  ///< sent and verified instead of the host's name
-  bool insecure = false;    ///< encrypts, but trusts any server
+  std::string server_name;  ///< sent and verified instead of the host name
+  bool insecure = false;    ///< do not verify the server certificate
 };
 
-/// One connection's TLS. Drives the handshake; after that hiredis reads and writes.
+/// The TLS state of one connection. It performs the handshake; hiredis does the I/O afterwards.
 class TlsSession {
  public:
   enum class Step { done, wants_read, wants_write, failed };
   struct Failure {
-    /// One side does not trust the other's certificate: another try gives the same.
+    /// Either side rejected a certificate, so a retry would fail too.
     bool distrust = false;
-    std::string reason;  ///< for the middle of a line; empty when the library has no words for it
+    std::string reason;  ///< empty if the failure is not a TLS error
   };
 
   TlsSession() = default;
@@ -37,22 +38,21 @@ class TlsSession {
   TlsSession& operator=(const TlsSession&) = delete;
   virtual ~TlsSession() = default;
 
-  /// Makes hiredis read and write through it; false when the handshake fails at once.
+  /// Attaches the session to `context`. Returns false if the handshake fails immediately.
   virtual bool begin(redisContext& context) = 0;
   /// Continues the handshake.
   virtual Step shake_hands() = 0;
   /// When the server's certificate expires, in seconds since the epoch; nullopt if it has none.
   virtual std::optional<std::int64_t> certificate_ends() const = 0;
-  /// Whether bytes have arrived that poll(2) no longer reports.
+  /// Whether decrypted data is buffered, which poll(2) does not report.
   virtual bool has_more() const = 0;
-  /// To be called before each read and write: errors that earlier calls have left behind, even for
-  /// other connections, would be taken for a failure of this one.
+  /// Call before each read and write, because all connections share OpenSSL's error queue.
   virtual void forget_errors() = 0;
-  /// Why the last step, read or write failed. `heard`: whether the server has ever answered.
-  virtual Failure failure(bool heard) const = 0;
+  /// Why the last step, read or write failed. `has_replied`: a reply was received earlier.
+  virtual Failure failure(bool has_replied) const = 0;
 };
 
-/// What all connections share.
+/// The configuration shared by all connections. Must outlive its sessions.
 class Tls {
  public:
   Tls() = default;
@@ -60,9 +60,8 @@ class Tls {
   Tls& operator=(const Tls&) = delete;
   virtual ~Tls() = default;
 
-  /// For a server that is known by `names`, host names or numeric addresses. `sentinel`: --sni adds
-  /// to its names instead of replacing them. Uses certificates that were renewed on disk since the
-  /// last call.
+  /// Creates a session for a server with the given host names or IP addresses. --sni replaces
+  /// `names`, or extends them for a `sentinel`. Certificates that changed on disk are reloaded.
   virtual std::unique_ptr<TlsSession> session(std::vector<std::string> names, bool sentinel) = 0;
 };
 

@@ -1,4 +1,4 @@
-// TLS against real servers, at once and through a slow network: errors come on other ways there.
+// TLS against real servers, directly and through a slow network, where errors surface later.
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
@@ -9,16 +9,17 @@
 #include "support/certificates.h"
 #include "support/lock_run.h"
 #include "support/proxy.h"
+#include "support/strace.h"
 
 TEST_SUITE_BEGIN("tls");
 
 namespace redlock::test {
 namespace {
 
-/// A server with TLS beside its plain port, and a network before it.
-struct Secured {
-  explicit Secured(const Certificates& certificates, const std::string& name = "server",
-                   const std::string& clients = "no")
+/// A server with a TLS port behind a proxy, and a plain port for the test.
+struct TlsServer {
+  explicit TlsServer(const Certificates& certificates, const std::string& name = "server",
+                     const std::string& clients = "no")
       : server({.arguments = certificates.server_arguments(port, name, clients)}), network(port) {}
 
   std::string url() const { return "rediss://127.0.0.1:" + std::to_string(port); }
@@ -35,79 +36,77 @@ Ending run(const std::string& url, std::vector<std::string> options) {
   return redlock(options).run();
 }
 
-/// At once, and 30 ms away.
-void check_both(Secured& secured, const std::vector<std::string>& options,
-                const std::string& ending, const std::string& words) {
-  secured.network.delay(milliseconds(15));
-  for (const std::string& url : {secured.url(), secured.slow_url()}) {
+/// Runs directly and with a round trip of 30 ms.
+void check_both(TlsServer& tls, const std::vector<std::string>& options, const std::string& ending,
+                const std::string& message) {
+  tls.network.delay(milliseconds(15));
+  for (const std::string& url : {tls.url(), tls.slow_url()}) {
     CAPTURE(url);
     const Ending seen = run(url, options);
     CHECK_ENDING(seen, ending);
-    CHECK_MESSAGE(contains(seen.err, words), seen.err);
-    CHECK(std::count(seen.err.begin(), seen.err.end(), '\n') == (words.empty() ? 0 : 1));
+    CHECK_MESSAGE(contains(seen.err, message), seen.err);
+    CHECK(std::count(seen.err.begin(), seen.err.end(), '\n') == (message.empty() ? 0 : 1));
   }
 }
 
-TEST_CASE("the certificate's chain and name are verified, and what is wrong is said") {
+TEST_CASE("the certificate's chain and name are verified, and the error names the cause") {
   const Certificates good;
   const Certificates unknown;
   good.sign("other", "DNS:other.example,IP:10.0.0.1");
-  Secured secured(good);
-  Secured other(good, "other");
-  check_both(secured, {"--cacert", good.authority()}, exit_with(0), "");
-  check_both(secured, {"--cacert", unknown.authority()}, exit_with(77), "is not trusted");
-  check_both(secured, {}, exit_with(77), "--cacert has to name its CA");
-  check_both(secured, {"--insecure"}, exit_with(0), "");
-  check_both(other, {"--cacert", good.authority()}, exit_with(77), "is not for 127.0.0.1");
+  TlsServer tls(good);
+  TlsServer other(good, "other");
+  check_both(tls, {"--cacert", good.authority()}, exit_with(0), "");
+  check_both(tls, {"--cacert", unknown.authority()}, exit_with(77), "is not trusted");
+  check_both(tls, {}, exit_with(77), "specify its CA with --cacert");
+  check_both(tls, {"--insecure"}, exit_with(0), "");
+  check_both(other, {"--cacert", good.authority()}, exit_with(77), "is not valid for 127.0.0.1");
   check_both(other, {"--cacert", good.authority(), "--sni", "other.example"}, exit_with(0), "");
   check_both(other, {"--cacert", good.authority(), "--sni", "10.0.0.1"}, exit_with(0), "");
   check_both(other, {"--cacert", good.authority(), "--sni", "else.example"}, exit_with(77),
-             "is not for else.example");
+             "is not valid for else.example");
 }
 
-TEST_CASE("a server that wants a certificate of ours gets it, or the missing one is named") {
+TEST_CASE("a client certificate is sent, and a missing one is reported") {
   const Certificates certificates;
-  const Certificates strange;
   certificates.sign("client", "DNS:client");
-  strange.sign("client", "DNS:client");
-  Secured secured(certificates, "server", "yes");
+  TlsServer tls(certificates, "server", "yes");
   const auto with = [&](const Certificates& from) {
     return std::vector<std::string>{"--cacert", certificates.authority(),
                                     "--cert",   from.file("client.crt"),
                                     "--key",    from.file("client.key")};
   };
-  check_both(secured, with(certificates), exit_with(0), "");
-  check_both(secured, {"--cacert", certificates.authority()}, exit_with(77),
-             "it wants a certificate of ours");
+  check_both(tls, with(certificates), exit_with(0), "");
+  check_both(tls, {"--cacert", certificates.authority()}, exit_with(77),
+             "requires a client certificate");
 }
 
-TEST_CASE("CAs in a hashed directory, by option and as the system's") {
+TEST_CASE("CAs are found through --cacertdir, SSL_CERT_DIR and SSL_CERT_FILE") {
   const Certificates certificates;
-  Secured secured(certificates);
+  TlsServer tls(certificates);
   const TempDir directory;
   directory.write("ca.pem", read_file(certificates.authority()));
-  const Ending unhashed = run(secured.url(), {"--cacertdir", directory.path()});
+  const Ending unhashed = run(tls.url(), {"--cacertdir", directory.path()});
   CHECK_ENDING(unhashed, exit_with(78));
   CHECK(contains(unhashed.err, "openssl rehash"));
   CHECK_ENDING(Launch({"openssl", "rehash", directory.path()}).run(), exit_with(0));
-  CHECK_ENDING(run(secured.url(), {"--cacertdir", directory.path()}), exit_with(0));
-  const std::vector<std::string> words{"-r", secured.url(), "job", "true"};
-  CHECK_ENDING(redlock(words).env("SSL_CERT_DIR", directory.path()).run(), exit_with(0));
-  CHECK_ENDING(redlock(words).env("SSL_CERT_FILE", certificates.authority()).run(), exit_with(0));
+  CHECK_ENDING(run(tls.url(), {"--cacertdir", directory.path()}), exit_with(0));
+  const std::vector<std::string> arguments{"-r", tls.url(), "job", "true"};
+  CHECK_ENDING(redlock(arguments).env("SSL_CERT_DIR", directory.path()).run(), exit_with(0));
+  CHECK_ENDING(redlock(arguments).env("SSL_CERT_FILE", certificates.authority()).run(),
+               exit_with(0));
   const TempDir empty;
   const std::string list = empty.path() + ":" + directory.path();
-  CHECK_ENDING(redlock(words).env("SSL_CERT_DIR", list).run(), exit_with(0));
+  CHECK_ENDING(redlock(arguments).env("SSL_CERT_DIR", list).run(), exit_with(0));
 }
 
-TEST_CASE(
-    "certificates come through a pipe as well, and a system file without an end is left out") {
+TEST_CASE("--cacert may be a pipe, and an endless SSL_CERT_FILE is ignored") {
   const Certificates certificates;
   certificates.sign("named", "DNS:localhost");
-  Secured secured(certificates, "named");
+  TlsServer tls(certificates, "named");
   const TempDir dir;
   const std::string pipe = dir.file("ca");
   REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
-  const std::string url = "rediss://localhost:" + std::to_string(secured.port);
+  const std::string url = "rediss://localhost:" + std::to_string(tls.port);
   const std::string write = "(cat " + certificates.authority() + " > " + pipe + " &) ; exec \"$@\"";
   CHECK_ENDING(
       redlock({"-r", url, "--cacert", pipe, "job", "true"}).under({"sh", "-c", write, "sh"}).run(),
@@ -117,12 +116,12 @@ TEST_CASE(
   CHECK_ENDING(endless, exit_with(77));
 }
 
-TEST_CASE("one bad certificate does not make the other servers suspect") {
+TEST_CASE("one bad certificate does not affect the other servers") {
   const Certificates good;
   const Certificates unknown;
-  Secured first(good);
-  Secured bad(unknown);
-  Secured second(good);
+  TlsServer first(good);
+  TlsServer bad(unknown);
+  TlsServer second(good);
   const Ending ending = redlock({"-r", first.url(), "-r", bad.url(), "-r", second.url(), "--cacert",
                                  good.authority(), "--check"})
                             .run();
@@ -130,7 +129,7 @@ TEST_CASE("one bad certificate does not make the other servers suspect") {
   CHECK(contains(ending.out, "is not trusted"));
 }
 
-TEST_CASE("files that cannot be used are told before anything is touched") {
+TEST_CASE("unusable files are reported before connecting") {
   const Certificates certificates;
   certificates.sign("client", "DNS:client");
   certificates.sign("other", "DNS:other");
@@ -139,7 +138,7 @@ TEST_CASE("files that cannot be used are told before anything is touched") {
   struct Row {
     std::vector<std::string> options;
     int code;
-    std::string words;
+    std::string message;
   };
   const std::vector<Row> rows = {
       {{"--cacert", "/no/such"}, 78, "/no/such cannot be used: No such file"},
@@ -152,37 +151,36 @@ TEST_CASE("files that cannot be used are told before anything is touched") {
   for (const Row& row : rows) {
     const Ending ending = run(url, row.options);
     CHECK_ENDING(ending, exit_with(row.code));
-    CHECK_MESSAGE(contains(ending.err, row.words), ending.err);
+    CHECK_MESSAGE(contains(ending.err, row.message), ending.err);
   }
   const Ending plain = run("redis://127.0.0.1:1", {"--cacert", certificates.authority()});
   CHECK_ENDING(plain, exit_with(64));
   CHECK(contains(plain.err, "write rediss://"));
 }
 
-TEST_CASE(
-    "TLS to a plain port, and plain text to a port for TLS: said, not waited for without end") {
+TEST_CASE("a scheme that does not match the port fails with a hint") {
   const Certificates certificates;
-  Secured secured(certificates);
-  const Ending encrypted = run("rediss://" + secured.server.name(),
+  TlsServer tls(certificates);
+  const Ending encrypted = run("rediss://" + tls.server.name(),
                                {"--cacert", certificates.authority(), "--connect-timeout", "1s"});
   CHECK_ENDING(encrypted, exit_with(69));
   CHECK(contains(encrypted.err, "plain-text port?"));
-  const Ending plain = run("redis" + secured.url().substr(6), {"--connect-timeout", "1s"});
+  const Ending plain = run("redis" + tls.url().substr(6), {"--connect-timeout", "1s"});
   CHECK(plain.how != exit_with(0));
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);
 }
 
-TEST_CASE("a lease is kept by TLS over cut connections and renewed certificates") {
+TEST_CASE("a lease survives reconnects and certificate renewals") {
   const Certificates certificates;
   certificates.sign("client", "DNS:client");
-  Secured secured(certificates, "server", "yes");
+  TlsServer tls(certificates, "server", "yes");
   const TempDir dir;
   const std::string go = dir.file("go");
-  Run run = redlock({"-r", secured.url(), "--cacert", certificates.authority(), "--cert",
+  Run run = redlock({"-r", tls.url(), "--cacert", certificates.authority(), "--cert",
                      certificates.file("client.crt"), "--key", certificates.file("client.key"),
                      "--ttl", "1500ms", "job", probe(), "await", go})
                 .start();
-  RedisServer& server = secured.server;
+  RedisServer& server = tls.server;
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   for (int round = 0; round < 3; ++round) {
     certificates.sign("client", "DNS:client" + std::to_string(round));
@@ -199,12 +197,11 @@ TEST_CASE("a lease is kept by TLS over cut connections and renewed certificates"
 
 TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
   const Certificates certificates;
-  Secured secured(certificates);
+  TlsServer tls(certificates);
   const TempDir dir;
   dir.write("ca.pem", read_file(certificates.authority()));
   CHECK_ENDING(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
-  Launch job =
-      redlock({"-r", secured.url(), "--ttl", "3s", "job", probe(), "await", dir.file("go")});
+  Launch job = redlock({"-r", tls.url(), "--ttl", "3s", "job", probe(), "await", dir.file("go")});
   SUBCASE("file") {
     job.env("SSL_CERT_FILE", "ca.pem");
   }
@@ -212,26 +209,109 @@ TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
     job.env("SSL_CERT_DIR", ".");
   }
   Run run = job.cwd(dir.path()).start();
-  run.reach([&] { return secured.server.script_calls() > 1; });
-  secured.server.cut_clients();
+  run.reach([&] { return tls.server.script_calls() > 1; });
+  tls.server.cut_clients();
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
   CHECK(run.err() == "");
-  CHECK(only_records_left(secured.server));
+  CHECK(only_records_left(tls.server));
 }
 
 TEST_CASE("an unrelated hashed certificate does not hide the system's bundle") {
   const Certificates certificates;
   const Certificates unrelated;
-  const Secured secured(certificates);
+  const TlsServer tls(certificates);
   const std::string script =
       "mount -t tmpfs none /etc/ssl && mkdir /etc/ssl/certs && cp \"$1\" /etc/ssl/cert.pem && "
       "cp \"$2\" /etc/ssl/certs/01234567.0 && shift 2 && exec \"$@\"";
-  CHECK_ENDING(redlock({"-r", secured.url(), "job", "true"})
+  CHECK_ENDING(redlock({"-r", tls.url(), "job", "true"})
                    .under({"unshare", "--mount", "--propagation", "private", "sh", "-c", script,
                            "sh", certificates.authority(), unrelated.authority()})
                    .run(),
                exit_with(0));
+}
+
+/// Runs `job`, which must succeed, and counts how often it opens `file`.
+long count_opens(const Launch& job, const std::string& file) {
+  const TempDir dir;
+  const std::string log = dir.file("strace");
+  CHECK_ENDING(under_strace(job, log, {"-e", "trace=openat"}).run(), exit_with(0));
+  return std::ranges::count_if(read_strace(log),
+                               [&](const Traced& call) { return contains(call.text, file); });
+}
+
+TEST_CASE("CA certificates are read once, and the bundle only if the directory is not enough") {
+  const Certificates certificates;
+  const Certificates unrelated;
+  const TlsServer first(certificates);
+  const TlsServer second(certificates);
+  const TlsServer third(certificates);
+  Launch job = redlock({"-r", first.url(), "-r", second.url(), "-r", third.url(), "--min-uptime",
+                        "0", "job", "true"});
+  const std::string bundle = certificates.authority();
+  const TempDir dir;
+  const auto use_directory = [&](const Certificates& content) {
+    dir.write("ca.pem", read_file(content.authority()));
+    CHECK_ENDING(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
+    job.env("SSL_CERT_FILE", bundle).env("SSL_CERT_DIR", dir.path());
+  };
+  SUBCASE("--cacert") {
+    CHECK(count_opens(job.env("REDLOCK_RUN_CACERT", bundle), bundle) == 1);
+  }
+  SUBCASE("the directory has the CA") {
+    use_directory(certificates);
+    CHECK(count_opens(job, bundle) == 0);
+  }
+  SUBCASE("the directory has another CA with the same subject") {
+    use_directory(unrelated);
+    CHECK(count_opens(job, bundle) == 1);
+  }
+}
+
+TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the files are invalid") {
+  const Certificates before;
+  const Certificates after;
+  TlsServer tls(before, "server", "yes");
+  const TempDir cas;
+  const TempDir dir;
+  const auto install = [&](const Certificates& from) {
+    cas.write("ca.pem", read_file(from.authority()));
+    dir.write("crt", read_file(from.file("server.crt")));
+    dir.write("key", read_file(from.file("server.key")));
+  };
+  install(before);
+  CHECK_ENDING(Launch({"openssl", "rehash", cas.path()}).run(), exit_with(0));
+  Launch job = redlock({"-r", tls.url(), "--cert", dir.file("crt"), "--key", dir.file("key"),
+                        "--ttl", "3s", "job", probe(), "await", dir.file("go")});
+  SUBCASE("file") {
+    job.env("REDLOCK_RUN_CACERT", cas.file("ca.pem"));
+  }
+  SUBCASE("directory") {
+    job.env("REDLOCK_RUN_CACERTDIR", cas.path());
+  }
+  Run run = job.start();
+  run.reach([&] { return tls.server.script_calls() > 1; });
+  const auto reconnect = [&] {
+    tls.server.cut_clients();
+    tls.server.reset_counters();
+    run.reach([&] { return tls.server.script_calls() > 0; });
+  };
+  cas.write("ca.pem", "");
+  dir.write("crt", "");
+  reconnect();
+  install(after);
+  tls.server.command({"CONFIG", "SET", "tls-ca-cert-file", after.authority(), "tls-cert-file",
+                      after.file("server.crt"), "tls-key-file", after.file("server.key")});
+  reconnect();
+  touch(dir.file("go"));
+  CHECK_ENDING(run.wait(), exit_with(0));
+}
+
+TEST_CASE("a server certificate that is restricted to client authentication is rejected") {
+  const Certificates certificates;
+  certificates.sign("client", "IP:127.0.0.1\nextendedKeyUsage=clientAuth");
+  TlsServer tls(certificates, "client");
+  check_both(tls, {"--cacert", certificates.authority()}, exit_with(77), "certificate purpose");
 }
 
 }  // namespace
