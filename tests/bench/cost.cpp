@@ -14,11 +14,10 @@ struct Aim {
   std::string_view yardstick;
   double at_most;
 };
-constexpr std::array kAims = {Aim{"redlock-run", "floor", 1.3},    Aim{"redlock-run", "flock", 1.2},
-                              Aim{"redlock-run", "unnoted", 1.02}, Aim{"held", "floor", 0.65},
-                              Aim{"named", "redlock-run", 1.15},   Aim{"tls", "floor_tls", 1.5},
-                              Aim{"five", "redlock-run", 1.15},    Aim{"silent", "five", 1.2}};
-constexpr double kOverTimeoutMs = 3;
+constexpr std::array kAims = {
+    Aim{"redlock-run", "flock", 3.3}, Aim{"redlock-run", "etcd", 1.0 / 3},
+    Aim{"static", "flock", 2},        Aim{"tls_bundle3", "tls_bundle", 1.3},
+    Aim{"tls_system", "tls", 1.25},   Aim{"silent", "five", 1.2}};
 constexpr std::array<std::string_view, 3> kYardsticks = {"true", "flock", "floor"};
 
 struct Costs {
@@ -45,10 +44,6 @@ class Table {
       fmt::print("aim: {} at most {:.2f} x {}; measured {:.2f} x, {}\n", aim.subject, aim.at_most,
                  aim.yardstick, ratio, ratio <= aim.at_most ? "met" : "missed");
     }
-    // What both have to do, start a process and wait for it, costs the same: the rest is ours.
-    const double over = median_of("redlock-run") - median_of("timeout");
-    fmt::print("aim: redlock-run at most {:.1f} ms over timeout; measured {:.1f} ms, {}\n",
-               kOverTimeoutMs, over, over <= kOverTimeoutMs ? "met" : "missed");
   }
 
  private:

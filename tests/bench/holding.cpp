@@ -17,8 +17,7 @@ namespace redlock::bench {
 namespace {
 
 /// Of runner and guard together.
-constexpr double kResidentAimKib = 4 * 1024;
-constexpr double kPrivateAimKib = 1024;
+constexpr double kDirtyAimKib = 2 * 1024;
 /// The runner for each renewal; the guard not at all while its lease is renewed.
 constexpr double kRunnerWakeupsAim = 2;
 constexpr double kGuardWakeupsAim = 1.0 / 3;
@@ -149,8 +148,7 @@ void report_holding(const std::vector<std::string>& argv, std::uint16_t port) {
   print_memory("runner", runner_memory);
   print_memory("guard", guard_memory);
   print_memory("both", both);
-  print_aim("both resident, KiB,", kResidentAimKib, both.resident);
-  print_aim("both private, KiB,", kPrivateAimKib, both.own);
+  print_aim("private dirty memory of both, KiB,", kDirtyAimKib, both.dirty);
   fmt::print("wake-ups in {} renewals; a minute at the default ttl: runner {:.1f}, guard {:.1f}\n",
              renewals, runner_wakeups * kRenewalsPerMinute, guard_wakeups * kRenewalsPerMinute);
   print_aim("wake-ups of the runner for a renewal", kRunnerWakeupsAim, runner_wakeups);

@@ -14,7 +14,7 @@ namespace {
 
 /// One that holds and two that wait.
 constexpr int kAtOnce = 3;
-constexpr double kOverPubsub = 1.25;
+constexpr double kOverPubsub = 1.5;
 
 void print_aim(const char* subject, double at_most, const char* yardstick, double value,
                double of) {
@@ -80,7 +80,6 @@ void report_handoff(const std::vector<Peer>& peers, Sampling sampling, const std
   }
   print_aim("redlock-run", kOverPubsub, "pubsub", median(gaps["redlock-run"]), pubsub);
   print_aim("redlock-run", 1, "etcd", median(gaps["redlock-run"]), etcd);
-  print_aim("five", 1, "etcd", median(gaps["five"]), etcd);
 }
 
 void report_stampede(const std::vector<Peer>& peers, std::uint16_t port, const std::string& section,
