@@ -7,25 +7,25 @@
 namespace redlock::chaos {
 namespace {
 
-/// Shapes of children that end by themselves; see probe.cpp.
+/// Kinds of child process that exit on their own; see probe.cpp.
 const std::vector<std::string> kShapes{"child", "deaf", "session", "daemon", "orphan"};
 
 /// Most jobs are short, some outlast the faults.
-std::int64_t job_ms(Dice& dice) {
-  const std::int64_t kind = roll(dice, 1, 30);
-  if (kind <= 24) return roll(dice, 10, 150);
-  if (kind <= 29) return roll(dice, 150, 1'000);
-  return roll(dice, 2'500, 4'000);
+std::int64_t job_ms(Rng& rng) {
+  const std::int64_t kind = random_int(rng, 1, 30);
+  if (kind <= 24) return random_int(rng, 10, 150);
+  if (kind <= 29) return random_int(rng, 150, 1'000);
+  return random_int(rng, 2'500, 4'000);
 }
 
 }  // namespace
 
-std::int64_t roll(Dice& dice, std::int64_t least, std::int64_t most) {
-  return std::uniform_int_distribution<std::int64_t>(least, most)(dice);
+std::int64_t random_int(Rng& rng, std::int64_t min, std::int64_t max) {
+  return std::uniform_int_distribution<std::int64_t>(min, max)(rng);
 }
 
-bool one_in(Dice& dice, std::int64_t in) {
-  return roll(dice, 1, in) == 1;
+bool one_in(Rng& rng, std::int64_t n) {
+  return random_int(rng, 1, n) == 1;
 }
 
 Contender::Contender(std::string name, const test::Quorum& quorum, std::vector<std::string> options,
@@ -34,20 +34,20 @@ Contender::Contender(std::string name, const test::Quorum& quorum, std::vector<s
       quorum_(quorum),
       options_(std::move(options)),
       log_(std::move(log)),
-      dice_(seed) {}
+      rng_(seed) {}
 
 std::vector<std::string> Contender::next_job() {
   const std::string run = current_.name;
-  const std::int64_t length = job_ms(dice_);
+  const std::int64_t length = job_ms(rng_);
   std::vector<std::string> actions{"enter", log_, run};
   const auto add = [&actions](const std::vector<std::string>& more) {
     actions.insert(actions.end(), more.begin(), more.end());
   };
-  if (one_in(dice_, 3)) add({"ignore", "15"});
+  if (one_in(rng_, 3)) add({"ignore", "15"});
   add({"children-live", std::to_string(length)});
-  while (one_in(dice_, 3)) {
+  while (one_in(rng_, 3)) {
     const auto last = static_cast<std::int64_t>(kShapes.size()) - 1;
-    add({"spawn", kShapes[static_cast<std::size_t>(roll(dice_, 0, last))], log_, run});
+    add({"spawn", kShapes[static_cast<std::size_t>(random_int(rng_, 0, last))], log_, run});
   }
   add({"beat", log_, run, std::to_string(length), "gather", "leave", log_, run, "exit", "11"});
   return actions;
@@ -59,7 +59,7 @@ void Contender::start() {
               .ended = 0,
               .how = "",
               .err = "",
-              .due = {}};
+              .allowed_exits = {}};
   run_.emplace(probe_job(quorum_, options_, next_job()).start());
 }
 
@@ -71,7 +71,7 @@ void Contender::tick(std::vector<RunRecord>& done) {
     done.push_back(current_);
     run_.reset();
   }
-  if (!run_ && !resting_) start();
+  if (!run_ && !draining_) start();
 }
 
 pid_t Contender::guard() const {

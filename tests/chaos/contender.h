@@ -1,4 +1,4 @@
-// One of those who want the lock: runs job after job under it, of random shapes, without end.
+// A contender for the lock: runs randomly generated jobs under it, one after another.
 #pragma once
 
 #include <sys/types.h>
@@ -15,12 +15,12 @@
 
 namespace redlock::chaos {
 
-using Dice = std::mt19937_64;
+using Rng = std::mt19937_64;
 
-/// A number of least..most, both included.
-std::int64_t roll(Dice& dice, std::int64_t least, std::int64_t most);
-/// True once in `in` times.
-bool one_in(Dice& dice, std::int64_t in);
+/// A uniformly distributed number in [min, max].
+std::int64_t random_int(Rng& rng, std::int64_t min, std::int64_t max);
+/// True with probability 1/n.
+bool one_in(Rng& rng, std::int64_t n);
 
 class Contender {
  public:
@@ -28,21 +28,23 @@ class Contender {
   Contender(std::string name, const test::Quorum& quorum, std::vector<std::string> options,
             std::string log, std::uint64_t seed);
 
-  /// Notes the end of a run, if there is one, in `done`, and starts the next unless it is to rest.
+  /// Appends the current run to `done` if it has exited, then starts the next one unless draining.
   void tick(std::vector<RunRecord>& done);
   /// Starts no more runs.
-  void rest() { resting_ = true; }
+  void drain() { draining_ = true; }
   bool is_running() const { return run_.has_value(); }
 
-  /// The runner process of its run, -1 when there is none.
+  /// The pid of the current runner, or -1.
   pid_t runner() const { return run_ ? run_->pid() : -1; }
-  /// The guard of its run, -1 when there is none at this moment.
+  /// The pid of the current guard, or -1.
   pid_t guard() const;
-  /// Whether its run is undisturbed; a run is disturbed once at most.
-  bool is_untouched() const { return run_ && current_.due.empty(); }
-  /// Notes how its run may end because of what is about to be done to it.
-  void disturb(const std::vector<std::string>& due) { current_.due = due; }
-  /// Whether the run `name` is one of its own.
+  /// True if no fault has been injected into the current run. A run receives at most one.
+  bool is_fault_free() const { return run_ && current_.allowed_exits.empty(); }
+  /// Records the exits that the fault about to be injected may cause in the current run.
+  void allow_exits(const std::vector<std::string>& allowed_exits) {
+    current_.allowed_exits = allowed_exits;
+  }
+  /// True if this contender started the run `name`.
   bool owns(const std::string& name) const { return name.rfind(name_ + ".", 0) == 0; }
 
  private:
@@ -53,9 +55,9 @@ class Contender {
   const test::Quorum& quorum_;
   const std::vector<std::string> options_;
   const std::string log_;
-  Dice dice_;
+  Rng rng_;
   std::size_t runs_ = 0;
-  bool resting_ = false;
+  bool draining_ = false;
   std::optional<test::Run> run_;
   RunRecord current_;
 };

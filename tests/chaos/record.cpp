@@ -5,8 +5,8 @@
 namespace redlock::chaos {
 namespace {
 
-/// Until a majority that has come back has been heard of, jobs may still be lost.
-bool lived_through(const RunRecord& run, const Outage& outage, std::int64_t ttl) {
+/// A lease may still be lost after the outage, until replies from the recovered majority arrive.
+bool affected_by(const RunRecord& run, const Outage& outage, std::int64_t ttl) {
   return run.started <= outage.until + ttl && run.ended >= outage.from;
 }
 
@@ -14,25 +14,25 @@ bool contains(const std::vector<std::string>& list, const std::string& one) {
   return std::find(list.begin(), list.end(), one) != list.end();
 }
 
-std::vector<std::string> list_of(const std::string& finding) {
-  if (finding.empty()) return {};
-  return {finding};
+std::vector<std::string> list_of(const std::string& violation) {
+  if (violation.empty()) return {};
+  return {violation};
 }
 
 }  // namespace
 
-const std::string kUndisturbed = "exit 11";
-const std::string kLost = "exit 122";
+const std::string kNormalExit = "exit 11";
+const std::string kLeaseLostExit = "exit 122";
 
 std::vector<std::string> overlaps(const Record& record) {
   return list_of(test::overlap(record.log));
 }
 
-std::vector<std::string> fence_faults(const Record& record) {
+std::vector<std::string> fencing_violations(const Record& record) {
   return list_of(test::fence_disorder(record.log));
 }
 
-std::vector<std::string> outlived(const Record& record) {
+std::vector<std::string> lease_overruns(const Record& record) {
   std::vector<std::string> found;
   for (const Outage& outage : record.outages) {
     const std::int64_t end = outage.from + record.ttl;
@@ -40,29 +40,29 @@ std::vector<std::string> outlived(const Record& record) {
       if (stamp.at < end || stamp.at >= outage.until) continue;
       found.push_back("run " + stamp.run + " was alive (" + stamp.what + ") " +
                       std::to_string((stamp.at - end) / 1'000'000) +
-                      " ms after the last lease before an outage had ended");
+                      " ms after the last lease granted before an outage had expired");
       break;
     }
   }
   return found;
 }
 
-std::vector<std::string> wrong_endings(const Record& record) {
+std::vector<std::string> unexpected_exits(const Record& record) {
   std::vector<std::string> found;
   for (const RunRecord& run : record.runs) {
-    if (run.how == kUndisturbed || contains(run.due, run.how)) continue;
+    if (run.how == kNormalExit || contains(run.allowed_exits, run.how)) continue;
     const bool outage =
         std::any_of(record.outages.begin(), record.outages.end(),
-                    [&](const Outage& one) { return lived_through(run, one, record.ttl); });
-    if (run.how == kLost && outage) continue;
-    found.push_back("run " + run.name + " ended with " + run.how + " for no reason: " + run.err);
+                    [&](const Outage& one) { return affected_by(run, one, record.ttl); });
+    if (run.how == kLeaseLostExit && outage) continue;
+    found.push_back("run " + run.name + " ended unexpectedly with " + run.how + ": " + run.err);
   }
   return found;
 }
 
-std::vector<std::string> findings(const Record& record) {
+std::vector<std::string> violations(const Record& record) {
   std::vector<std::string> all;
-  for (const auto& check : {overlaps, fence_faults, outlived, wrong_endings}) {
+  for (const auto& check : {overlaps, fencing_violations, lease_overruns, unexpected_exits}) {
     const std::vector<std::string> found = check(record);
     all.insert(all.end(), found.begin(), found.end());
   }

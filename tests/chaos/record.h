@@ -1,4 +1,4 @@
-// What a storm leaves behind, and what must not be found in it. Pure: judged from the record alone.
+// The record of a chaos run, and the invariant checks on it. The checks perform no I/O.
 #pragma once
 
 #include <cstdint>
@@ -16,8 +16,8 @@ struct RunRecord {
   std::int64_t ended = 0;
   std::string how;
   std::string err;
-  /// Endings that are its due because of what was done to its processes.
-  std::vector<std::string> due;
+  /// Additional exits that are allowed because a fault was injected into its processes.
+  std::vector<std::string> allowed_exits;
 };
 
 /// No majority of servers could be reached from `from` to `until`.
@@ -33,21 +33,20 @@ struct Record {
   std::vector<Outage> outages;
 };
 
-/// How a job that nobody disturbs ends.
-extern const std::string kUndisturbed;
-/// A lost lease.
-extern const std::string kLost;
+/// The exit of a run that no fault affected.
+extern const std::string kNormalExit;
+/// The exit after a lost lease.
+extern const std::string kLeaseLostExit;
 
-/// Each says what is wrong in one line for each finding; empty when all is well.
-/// Two jobs alive at the same time.
+/// Jobs that ran concurrently. Like every check, returns one line per violation.
 std::vector<std::string> overlaps(const Record& record);
-/// Fencing numbers that do not grow.
-std::vector<std::string> fence_faults(const Record& record);
-/// Jobs that lived on without a majority when the last lease must have run out.
-std::vector<std::string> outlived(const Record& record);
-/// Runs that ended in a way that nothing explains: above all, leases lost for no reason.
-std::vector<std::string> wrong_endings(const Record& record);
-/// All of these.
-std::vector<std::string> findings(const Record& record);
+/// Fencing tokens that did not increase.
+std::vector<std::string> fencing_violations(const Record& record);
+/// Jobs still running during an outage after the last lease must have expired.
+std::vector<std::string> lease_overruns(const Record& record);
+/// Exits that no injected fault explains, in particular lost leases.
+std::vector<std::string> unexpected_exits(const Record& record);
+/// The violations from all checks.
+std::vector<std::string> violations(const Record& record);
 
 }  // namespace redlock::chaos

@@ -11,35 +11,35 @@ namespace {
 using test::milliseconds;
 
 constexpr std::size_t kServers = 5;
-/// As many as an outage of a network needs.
+/// A majority, as a network outage requires.
 constexpr std::size_t kProxies = 3;
 constexpr std::size_t kContenders = 6;
 constexpr milliseconds kTtl{2'000};
-constexpr milliseconds kPulse{5};
-/// For a contender to get in when all is well, with all others as rivals.
-constexpr milliseconds kTurn{40'000};
+constexpr milliseconds kPollInterval{5};
+/// Time allowed to acquire the lock against all other contenders when no fault is active.
+constexpr milliseconds kAcquireTimeout{40'000};
 
-/// What was written survives a kill -9 without a sync, too; and a disk that stalls all servers at
-/// once would be an outage that nobody noted.
+/// Written data survives kill -9 without fsync. With fsync, a slow disk could stall all servers at
+/// once, which would be an unrecorded outage.
 test::Quorum::Options server_options(std::size_t) {
   return {.arguments = {"--appendfsync", "no"}, .keeps_data = true};
 }
 
-/// What all runs are given, and more words behind it.
-std::vector<std::string> words(const std::vector<std::string>& more) {
+/// The options common to all runs, followed by `more`.
+std::vector<std::string> run_arguments(const std::vector<std::string>& more) {
   std::vector<std::string> all{"-w", "inf", "--ttl", std::to_string(kTtl.count()) + "ms"};
   all.insert(all.end(), more.begin(), more.end());
   return all;
 }
 
-std::size_t entries(const test::JobLog& log) {
+std::size_t acquisitions(const test::JobLog& log) {
   return test::count(log, "enter");
 }
 
 }  // namespace
 
-Storm::Storm(const StormPlan& plan)
-    : plan_(plan), dice_(plan.seed), quorum_(kServers, server_options), old_at_(kServers) {
+ChaosRun::ChaosRun(const ChaosPlan& plan)
+    : plan_(plan), rng_(plan.seed), quorum_(kServers, server_options), eligible_at_(kServers) {
   record_.ttl = kTtl.count() * 1'000'000;
   quorum_.young_servers_do_not_vote();
   for (std::size_t i = 0; i < kProxies; ++i) {
@@ -47,106 +47,111 @@ Storm::Storm(const StormPlan& plan)
     quorum_.set_url(i, proxies_.back()->url());
   }
   for (std::size_t i = 0; i < kContenders; ++i) {
-    contenders_.push_back(std::make_unique<Contender>("c" + std::to_string(i), quorum_, words({}),
-                                                      log_, plan.seed * kContenders + i));
+    contenders_.push_back(std::make_unique<Contender>(
+        "c" + std::to_string(i), quorum_, run_arguments({}), log_, plan.seed * kContenders + i));
   }
 }
 
-void Storm::live(milliseconds span) {
-  static_cast<void>(live_until([] { return false; }, span));
+void ChaosRun::run_for(milliseconds span) {
+  static_cast<void>(run_until([] { return false; }, span));
 }
 
-bool Storm::live_until(const std::function<bool()>& fact, milliseconds limit) {
+bool ChaosRun::run_until(const std::function<bool()>& condition, milliseconds timeout) {
   const test::Stopwatch watch;
   do {
     for (const auto& contender : contenders_) contender->tick(record_.runs);
-    if (fact()) return true;
-    test::pace(kPulse);
-  } while (watch.elapsed() < limit);
+    if (condition()) return true;
+    test::pace(kPollInterval);
+  } while (watch.elapsed() < timeout);
   return false;
 }
 
-void Storm::await(const std::string& what, const std::function<bool()>& fact, milliseconds limit) {
-  if (!live_until(fact, limit)) {
-    stuck_.push_back(what + " within " + std::to_string(limit.count()) + " ms");
+void ChaosRun::await(const std::string& what, const std::function<bool()>& condition,
+                     milliseconds timeout) {
+  if (!run_until(condition, timeout)) {
+    failures_.push_back(what + " within " + std::to_string(timeout.count()) + " ms");
   }
 }
 
-void Storm::run() {
+void ChaosRun::run() {
   await(
-      "nobody got in at the beginning", [this] { return entries(test::read_log(log_)) > 0; },
-      kTurn);
+      "no contender acquired the lock initially",
+      [this] { return acquisitions(test::read_log(log_)) > 0; }, kAcquireTimeout);
   const test::Stopwatch watch;
-  while (watch.elapsed() < plan_.length) strike();
-  calm_down();
+  while (watch.elapsed() < plan_.length) inject();
+  check_recovery();
   stop_all();
   record_.log = test::read_log(log_);
 }
 
-void Storm::strike() {
+void ChaosRun::inject() {
   count_spare_servers();
-  const bool all_remember = test::boottime_ns() >= all_remember_at_;
-  std::vector<const Fault*> urn;
+  const bool data_loss_allowed = test::boottime_ns() >= data_loss_allowed_at_;
+  std::vector<const Fault*> candidates;
   for (const Fault& fault : faults()) {
-    if (fault.servers > spare_ || (fault.forgets && !all_remember)) continue;
-    urn.insert(urn.end(), static_cast<std::size_t>(fault.weight), &fault);
+    if (fault.servers > spare_ || (fault.loses_data && !data_loss_allowed)) continue;
+    candidates.insert(candidates.end(), static_cast<std::size_t>(fault.weight), &fault);
   }
-  const auto last = static_cast<std::int64_t>(urn.size()) - 1;
-  const Fault& fault = *urn[static_cast<std::size_t>(roll(dice_, 0, last))];
-  if ((this->*fault.strike)()) ++struck_[fault.name];
-  live(rolled(0, 400));
+  const auto last = static_cast<std::int64_t>(candidates.size()) - 1;
+  const Fault& fault = *candidates[static_cast<std::size_t>(random_int(rng_, 0, last))];
+  if ((this->*fault.inject)()) ++fault_counts_[fault.name];
+  run_for(random_ms(0, 400));
 }
 
-void Storm::calm_down() {
-  const std::int64_t calm = test::boottime_ns();
-  const auto all_got_in = [&] {
+void ChaosRun::check_recovery() {
+  const std::int64_t faults_ended = test::boottime_ns();
+  const auto all_acquired = [&] {
     const test::JobLog log = test::read_log(log_);
     bool all = true;
     for (const auto& contender : contenders_) {
-      const bool got_in = std::any_of(log.begin(), log.end(), [&](const test::Stamp& stamp) {
-        return stamp.what == "enter" && stamp.at > calm && contender->owns(stamp.run);
+      const bool acquired = std::any_of(log.begin(), log.end(), [&](const test::Stamp& stamp) {
+        return stamp.what == "enter" && stamp.at > faults_ended && contender->owns(stamp.run);
       });
-      // It has had its turn; there is no order among those that wait.
-      if (got_in) contender->rest();
-      all = all && got_in;
+      // Waiters are not strictly ordered, so keep it from starving the others.
+      if (acquired) contender->drain();
+      all = all && acquired;
     }
     return all;
   };
-  await("after the storm a contender did not get in", all_got_in, kTurn);
+  await("after the last fault, a contender did not acquire the lock", all_acquired,
+        kAcquireTimeout);
 }
 
-void Storm::stop_all() {
-  for (const auto& contender : contenders_) contender->rest();
+void ChaosRun::stop_all() {
+  for (const auto& contender : contenders_) contender->drain();
   const auto all_ended = [this] {
     return std::none_of(contenders_.begin(), contenders_.end(),
                         [](const auto& contender) { return contender->is_running(); });
   };
-  await("at the end a run did not end", all_ended, 2 * kTurn);
-  // A place in line that a server gave out late stays until the next release, or for three minutes;
-  // and a server that does not vote yet gets no release.
-  const std::int64_t all_vote_at = *std::max_element(old_at_.begin(), old_at_.end());
-  await("a server is young for ever", [=] { return test::boottime_ns() >= all_vote_at; }, kTurn);
-  const test::Ending last = test::redlock(quorum_, words({"job", "true"})).run(kTurn);
-  if (last.how != test::exit_with(0)) stuck_.push_back("the last run: " + last.how + last.err);
-  // The key of a run whose processes were killed goes by its ttl.
-  if (!live_until([this] { return quorum_.keys_left().empty(); }, 2 * kTtl)) {
-    stuck_.push_back("at the end keys were left:" + quorum_.keys_left());
+  await("at shutdown, a run did not exit", all_ended, 2 * kAcquireTimeout);
+  // A wait queue entry created by a late request remains until the next release, or for three
+  // minutes, and a server below the minimum uptime receives no release.
+  const std::int64_t all_vote_at = *std::max_element(eligible_at_.begin(), eligible_at_.end());
+  await(
+      "a server did not reach --min-uptime", [=] { return test::boottime_ns() >= all_vote_at; },
+      kAcquireTimeout);
+  const test::Ending last =
+      test::redlock(quorum_, run_arguments({"job", "true"})).run(kAcquireTimeout);
+  if (last.how != test::exit_with(0)) failures_.push_back("the final run: " + last.how + last.err);
+  // The key of a killed run remains until its TTL expires.
+  if (!run_until([this] { return quorum_.keys_left().empty(); }, 2 * kTtl)) {
+    failures_.push_back("keys remained after shutdown:" + quorum_.keys_left());
   }
   const auto all_dead = [this] {
     const test::JobLog log = test::read_log(log_);
     return std::none_of(log.begin(), log.end(),
                         [](const test::Stamp& stamp) { return test::is_running(stamp.pid); });
   };
-  await("at the end a process of a job was left", all_dead, kTtl);
+  await("at shutdown, a job process did not exit", all_dead, kTtl);
 }
 
-std::vector<std::string> Storm::findings() const {
-  std::vector<std::string> all = chaos::findings(record_);
-  all.insert(all.end(), stuck_.begin(), stuck_.end());
+std::vector<std::string> ChaosRun::violations() const {
+  std::vector<std::string> all = chaos::violations(record_);
+  all.insert(all.end(), failures_.begin(), failures_.end());
   return all;
 }
 
-std::string Storm::totals() const {
+std::string ChaosRun::totals() const {
   const auto ended_with = [this](const std::string& how) {
     return std::count_if(record_.runs.begin(), record_.runs.end(),
                          [&how](const RunRecord& run) { return run.how == how; });
@@ -158,15 +163,15 @@ std::string Storm::totals() const {
     text += "  " + what + std::string(what.size() < 40 ? 40 - what.size() : 1, ' ') +
             std::to_string(number) + "\n";
   };
-  line("acquisitions", entries(record_.log));
+  line("acquisitions", acquisitions(record_.log));
   line("runs", record_.runs.size());
-  for (const auto& [name, times] : struck_) line("fault: " + name, times);
-  line("leases lost", static_cast<std::size_t>(ended_with(kLost)));
-  line("leases lost for no reason", wrong_endings(record_).size());
+  for (const auto& [name, times] : fault_counts_) line("fault: " + name, times);
+  line("leases lost", static_cast<std::size_t>(ended_with(kLeaseLostExit)));
+  line("unexpected exits", unexpected_exits(record_).size());
   line("overlaps", overlaps(record_).size());
-  line("fencing numbers that did not grow", fence_faults(record_).size());
-  line("jobs that outlived their lease", outlived(record_).size());
-  line("stuck or left behind", stuck_.size());
+  line("fencing tokens that did not increase", fencing_violations(record_).size());
+  line("jobs that outlived their lease", lease_overruns(record_).size());
+  line("liveness or cleanup failures", failures_.size());
   return text;
 }
 

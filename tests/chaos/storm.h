@@ -1,7 +1,6 @@
-// Contenders for one lock on five real servers, and faults of all kinds, one after the other,
-// within what the lock promises to bear: at most a minority of servers is out or has lost its
-// memory at a time, but for outages that are noted as such. Then the faults end, everybody must get
-// in, and nothing may be left.
+// Runs contenders for one lock on five real servers and injects faults one at a time. Except during
+// recorded outages, at most a minority of the servers is unavailable or has lost its data. After
+// the last fault every contender must acquire the lock, and no lock key or process may remain.
 #pragma once
 
 #include <cstddef>
@@ -20,96 +19,96 @@
 
 namespace redlock::chaos {
 
-struct StormPlan {
+struct ChaosPlan {
   test::milliseconds length{0};
-  /// Of the faults and of the jobs. When which of them meets which is left to the machine.
+  /// Seeds the faults and the jobs. Their interleaving is not reproducible.
   std::uint64_t seed = 0;
 };
 
-class Storm {
+class ChaosRun {
  public:
-  explicit Storm(const StormPlan& plan);
+  explicit ChaosRun(const ChaosPlan& plan);
 
-  /// All of it: the faults, the calm, the end.
+  /// Injects the faults, checks recovery and shuts down.
   void run();
-  /// What was found wrong; empty when all is well. Each is one line.
-  std::vector<std::string> findings() const;
-  /// What there was of everything, one a line.
+  /// One line per violation; empty on success.
+  std::vector<std::string> violations() const;
+  /// Statistics of the run, one counter per line.
   std::string totals() const;
 
  private:
   struct Fault {
     std::string name;
     std::int64_t weight;
-    bool (Storm::*strike)();
-    /// How many servers it needs that could be done without. Young ones, which do not vote, are
-    /// done without already.
+    bool (ChaosRun::*inject)();
+    /// The number of spare servers that it requires; see spare_.
     std::size_t servers = 0;
-    bool forgets = false;  ///< a server loses its memory
+    bool loses_data = false;  ///< a server restarts empty
   };
   static const std::vector<Fault>& faults();
 
-  // The course of things (storm.cpp).
-  void strike();
-  void calm_down();
+  // Phases (chaos_run.cpp).
+  void inject();
+  void check_recovery();
   void stop_all();
-  /// The contenders live on for so long, or until `fact`; false if it does not come true.
-  void live(test::milliseconds span);
-  bool live_until(const std::function<bool()>& fact, test::milliseconds limit);
-  void await(const std::string& what, const std::function<bool()>& fact, test::milliseconds limit);
+  /// Drives the contenders for `span`, or until `condition` holds; false on timeout.
+  void run_for(test::milliseconds span);
+  bool run_until(const std::function<bool()>& condition, test::milliseconds timeout);
+  void await(const std::string& what, const std::function<bool()>& condition,
+             test::milliseconds timeout);
 
-  // Each says whether there was something to do it to.
-  // Faults of servers and of the network to them (faults.cpp).
-  bool crash_and_forget();
-  bool crash_and_keep();
+  // Server and network faults (faults.cpp). Every fault returns false if it found no target.
+  bool crash_with_data_loss();
+  bool crash_with_persistence();
   bool stop_servers();
   bool pause_clients();
-  bool cut_connections();
+  bool close_connections();
   bool delay_network();
   bool freeze_network();
-  bool swallow_network();
+  bool blackhole_network();
   bool drop_replies();
   bool reset_network();
   // Faults of a contender's own processes.
   bool stop_runner();
   bool kill_runner();
   bool kill_guard();
-  // Of a majority of servers.
+  // Outages of a majority of the servers.
   bool stop_majority();
   bool freeze_majority();
   bool crash_majority();
 
-  /// Different indices below `of`, one to spare_.
-  std::vector<std::size_t> dispensable(std::size_t of);
-  std::vector<std::size_t> random_servers(std::size_t of, std::size_t count);
+  /// Between 1 and spare_ distinct random indices below `total`.
+  std::vector<std::size_t> random_spare_servers(std::size_t total);
+  std::vector<std::size_t> random_servers(std::size_t total, std::size_t count);
   void count_spare_servers();
-  void note_restart(std::size_t server);
-  /// How long a fault lasts: mostly less than a lease, sometimes more.
+  void record_restart(std::size_t server);
+  /// A random fault duration: usually shorter than the TTL, sometimes longer.
   test::milliseconds duration();
-  void spoil_network(const std::function<void(test::Proxy&)>& spoil);
+  void inject_network_fault(const std::function<void(test::Proxy&)>& fault);
   void outage(const std::function<void()>& begin, const std::function<void()>& end);
   Contender* holder();
-  Contender* victim();
-  test::milliseconds rolled(std::int64_t least, std::int64_t most) {
-    return test::milliseconds(roll(dice_, least, most));
+  Contender* pick_target();
+  test::milliseconds random_ms(std::int64_t min, std::int64_t max) {
+    return test::milliseconds(random_int(rng_, min, max));
   }
 
-  const StormPlan plan_;
-  Dice dice_;
+  const ChaosPlan plan_;
+  Rng rng_;
   test::TempDir dir_;
   const std::string log_ = dir_.file("log");
   test::Quorum quorum_;
-  /// Before the first servers of the list.
+  /// proxies_[i] forwards to server i.
   std::vector<std::unique_ptr<test::Proxy>> proxies_;
   std::vector<std::unique_ptr<Contender>> contenders_;
   Record record_;
-  std::map<std::string, std::size_t> struck_;
-  std::vector<std::string> stuck_;
-  /// When each server votes again (CLOCK_BOOTTIME ns).
-  std::vector<std::int64_t> old_at_;
-  std::int64_t all_remember_at_ = 0;
-  /// How many of those that voted for the holder it can do without, before each fault. The vote of
-  /// another server may be a rival's until that gives it back; a young one's is not for the next.
+  std::map<std::string, std::size_t> fault_counts_;
+  std::vector<std::string> failures_;
+  /// When each server reaches the minimum uptime (CLOCK_BOOTTIME ns).
+  std::vector<std::int64_t> eligible_at_;
+  std::int64_t data_loss_allowed_at_ = 0;
+  /// How many servers may fail without loss of the lease; updated before each fault. Counts only
+  /// those that store the holder's token (others may store a contender's until it is released) and
+  /// have reached the minimum uptime (others would not count for the next holder).
   std::size_t spare_ = 0;
 };
 

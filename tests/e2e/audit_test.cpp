@@ -1,5 +1,5 @@
-// Whom we send signals to: processes of the job and nobody else, and never a pid or a group that
-// could be a stranger's by now.
+// Signals are sent only to the job's processes, and never to a pid or process group ID that may
+// have been reused.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -29,11 +29,11 @@ bool is_fork(const Traced& call) {
   return contains(call.name, "fork") || contains(call.name, "clone");
 }
 
-/// Reads what one of our processes did, in order.
-class Auditor {
+/// Checks the system calls of the runner or the guard, in order.
+class SignalAuditor {
  public:
-  Auditor(pid_t ours, std::set<pid_t> job, pid_t command)
-      : ours_(ours), job_(std::move(job)), command_(command) {}
+  SignalAuditor(pid_t sender, std::set<pid_t> job, pid_t command)
+      : sender_(sender), job_(std::move(job)), command_(command) {}
 
   void read(const Traced& call) {
     CAPTURE(call.text);
@@ -49,11 +49,11 @@ class Auditor {
       const long reaped = number_after(call.text, "= ");
       if (reaped > 0) reaped_.insert(reaped);
     } else if (call.name == "waitid") {
-      // Not said which it was, if it reaps.
+      // The return value does not identify the child, so waitid() must not reap.
       const bool harmless = contains(call.text, "WNOWAIT") || !contains(call.text, "WEXITED");
       CHECK((harmless || call.unfinished));
     } else if (call.name == "tgkill" || call.name == "tkill") {
-      CHECK(number_after(call.text, call.name + "(") == ours_);  // raise()
+      CHECK(number_after(call.text, call.name + "(") == sender_);  // raise()
     } else {
       CHECK((call.name.empty() || is_fork(call)));
     }
@@ -66,11 +66,11 @@ class Auditor {
     const long process = std::labs(target);
     CHECK(process > 1);
     CHECK(job_.count(static_cast<pid_t>(process)) == 1);
-    // The founder of COMMAND's group has gone; the group is certain while COMMAND is in it.
+    // The group leader has exited; the group ID cannot be reused while COMMAND is a member.
     CHECK(reaped_.count(target < 0 ? command_ : process) == 0);
   }
 
-  const pid_t ours_;
+  const pid_t sender_;
   const std::set<pid_t> job_;
   const pid_t command_;
   std::map<long, long> handles_;
@@ -78,10 +78,10 @@ class Auditor {
   std::size_t sent_ = 0;
 };
 
-/// A job of six shapes under strace, which cannot be told from one that runs free.
-class Watched {
+/// A job with six kinds of child process, traced transparently by strace.
+class AuditedJob {
  public:
-  explicit Watched(const std::vector<std::string>& options) {
+  explicit AuditedJob(const std::vector<std::string>& options) {
     std::vector<std::string> all{"-w", "20s", "--ttl", "6s", "-k", "1s"};
     all.insert(all.end(), options.begin(), options.end());
     std::vector<std::string> actions{"enter", log_, "job"};
@@ -99,14 +99,14 @@ class Watched {
   }
   Run& run() { return *run_; }
   void await_all() {
-    const auto there = [this] { return pids_of(read_log(log_), "job").size() == 7; };
-    REQUIRE_MESSAGE(wait_until(there), run_->err());
+    const auto all_started = [this] { return pids_of(read_log(log_), "job").size() == 7; };
+    REQUIRE_MESSAGE(wait_until(all_started), run_->err());
   }
   void check(const std::string& ending) {
     CHECK_ENDING(run_->wait(), ending);
     const std::vector<Traced> calls = read_strace(dir_.file("strace"));
     std::set<pid_t> job;
-    // Whoever is killed while it forks, or before it has done anything, is in one of these only.
+    // A process killed during fork, or before its first call, appears in only one of these sources.
     for (const Traced& call : calls) {
       job.insert(call.pid);
       if (is_fork(call)) job.insert(static_cast<pid_t>(number_after(call.text, "= ")));
@@ -115,15 +115,15 @@ class Watched {
     job.erase(run_->pid());
     job.erase(guard);
     const pid_t command = read_log(log_).front().pid;
-    Auditor guards(guard, job, command);
-    // A guard that is too late, on a busy machine, is killed by the runner.
+    SignalAuditor guard_auditor(guard, job, command);
+    // On a loaded machine the runner may kill a guard that misses its deadline.
     job.insert(guard);
-    Auditor runner(run_->pid(), job, command);
+    SignalAuditor runner_auditor(run_->pid(), job, command);
     for (const Traced& call : calls) {
-      if (call.pid == run_->pid()) runner.read(call);
-      if (call.pid == guard) guards.read(call);
+      if (call.pid == run_->pid()) runner_auditor.read(call);
+      if (call.pid == guard) guard_auditor.read(call);
     }
-    CHECK(runner.sent() + guards.sent() > 3);
+    CHECK(runner_auditor.sent() + guard_auditor.sent() > 3);
   }
 
   RedisServer server;
@@ -135,36 +135,35 @@ class Watched {
   std::unique_ptr<Run> run_;
 };
 
-// Signals go to the job's processes only, and before they are reaped:
-TEST_CASE("when the lease is lost") {
-  Watched job({});
+TEST_CASE("only unreaped job processes are signalled when the lease is lost") {
+  AuditedJob job({});
   job.await_all();
   job.server.del(kJobKey);
   job.check(exit_with(122));
 }
 
-TEST_CASE("when the job's time is up") {
-  Watched job({"--max-run", "2s"});
+TEST_CASE("only unreaped job processes are signalled when --max-run expires") {
+  AuditedJob job({"--max-run", "2s"});
   job.await_all();
   job.check(exit_with(124));
 }
 
-TEST_CASE("when a signal asks for the end") {
-  Watched job({});
+TEST_CASE("only unreaped job processes are signalled when the runner receives TERM") {
+  AuditedJob job({});
   job.await_all();
   job.run().signal(SIGTERM);
   job.check(killed_by(SIGTERM));
 }
 
-TEST_CASE("when the runner is killed") {
-  Watched job({});
+TEST_CASE("only unreaped job processes are signalled when the runner is killed") {
+  AuditedJob job({});
   job.await_all();
   job.run().signal(SIGKILL);
   job.check(killed_by(SIGKILL));
 }
 
-TEST_CASE("when the guard is killed") {
-  Watched job({});
+TEST_CASE("only unreaped job processes are signalled when the guard is killed") {
+  AuditedJob job({});
   job.await_all();
   ::kill(job.guard, SIGKILL);
   job.check(exit_with(122));

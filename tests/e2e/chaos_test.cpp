@@ -1,4 +1,4 @@
-// A storm over real servers, for as long as RR_CHAOS_SECONDS says; scripts/chaos sets it.
+// A chaos run on real servers. It lasts RR_CHAOS_SECONDS, which scripts/chaos sets.
 #include <doctest/doctest.h>
 
 #include <cstdio>
@@ -13,24 +13,23 @@ TEST_SUITE_BEGIN("chaos");
 namespace redlock::chaos {
 namespace {
 
-/// The number in an environment variable, or another one.
-std::uint64_t number_from(const char* name, std::uint64_t otherwise) {
+std::uint64_t env_number(const char* name, std::uint64_t fallback) {
   const char* const text = std::getenv(name);
-  return text != nullptr ? std::strtoull(text, nullptr, 10) : otherwise;
+  return text != nullptr ? std::strtoull(text, nullptr, 10) : fallback;
 }
 
-TEST_CASE("a storm: no overlap, growing numbers, no lease lost for nothing, nothing left behind") {
-  const StormPlan plan{
+TEST_CASE("random faults cause no overlap, fencing violation, unexplained lease loss or leak") {
+  const ChaosPlan plan{
       .length =
-          test::milliseconds(1'000 * number_from("RR_CHAOS_SECONDS", test::whole_or(25U, 10U))),
-      .seed = number_from("RR_CHAOS_SEED", std::random_device()()),
+          test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::whole_or(25U, 10U))),
+      .seed = env_number("RR_CHAOS_SEED", std::random_device()()),
   };
-  std::printf("storm with seed %llu\n", static_cast<unsigned long long>(plan.seed));
-  Storm storm(plan);
-  storm.run();
-  std::printf("%s", storm.totals().c_str());
+  std::printf("chaos run with seed %llu\n", static_cast<unsigned long long>(plan.seed));
+  ChaosRun chaos_run(plan);
+  chaos_run.run();
+  std::printf("%s", chaos_run.totals().c_str());
   std::fflush(stdout);
-  for (const std::string& finding : storm.findings()) FAIL_CHECK(finding);
+  for (const std::string& violation : chaos_run.violations()) FAIL_CHECK(violation);
 }
 
 }  // namespace

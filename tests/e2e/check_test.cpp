@@ -1,4 +1,4 @@
-// --check: what is wrong with servers is found, with the remedy, and nothing is left behind.
+// --check reports server problems with their remedies and leaves no keys behind.
 #include <doctest/doctest.h>
 
 #include <atomic>
@@ -20,19 +20,19 @@ TEST_SUITE_BEGIN("check");
 namespace redlock::test {
 namespace {
 
-using Words = std::vector<std::string>;
+using StringList = std::vector<std::string>;
 
-Ending check(const std::string& url, Words options = {}) {
+Ending check(const std::string& url, StringList options = {}) {
   options.insert(options.begin(), {"-r", url, "--check"});
   return redlock(options).run();
 }
 
-TEST_CASE("a server that is right for locks is called so, and has no key more than before") {
+TEST_CASE("--check passes a correctly configured server and leaves no keys") {
   RedisServer server({.arguments = {"--appendonly", "yes"}});
   const Ending ending = check(server.url());
   CHECK_ENDING(ending, exit_with(0));
   CHECK(ending.out.starts_with(server.name() + ": "));
-  // Tests have no other address.
+  // The warning about a loopback address is unavoidable in tests.
   CHECK(ending.out.find("WARN  address") == ending.out.rfind("WARN"));
   CHECK(contains(ending.out, "OK    rights"));
   CHECK(contains(ending.out, "OK    distance"));
@@ -40,7 +40,7 @@ TEST_CASE("a server that is right for locks is called so, and has no key more th
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("colours are for a terminal that can show them, and for nobody who does not want them") {
+TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is set") {
   RedisServer server;
   struct Row {
     const char* variable;
@@ -63,7 +63,7 @@ TEST_CASE("colours are for a terminal that can show them, and for nobody who doe
   }
 }
 
-TEST_CASE("eviction, missing persistence and a nearly full memory are warnings with a remedy") {
+TEST_CASE("--check warns about eviction, missing persistence and low memory, with a remedy") {
   RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}});
   const Ending ending = check(server.url());
   CHECK_ENDING(ending, exit_with(0));
@@ -87,7 +87,7 @@ TEST_CASE("eviction, missing persistence and a nearly full memory are warnings w
   CHECK(contains(check(server.url()).out, "raise"));
 }
 
-TEST_CASE("a run under -v says once that its lock may be thrown away") {
+TEST_CASE("-v logs that the server may evict the lock") {
   RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "volatile-ttl"}});
   const TempDir dir;
   Run run = probe_job(server, {"-v", "--ttl", "1s"}, {"await", dir.file("go")}).start();
@@ -96,14 +96,14 @@ TEST_CASE("a run under -v says once that its lock may be thrown away") {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("a server that says the same to everything is none for locks, and its keys have an end") {
+TEST_CASE("a server with constant replies is rejected, and an endless SCAN is aborted") {
   for (const std::string& reply :
        {resp::ok(), resp::integer(1), resp::array({}), resp::nil(), resp::bulk("x")}) {
-    const FakeRedis nonsense([&reply](const FakeRedis::Command&) { return Reaction{reply}; });
-    const Ending ending = check(nonsense.url());
+    const FakeRedis constant([&reply](const FakeRedis::Command&) { return Reaction{reply}; });
+    const Ending ending = check(constant.url());
     CHECK_ENDING(ending, exit_with(78));
     CHECK_MESSAGE(contains(ending.out, "FAIL  answers"), ending.out);
-    const Ending status = redlock({"-r", nonsense.url(), "--status", "job"}).run();
+    const Ending status = redlock({"-r", constant.url(), "--status", "job"}).run();
     CHECK_MESSAGE(contains(status.out, "in a way that no Redis server does"), status.out);
   }
   std::atomic<int> cursor = 1;
@@ -115,7 +115,7 @@ TEST_CASE("a server that says the same to everything is none for locks, and its 
   CHECK(contains(list.err, "without an end"));
 }
 
-TEST_CASE("a missing or wrong password is called that, and not a missing right") {
+TEST_CASE("--check distinguishes a missing or wrong password from a missing permission") {
   RedisServer server({.password = "pw"});
   for (const std::string& url : {server.url(), server.url(":wrong")}) {
     const Ending ending = check(url);
@@ -125,34 +125,34 @@ TEST_CASE("a missing or wrong password is called that, and not a missing right")
   }
 }
 
-TEST_CASE("rights that are missing are named, needed ones as failures") {
+TEST_CASE("--check lists missing permissions and fails only for required ones") {
   RedisServer server;
-  const auto with = [&server](const std::string& rights) {
+  const auto with = [&server](const std::string& permissions) {
     server.command({"ACL", "DELUSER", "cron"});
-    Words command{"ACL", "SETUSER", "cron", "on", ">pw", "~lock:*", "~{lock:*"};
-    for (std::size_t at = 0; at < rights.size();) {
-      const std::size_t end = std::min(rights.find(' ', at), rights.size());
-      command.push_back(rights.substr(at, end - at));
+    StringList command{"ACL", "SETUSER", "cron", "on", ">pw", "~lock:*", "~{lock:*"};
+    for (std::size_t at = 0; at < permissions.size();) {
+      const std::size_t end = std::min(permissions.find(' ', at), permissions.size());
+      command.push_back(permissions.substr(at, end - at));
       at = end + 1;
     }
     REQUIRE(server.command(command).text == "OK");
     return check(server.url("cron:pw"));
   };
-  const Ending least = with("+eval +get +set +pttl +pexpire +del");
-  CHECK_ENDING(least, exit_with(0));
-  CHECK(contains(least.out, "INFO is refused"));
-  CHECK(contains(least.out, "without +role"));
-  CHECK(contains(least.out, "+zadd"));
-  CHECK(!contains(least.out, "FAIL"));
-  const Ending less = with("+eval +get +pttl +pexpire +del");
-  CHECK_ENDING(less, exit_with(78));
-  CHECK(contains(less.out, "ACL SETUSER cron +set\n"));
+  const Ending minimal = with("+eval +get +set +pttl +pexpire +del");
+  CHECK_ENDING(minimal, exit_with(0));
+  CHECK(contains(minimal.out, "INFO is refused"));
+  CHECK(contains(minimal.out, "without +role"));
+  CHECK(contains(minimal.out, "+zadd"));
+  CHECK(!contains(minimal.out, "FAIL"));
+  const Ending insufficient = with("+eval +get +pttl +pexpire +del");
+  CHECK_ENDING(insufficient, exit_with(78));
+  CHECK(contains(insufficient.out, "ACL SETUSER cron +set\n"));
 }
 
-TEST_CASE("servers that are down, replicas, and one that is listed twice are failures") {
+TEST_CASE("--check fails for unreachable and duplicate servers") {
   Quorum quorum(3);
   quorum[2].stop();
-  Words options = quorum.arguments();
+  StringList options = quorum.arguments();
   options.push_back("--check");
   const Ending down = redlock(options).run();
   CHECK_ENDING(down, exit_with(78));
@@ -168,22 +168,22 @@ TEST_CASE("servers that are down, replicas, and one that is listed twice are fai
   CHECK(contains(twice.out, "are the same server"));
 }
 
-TEST_CASE("a master behind Sentinels is examined, its replicas counted, each Sentinel asked") {
+TEST_CASE("--check inspects the master and each Sentinel, and counts the replicas") {
   SentinelGroup group({.replicas = 1});
   const Ending good = check(group.url(), {"--wait-replicas", "1"});
   CHECK_ENDING(good, exit_with(0));
   for (std::size_t i = 0; i < 3; ++i) {
     CHECK(contains(good.out, group.sentinel(i).name() + ": Sentinel\n"));
   }
-  const Ending poor = check(group.url(), {"--wait-replicas", "2"});
-  CHECK_ENDING(poor, exit_with(78));
-  CHECK(contains(poor.out, "1 of the 2 that --wait-replicas wants"));
+  const Ending too_few = check(group.url(), {"--wait-replicas", "2"});
+  CHECK_ENDING(too_few, exit_with(78));
+  CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas wants"));
   const Ending replica = check(group.server(1).url());
   CHECK_ENDING(replica, exit_with(78));
   CHECK(contains(replica.out, "it is a replica"));
 }
 
-TEST_CASE("a replica whose clock is ahead is named: after a failover to it locks would end early") {
+TEST_CASE("--check reports a replica whose fast clock would expire locks early after a failover") {
   RedisServer master({{"--repl-diskless-sync-delay", "0"}});
   RedisServer replica(
       {.arguments = {"--replicaof", "127.0.0.1", std::to_string(master.port())},
@@ -195,7 +195,7 @@ TEST_CASE("a replica whose clock is ahead is named: after a failover to it locks
   CHECK_MESSAGE(contains(ending.out, "s ahead: after"), ending.out);
 }
 
-TEST_CASE("all masters of a cluster are examined, by programs as well") {
+TEST_CASE("--check --json covers all masters of a cluster") {
   const Cluster cluster(3);
   const Ending ending = check(cluster.url(), {"--json"});
   CHECK_ENDING(ending, exit_with(0));

@@ -1,5 +1,4 @@
-// What the Tab key makes of a redlock-run line in bash and zsh, with the completions as they are
-// installed. The redlock-run of these shells is a stand-in that says how it was called.
+// The installed bash and zsh completions, run against a stub that records its arguments.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -20,10 +19,10 @@ TEST_SUITE_BEGIN("completion");
 namespace redlock::test {
 namespace {
 
-/// Puts all that would be offered into the line.
-const std::string kAll = "\x14";
+/// Ctrl-T, which is bound to insert all completions.
+const std::string kInsertAllKey = "\x14";
 
-constexpr const char* kStandIn = R"(#!/bin/sh
+constexpr const char* kCompletionStub = R"(#!/bin/sh
 case "$*" in
   *--list\ --json)
     printf '[%s]' "$@" >> ~/asked
@@ -59,14 +58,14 @@ zstyle ':completion:all-matches:*' completer _all_matches _complete
 zstyle ':completion:all-matches:*' insert true
 )";
 
-/// In order, each in brackets.
+/// The words in sorted order, each in brackets.
 std::string bracketed(const std::set<std::string>& words) {
   std::string text;
   for (const std::string& word : words) text += "[" + word + "]";
   return text;
 }
 
-/// As a string in JSON has it, without the quotes around it.
+/// Escapes `text` for a JSON string; adds no enclosing quotes.
 std::string json_escaped(const std::string& text) {
   std::string escaped;
   for (const char c : text) {
@@ -76,38 +75,37 @@ std::string json_escaped(const std::string& text) {
   return escaped;
 }
 
-enum class Kind { bash, bash_alone, zsh };
+enum class ShellKind { bash, bash_alone, zsh };
 
-/// A user at a shell, with redlock-run installed below ~/.local.
-class Typist {
+/// An interactive shell with redlock-run installed under ~/.local.
+class CompletionShell {
  public:
-  explicit Typist(Kind kind) {
+  explicit CompletionShell(ShellKind kind) {
     const std::string build = std::filesystem::path(binary()).parent_path();
     const std::string prefix = home_.file(".local");
     const Ending ending = Launch({"cmake", "--install", build, "--prefix", prefix}).run();
     REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
     std::filesystem::remove(prefix + "/bin/redlock-run");
     for (const char* program : {"redlock-run", "fetch"}) {
-      home_.write(std::string(".local/bin/") + program, kStandIn, 0755);
+      home_.write(std::string(".local/bin/") + program, kCompletionStub, 0755);
     }
     home_.write("ca.pem", "");
     std::filesystem::create_directory(home_.file("certs"));
     home_.write(".zshrc", kZsh);
-    const std::string source = kind == Kind::bash
+    const std::string source = kind == ShellKind::bash
                                    ? "/usr/share/bash-completion/bash_completion"
                                    : "~/.local/share/bash-completion/completions/redlock-run";
     home_.write(".bashrc", ". " + source + kBash);
     ShellSession::Shell shell;
-    shell.argv = kind == Kind::zsh ? std::vector<std::string>{"zsh", "-d", "-i"}
-                                   : std::vector<std::string>{"bash", "-i"};
+    shell.argv = kind == ShellKind::zsh ? std::vector<std::string>{"zsh", "-d", "-i"}
+                                        : std::vector<std::string>{"bash", "-i"};
     shell.env = {{"HOME", home_.path()}, {"PATH", prefix + "/bin:/usr/bin:/bin"}};
     session_ = std::make_unique<ShellSession>("", shell);
     session_->runs("cd");
   }
 
-  /// Types `keys` and Enter; returns the arguments that redlock-run was called with, each in
-  /// brackets.
-  std::string enters(const std::string& keys) {
+  /// Types `keys` and Enter; returns the arguments that the stub received, each in brackets.
+  std::string submit(const std::string& keys) {
     std::filesystem::remove(home_.file("ran"));
     session_->enter("redlock-run " + keys);
     session_->sees("it ran\n");
@@ -115,16 +113,16 @@ class Typist {
     return read_file(home_.file("ran"));
   }
 
-  /// What is offered after `keys`, and the words that are there, in order.
-  std::string offers(const std::string& keys) {
+  /// The completions offered after `keys`, together with the words already typed, sorted.
+  std::string completions(const std::string& keys) {
     std::set<std::string> words;
-    std::istringstream called(enters(keys + kAll));
+    std::istringstream called(submit(keys + kInsertAllKey));
     for (std::string word; std::getline(called, word, ']');) words.insert(word.substr(1));
     return bracketed(words);
   }
 
-  /// How the completion has asked for locks since the last call.
-  std::string asked() {
+  /// The arguments of the --list queries that completion has run since the last call.
+  std::string list_queries() {
     const std::string text = read_file(home_.file("asked"));
     std::filesystem::remove(home_.file("asked"));
     return text;
@@ -142,7 +140,7 @@ struct Option {
   bool has_value = false;
 };
 
-/// All spellings of the options in --help that are not refused.
+/// All spellings of the supported options in --help.
 std::vector<Option> options_of_help() {
   std::vector<Option> options;
   std::istringstream help(redlock({"--help"}).run().out);
@@ -163,81 +161,82 @@ std::vector<Option> options_of_help() {
   return options;
 }
 
-/// What redlock-run says to this value, for a server that is not there.
-std::string answer_to(const std::string& option, const std::string& value) {
-  const TempDir directory;  // the value may be taken for the name of a file to write
+/// The stderr of redlock-run for this option value and a nonexistent server.
+std::string error_for_value(const std::string& option, const std::string& value) {
+  const TempDir directory;  // the value may be used as the name of an output file
   return redlock({"-r", "unix:///nowhere", option, value, "job", "true"})
       .cwd(directory.path())
       .run()
       .err;
 }
 
-TEST_CASE("every option of --help is offered, and its value is not taken for NAME") {
-  for (const Kind kind : {Kind::bash_alone, Kind::zsh}) {
+TEST_CASE("every option in --help is completed, and its value is not mistaken for NAME") {
+  for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
-    Typist user(kind);
-    const std::string offered = user.offers("-");
+    CompletionShell shell(kind);
+    const std::string offered = shell.completions("-");
     for (const Option& option : options_of_help()) {
       CHECK_MESSAGE(contains(offered, "[" + option.name + "]"), "not offered: " << option.name);
-      // Nothing goes with these.
+      // These options exclude all others.
       if (option.name == "-h" || option.name == "--help") continue;
       if (option.name == "-V" || option.name == "--version") continue;
       const std::string line = option.name + (option.has_value ? " value -" : " -");
-      CHECK_MESSAGE(contains(user.offers(line), "[--redis]"), "no options after: " << line);
+      CHECK_MESSAGE(contains(shell.completions(line), "[--redis]"), "no options after: " << line);
     }
   }
 }
 
-TEST_CASE("the words that are offered for an option are those that the program takes") {
-  Typist bash(Kind::bash_alone);
-  Typist zsh(Kind::zsh);
+TEST_CASE("the values offered for an option match those that the program accepts") {
+  CompletionShell bash(ShellKind::bash_alone);
+  CompletionShell zsh(ShellKind::zsh);
   int lists = 0;
   for (const Option& option : options_of_help()) {
     if (!option.has_value || !option.name.starts_with("--")) continue;
-    const std::string refusal = answer_to(option.name, "?");
+    const std::string error = error_for_value(option.name, "?");
     const std::string before = "'?' is none of ";
-    const std::size_t begin = refusal.find(before);
+    const std::size_t begin = error.find(before);
     if (begin == std::string::npos) continue;
     ++lists;
-    std::set<std::string> taken = {option.name};
-    std::istringstream words(refusal.substr(begin + before.size()));
-    for (std::string word; words >> word;) taken.insert(word.substr(0, word.find(',')));
+    std::set<std::string> accepted = {option.name};
+    std::istringstream words(error.substr(begin + before.size()));
+    for (std::string word; words >> word;) accepted.insert(word.substr(0, word.find(',')));
     CAPTURE(option.name);
-    CHECK(bash.offers(option.name + " ") == bracketed(taken));
-    CHECK(zsh.offers(option.name + " ") == bracketed(taken));
+    CHECK(bash.completions(option.name + " ") == bracketed(accepted));
+    CHECK(zsh.completions(option.name + " ") == bracketed(accepted));
   }
   CHECK(lists >= 5);
-  const std::string signals = bash.offers("--signal ");
+  const std::string signals = bash.completions("--signal ");
   CHECK(signals == "[--signal][ABRT][ALRM][HUP][INT][KILL][QUIT][TERM][USR1][USR2]");
-  CHECK(zsh.offers("--signal ") == signals);
+  CHECK(zsh.completions("--signal ") == signals);
 }
 
-TEST_CASE("values, NAME and COMMAND are completed as they are typed") {
-  for (const Kind kind : {Kind::bash, Kind::bash_alone, Kind::zsh}) {
+TEST_CASE("partially typed option values, NAME and COMMAND are completed") {
+  for (const ShellKind kind : {ShellKind::bash, ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
-    Typist user(kind);
-    user.home().write("locks", kLocks);
-    CHECK(user.enters("--leftov\t rel\t x y") == "[--leftover][release][x][y]");
-    CHECK(user.enters("--on-lost=ret\t --signal SIGQ\t x y") ==
+    CompletionShell shell(kind);
+    shell.home().write("locks", kLocks);
+    CHECK(shell.submit("--leftov\t rel\t x y") == "[--leftover][release][x][y]");
+    CHECK(shell.submit("--on-lost=ret\t --signal SIGQ\t x y") ==
           "[--on-lost=retake][--signal][SIGQUIT][x][y]");
-    CHECK(user.enters("--cacert ca\t --cacertdir=ce\t x") ==
+    CHECK(shell.submit("--cacert ca\t --cacertdir=ce\t x") ==
           "[--cacert][ca.pem][--cacertdir=certs/][x]");
-    CHECK(user.enters("-r redis+s\tlock-1/main x y") == "[-r][redis+sentinel://lock-1/main][x][y]");
-    CHECK(user.enters("-qw 10 nig\t fet\t") == "[-qw][10][nightly][fetch]");
-    CHECK(user.enters("two\t db:\t") == "[two words][db:]");
-    CHECK(user.enters("\"two\t -- ls ca\t") == "[two words][--][ls][ca.pem]");
-    CHECK(user.enters("--status db:d\t") == "[--status][db:dump]");
-    CHECK(user.enters("--break a\t") == "[--break][a\"quote]");
-    CHECK(user.enters("--status solo@\t") == "[--status][solo@host]");
-    CHECK(user.enters("--status solo@h\t") == "[--status][solo@host]");
-    CHECK(user.offers("") == "[a\"quote][db:dump][nightly][solo@host][two words]");
-    if (kind == Kind::bash_alone) continue;  // there nobody knows how to complete for others
-    CHECK(user.enters("job fetch ap\t") == "[job][fetch][apples]");
-    CHECK(user.enters("-n job -- fetch ap\t pe\t") == "[-n][job][--][fetch][apples][pears]");
+    CHECK(shell.submit("-r redis+s\tlock-1/main x y") ==
+          "[-r][redis+sentinel://lock-1/main][x][y]");
+    CHECK(shell.submit("-qw 10 nig\t fet\t") == "[-qw][10][nightly][fetch]");
+    CHECK(shell.submit("two\t db:\t") == "[two words][db:]");
+    CHECK(shell.submit("\"two\t -- ls ca\t") == "[two words][--][ls][ca.pem]");
+    CHECK(shell.submit("--status db:d\t") == "[--status][db:dump]");
+    CHECK(shell.submit("--break a\t") == "[--break][a\"quote]");
+    CHECK(shell.submit("--status solo@\t") == "[--status][solo@host]");
+    CHECK(shell.submit("--status solo@h\t") == "[--status][solo@host]");
+    CHECK(shell.completions("") == "[a\"quote][db:dump][nightly][solo@host][two words]");
+    if (kind == ShellKind::bash_alone) continue;  // COMMAND's arguments require bash-completion
+    CHECK(shell.submit("job fetch ap\t") == "[job][fetch][apples]");
+    CHECK(shell.submit("-n job -- fetch ap\t pe\t") == "[-n][job][--][fetch][apples][pears]");
   }
 }
 
-TEST_CASE("whatever a lock is called, its name is text for the shell behind any quote") {
+TEST_CASE("completed lock names are escaped for the shell in every quoting context") {
   const std::vector<std::string> names = {"e$(touch ~/oh)",
                                           "e`touch ~/oh`",
                                           "e\\$(touch ~/oh)",
@@ -247,34 +246,34 @@ TEST_CASE("whatever a lock is called, its name is text for the shell behind any 
                                           "e!!",
                                           "e\\",
                                           "e*"};
-  for (const Kind kind : {Kind::bash_alone, Kind::zsh}) {
+  for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
-    Typist user(kind);
+    CompletionShell shell(kind);
     for (const std::string& name : names) {
-      user.home().write("locks", R"([{"name":")" + json_escaped(name) + R"("}])");
+      shell.home().write("locks", R"([{"name":")" + json_escaped(name) + R"("}])");
       for (const std::string quote : {"", "\"", "'"}) {
         CAPTURE(quote);
-        CHECK(user.enters(quote + "e\t") == "[" + name + "]");
-        CHECK(user.enters("e" + quote + "\t") == "[" + name + "]");
+        CHECK(shell.submit(quote + "e\t") == "[" + name + "]");
+        CHECK(shell.submit("e" + quote + "\t") == "[" + name + "]");
       }
     }
-    CHECK_FALSE(exists(user.home().file("oh")));
+    CHECK_FALSE(exists(shell.home().file("oh")));
   }
 }
 
-TEST_CASE("locks are asked for where the line says, and without them the line stays as it is") {
-  for (const Kind kind : {Kind::bash_alone, Kind::zsh}) {
+TEST_CASE("completion queries the servers on the command line and inserts nothing on failure") {
+  for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
     CAPTURE(static_cast<int>(kind));
-    Typist user(kind);
-    CHECK(user.enters("nig\t") == "[nig]");
-    CHECK(user.asked() == "[--list][--json]");
-    CHECK(user.enters("-r redis://a:1 --redis='redis://b' --ttl 5s --cacert ~/ca.pem --insecure "
-                      "--password-command 'touch ~/oh' --prefix '' nig\t") != "");
-    CHECK(contains(user.asked(), "[-r][redis://a:1][--redis"));
-    CHECK_FALSE(exists(user.home().file("oh")));
-    user.home().write("hung", "");
+    CompletionShell shell(kind);
+    CHECK(shell.submit("nig\t") == "[nig]");
+    CHECK(shell.list_queries() == "[--list][--json]");
+    CHECK(shell.submit("-r redis://a:1 --redis='redis://b' --ttl 5s --cacert ~/ca.pem --insecure "
+                       "--password-command 'touch ~/oh' --prefix '' nig\t") != "");
+    CHECK(contains(shell.list_queries(), "[-r][redis://a:1][--redis"));
+    CHECK_FALSE(exists(shell.home().file("oh")));
+    shell.home().write("hung", "");
     const Stopwatch watch;
-    CHECK(user.enters("nig\t") == "[nig]");
+    CHECK(shell.submit("nig\t") == "[nig]");
     CHECK(watch.elapsed() < milliseconds(10'000));
   }
 }

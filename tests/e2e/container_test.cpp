@@ -1,5 +1,4 @@
-// As the first process of a container, as the child of one, and beside children and orphans that
-// are not ours.
+// Running as PID 1 of a container, as its child, and with unrelated children and orphans.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -21,21 +20,21 @@ TEST_SUITE_BEGIN("container");
 namespace redlock::test {
 namespace {
 
-/// A pid namespace whose init is what follows, and which ends with unshare.
+/// Runs a command as init of a new PID namespace, which is destroyed when unshare exits.
 const std::vector<std::string> kAsInit{"unshare", "--pid", "--fork", "--kill-child",
                                        "--mount-proc"};
-/// The same, but /proc still shows the namespace outside.
+/// The same, but with the /proc of the parent namespace.
 const std::vector<std::string> kWithForeignProc{"unshare", "--pid", "--fork", "--kill-child"};
-/// With a shell as init that waits for us.
+/// Runs a command as the child of a shell that is init.
 const std::vector<std::string> kBelowInit{"unshare",      "--pid",           "--fork",
                                           "--kill-child", "--mount-proc",    "sh",
                                           "-c",           "\"$@\"; exit $?", "sh"};
 
-std::vector<std::string> shell(const std::string& script) {
+std::vector<std::string> shell_job(const std::string& script) {
   return {"job", "sh", "-c", script};
 }
 
-/// Our runner, when unshare has started it.
+/// Waits for unshare to start the runner and returns its pid.
 pid_t runner_of(const Run& unshare) {
   pid_t found = -1;
   REQUIRE(wait_until([&] {
@@ -62,15 +61,15 @@ pid_t guard_of(pid_t runner) {
   return found;
 }
 
-/// With those that are not reaped yet.
+/// Includes zombies.
 std::size_t count_children(pid_t pid) {
   std::istringstream pids(proc_file(pid, "task/" + std::to_string(pid) + "/children"));
   return static_cast<std::size_t>(
       std::distance(std::istream_iterator<pid_t>(pids), std::istream_iterator<pid_t>()));
 }
 
-/// As systemd with PrivatePIDs= does, some versions of it.
-TEST_CASE("the first of a pid namespace is told its pid outside of it, and is ready all the same") {
+/// Some versions of systemd pass the outer pid with PrivatePIDs=.
+TEST_CASE("as init, the runner sends READY=1 although SYSTEMD_EXEC_PID is its outer pid") {
   RedisServer server;
   NotifyStub manager;
   CHECK_ENDING(redlock(server, {"job", "true"})
@@ -82,44 +81,45 @@ TEST_CASE("the first of a pid namespace is told its pid outside of it, and is re
   CHECK(manager.hears("READY=1"));
 }
 
-/// Words that run a program in the pid namespace of `member`, as docker exec does.
-std::vector<std::string> beside(pid_t member) {
+/// A command prefix that enters the PID namespace of `member`, as docker exec does.
+std::vector<std::string> in_pid_namespace_of(pid_t member) {
   return {"nsenter", "--target", std::to_string(member), "--pid"};
 }
 
-TEST_CASE("as init, below init, and with the /proc of another namespace, the status is COMMAND's") {
+TEST_CASE("COMMAND's exit status is propagated as init, below init and with a foreign /proc") {
   RedisServer server;
   for (const auto& under : {kAsInit, kBelowInit, kWithForeignProc}) {
     CAPTURE(under);
-    CHECK_ENDING(redlock(server, shell("exit 0")).under(under).run(), exit_with(0));
-    CHECK_ENDING(redlock(server, shell("exit 7")).under(under).run(), exit_with(7));
-    CHECK_ENDING(redlock(server, shell("kill -KILL $$")).under(under).run(), exit_with(137));
+    CHECK_ENDING(redlock(server, shell_job("exit 0")).under(under).run(), exit_with(0));
+    CHECK_ENDING(redlock(server, shell_job("exit 7")).under(under).run(), exit_with(7));
+    CHECK_ENDING(redlock(server, shell_job("kill -KILL $$")).under(under).run(), exit_with(137));
     CHECK(only_records_left(server));
   }
 }
 
-TEST_CASE(
-    "as init, a TERM from outside reaches COMMAND, and ends us by 143 where it ends COMMAND") {
+TEST_CASE("as init, the runner forwards TERM and exits 143 if that terminates COMMAND") {
   RedisServer server;
   TempDir dir;
-  Run deaf = redlock(server, shell("trap 'touch " + dir.file("term") + "; exit 5' TERM; touch " +
-                                   dir.file("up") + "; while :; do sleep 0.02; done"))
-                 .under(kAsInit)
-                 .start();
+  Run trapping =
+      redlock(server, shell_job("trap 'touch " + dir.file("term") + "; exit 5' TERM; touch " +
+                                dir.file("up") + "; while :; do sleep 0.02; done"))
+          .under(kAsInit)
+          .start();
   REQUIRE(wait_until([&] { return exists(dir.file("up")); }));
-  ::kill(runner_of(deaf), SIGTERM);
-  CHECK_ENDING(deaf.wait(), exit_with(5));
+  ::kill(runner_of(trapping), SIGTERM);
+  CHECK_ENDING(trapping.wait(), exit_with(5));
   CHECK(exists(dir.file("term")));
 
-  Run mortal =
-      redlock(server, shell("touch " + dir.file("up2") + "; exec sleep 60")).under(kAsInit).start();
+  Run untrapped = redlock(server, shell_job("touch " + dir.file("up2") + "; exec sleep 60"))
+                      .under(kAsInit)
+                      .start();
   REQUIRE(wait_until([&] { return exists(dir.file("up2")); }));
-  ::kill(runner_of(mortal), SIGTERM);
-  CHECK_ENDING(mortal.wait(), exit_with(143));
+  ::kill(runner_of(untrapped), SIGTERM);
+  CHECK_ENDING(untrapped.wait(), exit_with(143));
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("as init, a TERM while waiting ends us, and nothing stays") {
+TEST_CASE("as init, a waiter exits 143 on TERM") {
   RedisServer server;
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   Run run = redlock(server, {"-w", "60s", "job", "true"}).under(kAsInit).start();
@@ -129,7 +129,7 @@ TEST_CASE("as init, a TERM while waiting ends us, and nothing stays") {
   CHECK_ENDING(run.wait(), exit_with(143));
 }
 
-TEST_CASE("as init, every descendant dies with a lost lease, whichever /proc is mounted") {
+TEST_CASE("as init, a lost lease kills every descendant, whichever /proc is mounted") {
   RedisServer server;
   TempDir dir;
   for (const auto& under : {kAsInit, kWithForeignProc}) {
@@ -150,7 +150,7 @@ TEST_CASE("as init, every descendant dies with a lost lease, whichever /proc is 
   }
 }
 
-TEST_CASE("where no /proc of ours can be had it is 71, and no server is asked") {
+TEST_CASE("failure to mount the namespace's /proc exits 71 before any server request") {
   RedisServer server;
   std::vector<std::string> under = kWithForeignProc;
   under.insert(under.end(), {"setpriv", "--bounding-set", "-sys_admin"});
@@ -162,7 +162,7 @@ TEST_CASE("where no /proc of ours can be had it is 71, and no server is asked") 
   CHECK(server.script_calls() == 0);
 }
 
-TEST_CASE("as init we reap the orphans of others, and leave the living alone") {
+TEST_CASE("as init, the runner reaps unrelated orphans and does not kill running ones") {
   RedisServer server;
   TempDir dir;
   Run run = redlock(server, {"-w", "10s", "job", probe(), "await", dir.file("go")})
@@ -170,10 +170,11 @@ TEST_CASE("as init we reap the orphans of others, and leave the living alone") {
                 .start();
   const pid_t runner = runner_of(run);
   const pid_t guard = guard_of(runner);
-  CHECK_ENDING(
-      Launch({"sh", "-c", "sleep 60 & sleep 0.01 & sleep 0.01 & :"}).under(beside(runner)).run(),
-      exit_with(0));
-  // One of the three lives on beside the guard, and no zombie of the others stays.
+  CHECK_ENDING(Launch({"sh", "-c", "sleep 60 & sleep 0.01 & sleep 0.01 & :"})
+                   .under(in_pid_namespace_of(runner))
+                   .run(),
+               exit_with(0));
+  // Only the guard and the long sleep remain; the two short ones must be reaped.
   CHECK(wait_until([&] { return count_children(runner) == 2; }));
   const std::vector<pid_t> children = children_of(runner);
   CHECK(children.size() == 2);
@@ -182,7 +183,7 @@ TEST_CASE("as init we reap the orphans of others, and leave the living alone") {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-/// A shell that leaves us its background job when it becomes us.
+/// Wraps the launch in a shell that starts a background job and then execs redlock-run.
 Launch with_inherited_child(const Launch& redlock, const std::string& file) {
   Launch launch = redlock;
   return launch.under(
@@ -196,12 +197,12 @@ pid_t pid_in(const std::string& file) {
   return static_cast<pid_t>(std::stol(read_file(file)));
 }
 
-TEST_CASE("a child that the shell left us before it became us is none of COMMAND's") {
+TEST_CASE("a child inherited across exec is not part of the job") {
   RedisServer server;
   TempDir dir;
   const std::string log = dir.file("log");
 
-  // It neither keeps the lock nor is it stopped with a job that has lost its lease.
+  // It neither delays the release nor is killed when the lease is lost.
   Run quick = with_inherited_child(redlock(server, {"job", "true"}), dir.file("pid1")).start();
   CHECK_ENDING(quick.wait(), exit_with(0));
   CHECK(only_records_left(server));
@@ -213,7 +214,7 @@ TEST_CASE("a child that the shell left us before it became us is none of COMMAND
                 .start();
   const pid_t inherited = pid_in(dir.file("pid2"));
   REQUIRE(wait_until([&] { return pids_of(read_log(log), "first").size() == 3; }));
-  // With the guard dead, its tree becomes the runner's, among the child that was there.
+  // The guard's children are reparented to the runner and become siblings of the inherited child.
   ::kill(run.guard(), SIGKILL);
   CHECK_ENDING(run.wait(), exit_with(122));
   for (const pid_t pid : pids_of(read_log(log), "first")) CHECK(!is_running(pid));
@@ -222,7 +223,7 @@ TEST_CASE("a child that the shell left us before it became us is none of COMMAND
   ::kill(inherited, SIGKILL);
 }
 
-TEST_CASE("an inherited child that ends is reaped while COMMAND runs") {
+TEST_CASE("an inherited child that exits is reaped while COMMAND runs") {
   RedisServer server;
   TempDir dir;
   Run run = with_inherited_child(redlock(server, {"job", probe(), "await", dir.file("go")}),

@@ -1,4 +1,4 @@
-// What a lock costs its server and its machine, counted, not timed.
+// Resource use on the server and the host, measured by counters rather than by time.
 #include <doctest/doctest.h>
 #include <unistd.h>
 
@@ -11,7 +11,7 @@ TEST_SUITE_BEGIN("cost");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("acquiring and releasing are one request each") {
+TEST_CASE("acquire and release take one request each") {
   RedisServer server;
   server.reset_counters();
   CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
@@ -20,14 +20,14 @@ TEST_CASE("acquiring and releasing are one request each") {
   CHECK(server.calls("ping") == 0);
 }
 
-TEST_CASE("with five servers it is one request to each as well, run after run") {
+TEST_CASE("with 5 servers, acquire and release take one request per server in every run") {
   Quorum quorum(5);
   quorum.each(0, 5, [](RedisServer& server) { server.reset_counters(); });
   for (int run = 0; run < 3; ++run) {
     CHECK_ENDING(redlock(quorum, {"job", "sleep", "0.2"}).run(), exit_with(0));
   }
   quorum.each(0, 5, [](RedisServer& server) {
-    // Agreeing on the fencing number takes no request of its own.
+    // Agreeing on the fencing token takes no additional request.
     CHECK(server.script_calls() == 6);
     CHECK(server.calls("role") == 0);
   });
@@ -37,17 +37,17 @@ TEST_CASE("a run uses one connection") {
   RedisServer server;
   server.reset_counters();
   CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
-  // Counted since the reset, so without the test's own.
+  // The test's own connection predates the reset and is not counted.
   CHECK(server.info("stats", "total_connections_received") == "1");
 }
 
-TEST_CASE("a held lock is renewed every third of its ttl, with few wake-ups of our processes") {
+TEST_CASE("a lock is renewed every third of its TTL, with few wake-ups of runner and guard") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {"--ttl", "1500ms"}, {"await", dir.file("go")}).start();
   const pid_t guard = run.guard();
   REQUIRE(run.command() > 0);
-  pace(milliseconds(300));  // starting up is not holding
+  pace(milliseconds(300));  // exclude startup from the measurement
   const char* switches = "voluntary_ctxt_switches";
   const long runner_before = status_number(run.pid(), switches);
   const long guard_before = status_number(guard, switches);
@@ -55,19 +55,19 @@ TEST_CASE("a held lock is renewed every third of its ttl, with few wake-ups of o
   const Stopwatch watch;
   REQUIRE(wait_until([&server] { return server.script_calls() >= 8; }));
   const auto intervals = watch.elapsed() / milliseconds(500);
-  const long runner = status_number(run.pid(), switches) - runner_before;
-  const long held_guard = status_number(guard, switches) - guard_before;
-  CAPTURE(runner);
-  CAPTURE(held_guard);
+  const long runner_switches = status_number(run.pid(), switches) - runner_before;
+  const long guard_switches = status_number(guard, switches) - guard_before;
+  CAPTURE(runner_switches);
+  CAPTURE(guard_switches);
   CHECK(intervals >= 6);
   CHECK(intervals <= 12);
-  CHECK(runner <= 8 * 4);
-  CHECK(held_guard <= 8 * 2);
+  CHECK(runner_switches <= 8 * 4);
+  CHECK(guard_switches <= 8 * 2);
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("nothing of us is left on the machine after a run") {
+TEST_CASE("a run leaves no process or connection behind") {
   RedisServer server;
   Run run = redlock(server, {"job", "true"}).start();
   CHECK_ENDING(run.wait(), exit_with(0));

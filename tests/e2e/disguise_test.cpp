@@ -1,5 +1,5 @@
-// Signals that are blocked, names that mislead, parents that adopt: nothing of it saves a job whose
-// lease is lost, and what is meant to save a job does.
+// Blocked signals, misleading process names and subreapers do not prevent a job from being killed.
+// Signals that the caller ignores on purpose, as nohup does, remain ignored.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -11,50 +11,50 @@
 #include "e2e/prey.h"
 #include "support/escapees.h"
 
-TEST_SUITE_BEGIN("disguise");
+TEST_SUITE_BEGIN("process state");
 
 namespace redlock::test {
 namespace {
 
-TEST_CASE("blocked or ignored signals or closed descriptors do not save the job of a lost lease") {
+TEST_CASE("a lost lease kills the job despite blocked or ignored signals or closed descriptors") {
   const auto ignoring_all = [](Launch launch) {
     for (int number = 1; number <= SIGRTMAX; ++number) launch.ignoring(number);
     return launch;
   };
-  std::array<Prey, 3> all{Prey(nullptr, kSixShapes, 7), Prey(nullptr, kSixShapes, 7),
-                          Prey(nullptr, kSixShapes, 7)};
+  std::array<TrackedJob, 3> all{TrackedJob(nullptr, kSixShapes, 7),
+                                TrackedJob(nullptr, kSixShapes, 7),
+                                TrackedJob(nullptr, kSixShapes, 7)};
   all[0].start(all[0].launch().blocking_all());
   all[1].start(ignoring_all(all[1].launch()));
   all[2].start(all[2].launch().closed(0).closed(1).closed(2));
-  for (Prey& prey : all) prey.await_all();
-  for (Prey& prey : all) prey.strike(End::server_hangs);
-  check_all_dead_in_time(all, [](Prey& prey) -> Prey& { return prey; });
-  for (Prey& prey : all) prey.check_ending(exit_with(122));
+  for (TrackedJob& job : all) job.await_all();
+  for (TrackedJob& job : all) job.trigger(KillCause::server_hangs);
+  check_all_dead_in_time(all, [](TrackedJob& job) -> TrackedJob& { return job; });
+  for (TrackedJob& job : all) job.check_exit(exit_with(122));
 }
 
-TEST_CASE("names, threads and subreapers that confuse a look at /proc save nobody") {
+TEST_CASE("misleading names, threads and subreapers do not hide processes from the /proc scan") {
   const std::vector<std::string> shapes{"misnamed", "thread-child", "leaderless", "subreaper"};
-  std::array<Prey, 3> all{Prey(nullptr, shapes, 6), Prey(nullptr, shapes, 6),
-                          Prey(nullptr, shapes, 6)};
-  for (Prey& prey : all) prey.start(prey.launch());
-  for (Prey& prey : all) prey.await_all();
-  for (Prey& prey : all) prey.start_rival();
-  all[0].strike(End::server_hangs);
-  all[1].strike(End::runner_killed);
-  all[2].strike(End::guard_killed);
-  check_all_dead_in_time(all, [](Prey& prey) -> Prey& { return prey; });
-  all[0].check_ending(exit_with(122));
-  all[1].check_ending(killed_by(SIGKILL));
-  all[2].check_ending(exit_with(122));
+  std::array<TrackedJob, 3> all{TrackedJob(nullptr, shapes, 6), TrackedJob(nullptr, shapes, 6),
+                                TrackedJob(nullptr, shapes, 6)};
+  for (TrackedJob& job : all) job.start(job.launch());
+  for (TrackedJob& job : all) job.await_all();
+  for (TrackedJob& job : all) job.start_contender();
+  all[0].trigger(KillCause::server_hangs);
+  all[1].trigger(KillCause::runner_killed);
+  all[2].trigger(KillCause::guard_killed);
+  check_all_dead_in_time(all, [](TrackedJob& job) -> TrackedJob& { return job; });
+  all[0].check_exit(exit_with(122));
+  all[1].check_exit(killed_by(SIGKILL));
+  all[2].check_exit(exit_with(122));
 }
 
-/// A job of a shell that is told to ignore `number`, which then comes for all of its processes.
-void check_unaffected(int number, const std::string& words_before) {
+/// Starts a background run with signal `number` ignored, then sends it to all its processes.
+void check_unaffected(int number, const std::string& wrapper) {
   RedisServer server;
   const TempDir dir;
-  const std::string script = words_before + " \"$@\" & echo $! >" + dir.file("pid") +
-                             "; until [ -e " + dir.file("go") +
-                             " ]; do sleep 0.02; done; wait $!; echo $?";
+  const std::string script = wrapper + " \"$@\" & echo $! >" + dir.file("pid") + "; until [ -e " +
+                             dir.file("go") + " ]; do sleep 0.02; done; wait $!; echo $?";
   Run shell = Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job", probe(),
                       "touch", dir.file("in"), "await", dir.file("go"), "exit", "11"})
                   .start();
@@ -72,11 +72,11 @@ void check_unaffected(int number, const std::string& words_before) {
   CHECK(contains(shell.wait().out, "11\n"));
 }
 
-TEST_CASE("nohup: a hang-up stops neither us nor the job") {
+TEST_CASE("under nohup, HUP terminates neither redlock-run nor the job") {
   check_unaffected(SIGHUP, "nohup");
 }
 
-TEST_CASE("in the background of a script: INT and QUIT stop neither us nor the job") {
+TEST_CASE("in a script's background, INT and QUIT terminate neither redlock-run nor the job") {
   check_unaffected(SIGINT, "");
   check_unaffected(SIGQUIT, "");
 }

@@ -1,4 +1,4 @@
-// What COMMAND learns from its environment, and the secrets that it and others must not see.
+// COMMAND's environment, and the secrets that must be hidden from it and from other processes.
 #include <doctest/doctest.h>
 
 #include <chrono>
@@ -14,7 +14,7 @@ namespace {
 
 constexpr const char* kSecret = "s3cret-pass";
 
-/// COMMAND's environment, one variable a line.
+/// COMMAND's environment, one variable per line.
 std::string environment_of(const Launch& launch) {
   const Ending ending = launch.run();
   CHECK_ENDING(ending, exit_with(0));
@@ -34,7 +34,7 @@ unsigned long long wall_clock_ms() {
       std::chrono::duration_cast<milliseconds>(since_epoch).count());
 }
 
-TEST_CASE("COMMAND learns name, key, token, fence and ttl of its lock") {
+TEST_CASE("COMMAND receives the lock's name, key, token, fencing token and TTL") {
   RedisServer server;
   const TempDir dir;
   Run run = redlock(server, {"--ttl", "20s", "a job", "sh", "-c",
@@ -54,7 +54,7 @@ TEST_CASE("COMMAND learns name, key, token, fence and ttl of its lock") {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("the token names run, attempt, host, process and start") {
+TEST_CASE("the token contains the run ID, attempt, host, pid and start time") {
   RedisServer server;
   const Ending ending = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_TOKEN"}).run();
   CHECK(std::regex_match(ending.out, std::regex("[0-9a-f]{32}\\.[0-9]+@[^:]+:[0-9]+:[0-9]+\n")));
@@ -62,9 +62,9 @@ TEST_CASE("the token names run, attempt, host, process and start") {
   CHECK(ending.out.substr(0, 32) != again.out.substr(0, 32));
 }
 
-TEST_CASE("the fencing token grows with every run, and across the loss of all data") {
+TEST_CASE("the fencing token increases with every run, even after the server loses all data") {
   RedisServer server;
-  unsigned long long last = wall_clock_ms() - 60'000;  // never below the clock's floor
+  unsigned long long last = wall_clock_ms() - 60'000;  // the clock is the token's lower bound
   for (int round = 0; round < 5; ++round) {
     const unsigned long long next = fence(server);
     CHECK(next > last);
@@ -75,14 +75,14 @@ TEST_CASE("the fencing token grows with every run, and across the loss of all da
   CHECK(fence(server) > last);
 }
 
-TEST_CASE("the fencing token grows from a counter that is ahead of the clock") {
+TEST_CASE("the fencing token continues from a counter that is ahead of the clock") {
   RedisServer server;
   server.set(kJobFence, "9000000000000000");
   CHECK(fence(server) == 9000000000000001ULL);
   CHECK(fence(server) == 9000000000000002ULL);
 }
 
-TEST_CASE("variables of the service manager are taken out, others are left alone") {
+TEST_CASE("the service manager's notification variables are removed and others are preserved") {
   RedisServer server;
   const std::string env = environment_of(redlock(server, {"job", "env"})
                                              .env("NOTIFY_SOCKET", "/run/none")
@@ -98,10 +98,10 @@ TEST_CASE("variables of the service manager are taken out, others are left alone
   CHECK(contains(env, "\nODD=a=b c\"'\n"));
 }
 
-TEST_CASE("--notify child leaves the variables of the service manager to COMMAND") {
+TEST_CASE("--notify child passes the service manager's variables to COMMAND") {
   RedisServer server;
-  const auto with = [&server](const std::string& whom, const std::string& pid) {
-    return environment_of(redlock(server, {"--notify", whom, "job", "env"})
+  const auto with = [&server](const std::string& mode, const std::string& pid) {
+    return environment_of(redlock(server, {"--notify", mode, "job", "env"})
                               .env("NOTIFY_SOCKET", "/run/none")
                               .env("WATCHDOG_USEC", "1000000")
                               .env("WATCHDOG_PID", pid));
@@ -112,7 +112,7 @@ TEST_CASE("--notify child leaves the variables of the service manager to COMMAND
   CHECK(contains(env, "\nWATCHDOG_PID=1\n"));
   CHECK(!contains(with("off", "1"), "NOTIFY_SOCKET"));
   CHECK(!contains(with("self", "1"), "WATCHDOG"));
-  // Who was meant is not there any more.
+  // A WATCHDOG_PID that refers to the runner is removed.
   const std::vector<std::string> rest{
       binary(),   "-r",    server.url(),
       "--notify", "child", "job",
@@ -123,7 +123,7 @@ TEST_CASE("--notify child leaves the variables of the service manager to COMMAND
                exit_with(0));
 }
 
-TEST_CASE("LISTEN_PID follows when it meant us, and stays when it meant somebody else") {
+TEST_CASE("LISTEN_PID is set to COMMAND's pid only if it referred to the runner") {
   RedisServer server;
   const std::vector<std::string> rest{binary(), "-r", server.url(),           "job",
                                       "sh",     "-c", "test $LISTEN_PID = $$"};
@@ -133,7 +133,7 @@ TEST_CASE("LISTEN_PID follows when it meant us, and stays when it meant somebody
                exit_with(1));
 }
 
-TEST_CASE("a password is taken from the environment and kept from COMMAND") {
+TEST_CASE("REDLOCK_RUN_PASSWORD is used and removed from COMMAND's environment") {
   RedisServer server({{}, kSecret, 0});
   const std::string env =
       environment_of(redlock(server, {"job", "env"}).env("REDLOCK_RUN_PASSWORD", kSecret));
@@ -142,14 +142,14 @@ TEST_CASE("a password is taken from the environment and kept from COMMAND") {
   CHECK(!contains(env, kSecret));
 }
 
-TEST_CASE("REDISCLI_AUTH is used, and left for COMMAND") {
+TEST_CASE("REDISCLI_AUTH is used and passed to COMMAND") {
   RedisServer server({{}, kSecret, 0});
   const std::string env =
       environment_of(redlock(server, {"job", "env"}).env("REDISCLI_AUTH", kSecret));
   CHECK(contains(env, "\nREDISCLI_AUTH=" + std::string(kSecret) + "\n"));
 }
 
-TEST_CASE("a password inside REDLOCK_RUN_REDIS is cut out for COMMAND, the rest stays") {
+TEST_CASE("COMMAND receives REDLOCK_RUN_REDIS with the password removed") {
   RedisServer server({{}, kSecret, 0});
   const std::string env = environment_of(
       redlock({"job", "env"}).env("REDLOCK_RUN_REDIS", server.url(std::string(":") + kSecret)));
@@ -158,7 +158,7 @@ TEST_CASE("a password inside REDLOCK_RUN_REDIS is cut out for COMMAND, the rest 
   CHECK(contains(env, "127.0.0.1:" + std::to_string(server.port())));
 }
 
-TEST_CASE("no password can be read from our processes while the job runs") {
+TEST_CASE("no password appears in the cmdline or environ of runner, guard or COMMAND") {
   RedisServer server({{}, kSecret, 0});
   const std::string url = server.url(std::string("default:") + kSecret);
   const TempDir dir;
@@ -168,7 +168,7 @@ TEST_CASE("no password can be read from our processes while the job runs") {
     const pid_t command = run.command();
     for (const pid_t pid : {run.pid(), run.guard(), command}) {
       CAPTURE(proc_file(pid, "comm"));
-      // Empty for a moment while it is being executed.
+      // cmdline is briefly empty during exec.
       CHECK(wait_until([pid] { return !proc_file(pid, "cmdline").empty(); }));
       CHECK(!contains(proc_file(pid, "cmdline"), kSecret));
       CHECK(!contains(proc_file(pid, "environ"), kSecret));
@@ -183,13 +183,13 @@ TEST_CASE("no password can be read from our processes while the job runs") {
   check_clean(redlock(server, {}).env("REDLOCK_RUN_PASSWORD", kSecret));
 }
 
-TEST_CASE("the processes of a run are told apart by name") {
+TEST_CASE("runner and guard have distinct process names") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {}, {"await", dir.file("go")}).start();
   CHECK(process_stat(run.guard())->name == "redlock-guard");
   CHECK(process_stat(run.pid())->name == "redlock-run");
-  // `pkill -f redlock-run` would end both at once, and nobody were left to end COMMAND.
+  // Otherwise `pkill -f redlock-run` would kill both, leaving no process to stop COMMAND.
   CHECK(wait_until([&run] {
     return std::string(proc_file(run.guard(), "cmdline").c_str()) == "redlock-guard";
   }));
@@ -198,7 +198,7 @@ TEST_CASE("the processes of a run are told apart by name") {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("a variable that is misspelt, or empty where servers should be, is told") {
+TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS a usage error") {
   RedisServer server;
   const Ending misspelt = redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
   CHECK_ENDING(misspelt, exit_with(0));

@@ -1,5 +1,5 @@
-// Storms of processes that fork faster than anybody can look at them: none of them lives when
-// somebody else may have the lock. They want the whole machine.
+// Jobs that fork faster than /proc can be scanned: no process may survive until a contender can
+// acquire the lock. These tests need exclusive use of the machine.
 #include <doctest/doctest.h>
 #include <unistd.h>
 
@@ -16,67 +16,72 @@ TEST_SUITE_BEGIN("escape");
 namespace redlock::test {
 namespace {
 
-/// What each job spawns, and how many processes it has at least.
-struct Brood {
+/// What a job spawns, and its minimum number of processes.
+struct SpawnSpec {
   std::vector<std::string> shapes;
   std::size_t processes;
 };
 
-/// Jobs of one user, all at once.
-void check_herd(const Unprivileged* user, const std::vector<Brood>& broods, End how,
-                const std::string& ending) {
-  std::vector<std::unique_ptr<Prey>> all;
-  for (const Brood& brood : broods) {
-    all.push_back(std::make_unique<Prey>(user, brood.shapes, brood.processes));
+/// Runs the jobs concurrently as `user` and applies `how` to each.
+void check_jobs_killed(const Unprivileged* user, const std::vector<SpawnSpec>& specs, KillCause how,
+                       const std::string& ending) {
+  std::vector<std::unique_ptr<TrackedJob>> all;
+  for (const SpawnSpec& spec : specs) {
+    all.push_back(std::make_unique<TrackedJob>(user, spec.shapes, spec.processes));
   }
-  for (const auto& prey : all) prey->start(prey->launch(how == End::max_run ? kMaxRun : kTimes));
-  // A deleted key is free at once, for anybody: there is nothing to be in time for but the lease.
-  if (how != End::key_deleted) {
-    for (const auto& prey : all) prey->start_rival();
+  for (const auto& job : all)
+    job->start(job->launch(how == KillCause::max_run ? kTrackedMaxRunOptions : kTrackedJobOptions));
+  // A contender would acquire a deleted key immediately, so only the lease deadline is checked.
+  if (how != KillCause::key_deleted) {
+    for (const auto& job : all) job->start_contender();
   }
-  for (const auto& prey : all) prey->await_all();
-  for (const auto& prey : all) prey->strike(how);
-  check_all_dead_in_time(all, [](const auto& prey) -> Prey& { return *prey; });
-  for (const auto& prey : all) prey->check_ending(ending);
+  for (const auto& job : all) job->await_all();
+  for (const auto& job : all) job->trigger(how);
+  check_all_dead_in_time(all, [](const auto& job) -> TrackedJob& { return *job; });
+  for (const auto& job : all) job->check_exit(ending);
 }
 
-enum class User { ours, nobody };
-enum class Herd {
-  shapes,    ///< six ways to leave a job, and a storm
-  bouncers,  ///< each leaves the session, starts the next and ends
+enum class User { current, nobody };
+enum class ForkWorkload {
+  shapes,    ///< six kinds of child process, and a fork storm
+  bouncers,  ///< each process leaves the session, forks its successor and exits
 };
 
-/// Both herds and both users where all is tested, else these. Who is not root has no choice.
-void check_end(End how, const std::string& ending, Herd herd, User user) {
+/// Tests this workload and user, or all combinations with RR_WHOLE. Only root can switch users.
+void check_workload_killed(KillCause how, const std::string& ending, ForkWorkload workload,
+                           User user) {
   const bool all = whole_or(true, false);
   const bool is_root = ::geteuid() == 0;
-  std::vector<std::vector<Brood>> herds;
-  if (all || herd == Herd::shapes) {
-    herds.push_back({{kSixShapes, kSixShapes.size() + 1}, {{"storm"}, 64}});
+  std::vector<std::vector<SpawnSpec>> workloads;
+  if (all || workload == ForkWorkload::shapes) {
+    workloads.push_back({{kSixShapes, kSixShapes.size() + 1}, {{"storm"}, 64}});
   }
-  if (all || herd == Herd::bouncers) herds.push_back({{{"bouncers"}, 64}});
-  for (const std::vector<Brood>& broods : herds) {
-    if (!is_root || all || user == User::ours) check_herd(nullptr, broods, how, ending);
-    if (!is_root || (!all && user == User::ours)) continue;
+  if (all || workload == ForkWorkload::bouncers) workloads.push_back({{{"bouncers"}, 64}});
+  for (const std::vector<SpawnSpec>& specs : workloads) {
+    if (!is_root || all || user == User::current) check_jobs_killed(nullptr, specs, how, ending);
+    if (!is_root || (!all && user == User::current)) continue;
     const Unprivileged nobody;
-    check_herd(&nobody, broods, how, ending);
+    check_jobs_killed(&nobody, specs, how, ending);
   }
 }
 
-TEST_CASE("storms are dead before the lease of a hung server can end") {
-  check_end(End::server_hangs, exit_with(122), Herd::bouncers, User::nobody);
+TEST_CASE("fork storms are killed before the lease on a hung server expires") {
+  check_workload_killed(KillCause::server_hangs, exit_with(122), ForkWorkload::bouncers,
+                        User::nobody);
 }
-TEST_CASE("storms are dead before the lease of a deleted key would have ended") {
-  check_end(End::key_deleted, exit_with(122), Herd::shapes, User::nobody);
+TEST_CASE("fork storms are killed before the lease of a deleted key would have expired") {
+  check_workload_killed(KillCause::key_deleted, exit_with(122), ForkWorkload::shapes, User::nobody);
 }
-TEST_CASE("storms are dead before --max-run gives the lock away") {
-  check_end(End::max_run, exit_with(124), Herd::bouncers, User::ours);
+TEST_CASE("fork storms are killed before --max-run releases the lock") {
+  check_workload_killed(KillCause::max_run, exit_with(124), ForkWorkload::bouncers, User::current);
 }
-TEST_CASE("storms do not outlive a killed runner into the next run") {
-  check_end(End::runner_killed, killed_by(SIGKILL), Herd::shapes, User::ours);
+TEST_CASE("fork storms are killed before the next run starts if the runner is killed") {
+  check_workload_killed(KillCause::runner_killed, killed_by(SIGKILL), ForkWorkload::shapes,
+                        User::current);
 }
-TEST_CASE("storms do not outlive a killed guard into the next run") {
-  check_end(End::guard_killed, exit_with(122), Herd::shapes, User::nobody);
+TEST_CASE("fork storms are killed before the next run starts if the guard is killed") {
+  check_workload_killed(KillCause::guard_killed, exit_with(122), ForkWorkload::shapes,
+                        User::nobody);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The example of a configuration file that is installed beside the program.
+// The example configuration file that is installed with the program.
 #include <doctest/doctest.h>
 
 #include <sstream>
@@ -12,14 +12,14 @@ TEST_SUITE_BEGIN("documents");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("the example of a configuration file sets nothing, and names options that there are") {
+TEST_CASE("the example configuration is fully commented out and names only existing options") {
   const std::string help = redlock({"--help"}).run().out;
   std::istringstream file(read_file(std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.conf"));
   int settings = 0;
   for (std::string line; std::getline(file, line);) {
     if (line.empty()) continue;
     CHECK_MESSAGE(line.front() == '#', line);
-    // Words have a blank after the #, settings have not.
+    // Prose has a space after the #; commented-out settings do not.
     if (line.size() < 2 || line[1] == ' ') continue;
     ++settings;
     const std::string name = line.substr(1, line.find(" = ") - 1);

@@ -1,4 +1,4 @@
-// At most one COMMAND at a time, and nothing left when all are gone.
+// Mutual exclusion: at most one COMMAND runs at a time, and no lock remains afterwards.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -11,21 +11,22 @@ TEST_SUITE_BEGIN("exclusion");
 namespace redlock::test {
 namespace {
 
-/// Starts rivals for one lock, lets the winner work until all others have given up, and checks that
-/// exactly one ran and the others ended with `conflict`.
-void check_rivals(const std::vector<std::string>& options, milliseconds apart, int conflict) {
-  constexpr std::size_t kRivals = 12;
+/// Starts contenders for one lock and keeps the winner running until all others have exited. Checks
+/// that exactly one ran and that the others exited with status `conflict`.
+void check_single_winner(const std::vector<std::string>& options, milliseconds interval,
+                         int conflict) {
+  constexpr std::size_t kContenders = 12;
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
   std::vector<Run> runs;
-  for (std::size_t i = 0; i < kRivals; ++i) {
+  for (std::size_t i = 0; i < kContenders; ++i) {
     const std::string name = std::to_string(i);
     runs.push_back(
         probe_job(server, options,
                   {"enter", log, name, "await", dir.file("go"), "leave", log, name, "exit", "11"})
             .start());
-    pace(apart);
+    pace(interval);
   }
   const auto running = [&runs] {
     return std::count_if(runs.begin(), runs.end(), [](Run& run) { return !run.ended(); });
@@ -48,23 +49,23 @@ void check_rivals(const std::vector<std::string>& options, milliseconds apart, i
   CHECK(server.pttl(kJobFence) == -1);
 }
 
-TEST_CASE("of 12 started together exactly one runs and the others exit 75") {
-  check_rivals({}, milliseconds(0), 75);
+TEST_CASE("exactly one of 12 simultaneous contenders runs and the others exit 75") {
+  check_single_winner({}, milliseconds(0), 75);
 }
 
-TEST_CASE("of 12 started 100 ms apart exactly one runs and the others exit 75") {
-  check_rivals({"-n"}, milliseconds(100), 75);
+TEST_CASE("exactly one of 12 contenders started 100 ms apart runs and the others exit 75") {
+  check_single_winner({"-n"}, milliseconds(100), 75);
 }
 
-TEST_CASE("-E 0 is the status of the rivals that did not get the lock") {
-  check_rivals({"-E", "0"}, milliseconds(0), 0);
+TEST_CASE("with -E 0, contenders that do not acquire the lock exit 0") {
+  check_single_winner({"-E", "0"}, milliseconds(0), 0);
 }
 
-TEST_CASE("-E 42 is the status of the rivals that did not get the lock") {
-  check_rivals({"--conflict-exit-code", "42"}, milliseconds(0), 42);
+TEST_CASE("with --conflict-exit-code 42, contenders that do not acquire the lock exit 42") {
+  check_single_winner({"--conflict-exit-code", "42"}, milliseconds(0), 42);
 }
 
-TEST_CASE("12 that wait all run, one after the other") {
+TEST_CASE("12 waiters all run without overlap") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -81,7 +82,7 @@ TEST_CASE("12 that wait all run, one after the other") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a job four times longer than its lease keeps the lock throughout") {
+TEST_CASE("a job that runs for four times the TTL holds the lock throughout") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -107,7 +108,7 @@ TEST_CASE("a job four times longer than its lease keeps the lock throughout") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a lock without a server-side holder is free again after a crash of everything") {
+TEST_CASE("a lock expires after all of its holder's processes are killed") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -115,7 +116,7 @@ TEST_CASE("a lock without a server-side holder is free again after a crash of ev
     const Run crashed =
         probe_job(server, {"--ttl", "1s"}, {"enter", log, "a", "beat-forever", log, "a"}).start();
     REQUIRE(wait_until([&log] { return count(read_log(log), "beat", "a") > 0; }));
-  }  // kill -9 of all processes in one go
+  }  // kills all processes of the run at once
   CHECK(server.exists(kJobKey));
   CHECK_ENDING(probe_job(server, {"-w", "30s"}, {"enter", log, "b"}).run(), exit_with(0));
   CHECK(overlap(read_log(log)) == "");
@@ -131,7 +132,7 @@ TEST_CASE("jobs with different names do not exclude each other") {
   CHECK_ENDING(first.wait(), exit_with(0));
 }
 
-TEST_CASE("the same name in another database is another lock") {
+TEST_CASE("the same name in a different database is a different lock") {
   RedisServer server;
   const TempDir dir;
   Run first = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
@@ -142,7 +143,7 @@ TEST_CASE("the same name in another database is another lock") {
   CHECK_ENDING(first.wait(), exit_with(0));
 }
 
-TEST_CASE("a key that another program set with an expiry is respected and left alone") {
+TEST_CASE("an expiring key set by another program counts as held and is not modified") {
   RedisServer server;
   server.set_px("job", "0123456789abcdef", 60'000);
   CHECK_ENDING(redlock(server, {"--prefix", "", "job", "true"}).run(), exit_with(75));

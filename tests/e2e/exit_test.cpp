@@ -1,4 +1,4 @@
-// The exit status says what became of COMMAND, exactly.
+// Propagation of COMMAND's exit status or terminating signal.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -11,13 +11,13 @@ TEST_SUITE_BEGIN("exit");
 namespace redlock::test {
 namespace {
 
-/// Runs `sh -c SCRIPT` under a lock of its own, several at a time, for every script.
+/// Runs each script with `sh -c` under its own lock, in batches, and checks the expected exit.
 void check_scripts(const std::vector<std::pair<std::string, std::string>>& expectations) {
-  constexpr std::size_t kAtOnce = 4;
+  constexpr std::size_t kBatchSize = 4;
   RedisServer server;
-  for (std::size_t first = 0; first < expectations.size(); first += kAtOnce) {
+  for (std::size_t first = 0; first < expectations.size(); first += kBatchSize) {
     std::vector<Run> runs;
-    const std::size_t end = std::min(first + kAtOnce, expectations.size());
+    const std::size_t end = std::min(first + kBatchSize, expectations.size());
     for (std::size_t i = first; i < end; ++i) {
       runs.push_back(
           redlock(server, {"job-" + std::to_string(i), "sh", "-c", expectations[i].first}).start());
@@ -33,7 +33,7 @@ void check_scripts(const std::vector<std::pair<std::string, std::string>>& expec
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("the exit status is passed on, whatever it would mean if it were ours") {
+TEST_CASE("COMMAND's exit status is propagated, including values that redlock-run also uses") {
   std::vector<std::pair<std::string, std::string>> expectations;
   for (const int code : {0, 1, 2, 64, 69, 75, 77, 78, 122, 123, 124, 126, 127, 128, 143, 255}) {
     expectations.emplace_back("exit " + std::to_string(code), exit_with(code));
@@ -41,7 +41,7 @@ TEST_CASE("the exit status is passed on, whatever it would mean if it were ours"
   check_scripts(expectations);
 }
 
-TEST_CASE("every deadly signal of COMMAND is the one we die of, without a core file of ours") {
+TEST_CASE("every signal that terminates COMMAND is re-raised without a core dump") {
   std::vector<std::pair<std::string, std::string>> expectations;
   for (int number = 1; number <= SIGRTMAX; ++number) {
     switch (number) {
@@ -53,7 +53,7 @@ TEST_CASE("every deadly signal of COMMAND is the one we die of, without a core f
       case SIGTSTP:
       case SIGTTIN:
       case SIGTTOU:
-      case 32:  // the C library keeps these two for itself
+      case 32:  // reserved by the C library
       case 33:
         continue;
       default:
@@ -76,7 +76,7 @@ TEST_CASE("re-raising a signal that dumps core leaves no core file") {
   CHECK(std::filesystem::is_empty(dir.path()));
 }
 
-TEST_CASE("a shell sees 128 + N when COMMAND died of signal N") {
+TEST_CASE("a shell reports 128 + N if COMMAND is terminated by signal N") {
   RedisServer server;
   const Ending ending = Launch({"sh", "-c", "\"$@\"; echo $?", "sh", binary(), "-r", server.url(),
                                 "job", "sh", "-c", "kill -TERM $$"})
@@ -84,7 +84,7 @@ TEST_CASE("a shell sees 128 + N when COMMAND died of signal N") {
   CHECK(ending.out == "143\n");
 }
 
-/// COMMAND cannot be started: the status, a line that names it, and the lock free at once.
+/// Checks that a failed start exits with `code`, names `command` and releases the lock.
 void check_not_started(const std::string& command, int code) {
   CAPTURE(command);
   RedisServer server;
@@ -96,38 +96,38 @@ void check_not_started(const std::string& command, int code) {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a missing command is 127 and frees the lock at once") {
+TEST_CASE("a missing command exits 127 and releases the lock immediately") {
   check_not_started("no-such-command-anywhere", 127);
   check_not_started("/no/such/path", 127);
 }
 
-TEST_CASE("a command that may not be executed is 126 and frees the lock at once") {
+TEST_CASE("a non-executable command exits 126 and releases the lock immediately") {
   const TempDir dir;
   check_not_started(dir.write("script", "#!/bin/sh\n", 0644), 126);
   check_not_started(dir.path(), 126);
   check_not_started(dir.write("file", "", 0644) + "/below", 126);
 }
 
-TEST_CASE("with a wait, a path that cannot be executed is told before a server is asked") {
+TEST_CASE("with -w, a non-executable path is reported before any server request") {
   const TempDir dir;
   RedisServer server;
   server.reset_counters();
-  const auto told = [&](const std::string& command, int code) {
+  const auto check_rejected = [&](const std::string& command, int code) {
     CAPTURE(command);
     const Ending ending = redlock(server, {"-w", "inf", "job", command}).run();
     CHECK(ending.how == exit_with(code));
     CHECK(contains(ending.err, "cannot run '" + command + "'"));
     CHECK(server.script_calls() == 0);
   };
-  told("/no/such/path", 127);
-  told("./no-such-file", 127);
-  told(dir.write("script", "#!/bin/sh\n", 0644), 126);
-  // What is looked up in PATH is left to exec, once the lock is ours.
+  check_rejected("/no/such/path", 127);
+  check_rejected("./no-such-file", 127);
+  check_rejected(dir.write("script", "#!/bin/sh\n", 0644), 126);
+  // The PATH search is left to exec, after the lock is acquired.
   CHECK_ENDING(redlock(server, {"-w", "inf", "job", "no-such-command"}).run(), exit_with(127));
   CHECK(server.script_calls() > 0);
 }
 
-TEST_CASE("a script whose interpreter is missing is 127 and says that it is the interpreter") {
+TEST_CASE("a script with a missing interpreter exits 127, and the error names that cause") {
   const TempDir dir;
   const std::string script = dir.write("script", "#!/no/such/interpreter\n", 0755);
   check_not_started(script, 127);
@@ -135,13 +135,13 @@ TEST_CASE("a script whose interpreter is missing is 127 and says that it is the 
   CHECK(contains(redlock(server, {"job", script}).run().err, "interpreter"));
 }
 
-TEST_CASE("a symbolic link that leads to itself is 126") {
+TEST_CASE("a symbolic link loop exits 126") {
   const TempDir dir;
   std::filesystem::create_symlink(dir.file("loop"), dir.file("loop"));
   check_not_started(dir.file("loop"), 126);
 }
 
-TEST_CASE("a script without an interpreter line runs in the shell, as execvp has it") {
+TEST_CASE("a script without a shebang line runs in the shell, as with execvp") {
   const TempDir dir;
   RedisServer server;
   CHECK_ENDING(redlock(server, {"job", dir.write("script", "exit 11\n", 0755)}).run(),
@@ -155,7 +155,7 @@ TEST_CASE("a relative path is resolved from the caller's directory") {
   CHECK_ENDING(redlock(server, {"job", "./script"}).cwd(dir.path()).run(), exit_with(11));
 }
 
-TEST_CASE("orphans that end around COMMAND's end never take its status") {
+TEST_CASE("orphans that exit concurrently with COMMAND do not affect the exit status") {
   RedisServer server;
   for (int round = 0; round < 20; ++round) {
     const std::string code = std::to_string(round + 10);

@@ -1,4 +1,4 @@
-// Whatever happens to our own processes, the job's whole tree is dead before another may start.
+// If the runner or the guard fails, the job's process tree is killed before another job can start.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -12,9 +12,8 @@ TEST_SUITE_BEGIN("fence");
 namespace redlock::test {
 namespace {
 
-/// Six ways in which a process escapes somebody, and how many processes they and the main one are.
-/// A holder whose job has processes of every shape, and a rival that waits for the lock.
-struct Duel {
+/// A holder whose job has six kinds of child process, and a contender that waits for the lock.
+struct HandoffFixture {
   RedisServer server;
   TempDir dir;
   std::string log = dir.file("log");
@@ -36,7 +35,7 @@ struct Duel {
     return run;
   }
 
-  Run start_rival() {
+  Run start_contender() {
     Run run =
         probe_job(server, {"--ttl", "10s", "-w", "30s"},
                   {"enter", log, "second", "beat-until", log, "second", go, "leave", log, "second"})
@@ -46,8 +45,8 @@ struct Duel {
     return run;
   }
 
-  /// Waits until the rival's COMMAND runs; then nobody of the first job may be left.
-  void check_handed_over() {
+  /// Waits for the contender's COMMAND to start; no process of the first job may remain by then.
+  void check_handoff() {
     REQUIRE(wait_until([this] { return entered(read_log(log), "second") >= 0; }));
     for (const pid_t pid : pids_of(read_log(log), "first")) {
       CAPTURE(pid);
@@ -55,49 +54,49 @@ struct Duel {
     }
   }
 
-  void finish(Run& rival) {
+  void finish(Run& contender) {
     touch(go);
-    CHECK_ENDING(rival.wait(), exit_with(0));
+    CHECK_ENDING(contender.wait(), exit_with(0));
     CHECK(overlap(read_log(log)) == "");
     CHECK(only_records_left(server));
   }
 };
 
 TEST_CASE("kill -9 of the runner kills the whole tree before the lock is free") {
-  Duel duel;
-  Run holder = duel.start_holder(duel.holder());
-  Run rival = duel.start_rival();
+  HandoffFixture fixture;
+  Run holder = fixture.start_holder(fixture.holder());
+  Run contender = fixture.start_contender();
   holder.signal(SIGKILL);
-  duel.check_handed_over();
+  fixture.check_handoff();
   CHECK_ENDING(holder.wait(), killed_by(SIGKILL));
-  duel.finish(rival);
+  fixture.finish(contender);
 }
 
-TEST_CASE("kill -9 of the guard kills the whole tree, then frees the lock, and exits 122") {
-  Duel duel;
-  Run holder = duel.start_holder(duel.holder());
-  Run rival = duel.start_rival();
+TEST_CASE("kill -9 of the guard kills the whole tree, then releases the lock and exits 122") {
+  HandoffFixture fixture;
+  Run holder = fixture.start_holder(fixture.holder());
+  Run contender = fixture.start_contender();
   ::kill(holder.guard(), SIGKILL);
-  duel.check_handed_over();
+  fixture.check_handoff();
   CHECK_ENDING(holder.wait(), exit_with(122));
   CHECK(holder.err() != "");
-  duel.finish(rival);
+  fixture.finish(contender);
 }
 
-TEST_CASE("a runner stopped past its lease has its tree killed in time and does not take back") {
-  Duel duel;
-  Run holder = duel.start_holder(duel.holder());
-  Run rival = duel.start_rival();
+TEST_CASE("if the runner is stopped past its lease, the job is killed and the lock not retaken") {
+  HandoffFixture fixture;
+  Run holder = fixture.start_holder(fixture.holder());
+  Run contender = fixture.start_contender();
   holder.signal(SIGSTOP);
-  duel.check_handed_over();
-  const auto rivals_token = duel.server.get(kJobKey);
+  fixture.check_handoff();
+  const auto contender_token = fixture.server.get(kJobKey);
   holder.signal(SIGCONT);
   CHECK_ENDING(holder.wait(), exit_with(122));
-  CHECK(duel.server.get(kJobKey) == rivals_token);
-  duel.finish(rival);
+  CHECK(fixture.server.get(kJobKey) == contender_token);
+  fixture.finish(contender);
 }
 
-TEST_CASE("a runner stopped for less than the time to the stop line costs the job nothing") {
+TEST_CASE("a runner that resumes before the stop deadline does not affect the job") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {"--ttl", "4s"},
@@ -105,46 +104,46 @@ TEST_CASE("a runner stopped for less than the time to the stop line costs the jo
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   run.signal(SIGSTOP);
-  pace(milliseconds(800));  // the stop line is at least 1.4 s away at any time
+  pace(milliseconds(800));  // the stop deadline is always at least 1.4 s away
   run.signal(SIGCONT);
-  // It renews at once or at its next turn: the lease is longer again than it can be without.
+  // A remaining TTL this high proves that the runner has renewed since it resumed.
   CHECK(wait_until([&server] { return server.pttl(kJobKey) > 3'300; }));
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(11));
 }
 
-TEST_CASE("kill -9 of the runner also reaches a COMMAND that ignores TERM and has no children") {
-  Duel duel;
-  Run holder =
-      probe_job(duel.server, {"--ttl", "2s", "-k", "200ms"},
-                {"ignore", "15", "enter", duel.log, "first", "beat-forever", duel.log, "first"})
-          .start();
-  REQUIRE(wait_until([&duel] { return count(read_log(duel.log), "beat", "first") > 0; }));
-  Run rival = duel.start_rival();
+TEST_CASE("kill -9 of the runner kills a COMMAND that ignores TERM and has no children") {
+  HandoffFixture fixture;
+  Run holder = probe_job(fixture.server, {"--ttl", "2s", "-k", "200ms"},
+                         {"ignore", "15", "enter", fixture.log, "first", "beat-forever",
+                          fixture.log, "first"})
+                   .start();
+  REQUIRE(wait_until([&fixture] { return count(read_log(fixture.log), "beat", "first") > 0; }));
+  Run contender = fixture.start_contender();
   holder.signal(SIGKILL);
-  duel.check_handed_over();
-  duel.finish(rival);
+  fixture.check_handoff();
+  fixture.finish(contender);
 }
 
-TEST_CASE("after kill -9 of the runner the job gets TERM, and KILL only after the grace") {
-  Duel duel;
-  const std::string signals = duel.dir.file("signals");
-  Run holder = probe_job(duel.server, {"--ttl", "10s", "-k", "1s"},
-                         {"count", signals, "15", "enter", duel.log, "first", "beat-forever",
-                          duel.log, "first"})
+TEST_CASE("after kill -9 of the runner the job receives TERM, then KILL after the grace period") {
+  HandoffFixture fixture;
+  const std::string signals = fixture.dir.file("signals");
+  Run holder = probe_job(fixture.server, {"--ttl", "10s", "-k", "1s"},
+                         {"count", signals, "15", "enter", fixture.log, "first", "beat-forever",
+                          fixture.log, "first"})
                    .start();
-  REQUIRE(wait_until([&duel] { return count(read_log(duel.log), "beat", "first") > 0; }));
+  REQUIRE(wait_until([&fixture] { return count(read_log(fixture.log), "beat", "first") > 0; }));
   const pid_t job = holder.command();
   const std::int64_t killed = boottime_ns();
   holder.signal(SIGKILL);
   CHECK(wait_until([job] { return !is_running(job); }));
   CHECK(read_file(signals) == "15\n");
-  CHECK(last_sign_of_life(read_log(duel.log), "first") > killed + 500'000'000);
-  CHECK(last_sign_of_life(read_log(duel.log), "first") < killed + 5'000'000'000);
+  CHECK(last_sign_of_life(read_log(fixture.log), "first") > killed + 500'000'000);
+  CHECK(last_sign_of_life(read_log(fixture.log), "first") < killed + 5'000'000'000);
 }
 
-TEST_CASE("a COMMAND whose exec is over only after the lease does nothing any more") {
-  // With nobody but the guard left, which waits for the exec.
+TEST_CASE("COMMAND does not run if its exec would complete after the lease expires") {
+  // Only the guard remains active, and it is blocked waiting for the exec.
   for (const int signal : {SIGKILL, SIGSTOP}) {
     CAPTURE(signal);
     RedisServer server;
@@ -165,44 +164,45 @@ TEST_CASE("a COMMAND whose exec is over only after the lease does nothing any mo
   }
 }
 
-TEST_CASE("a lost lease gives TERM even to processes in other sessions before it kills them") {
-  Duel duel;
-  Run holder = duel.start_holder(duel.holder({"--ttl", "6s"}));
-  duel.server.del(kJobKey);
+TEST_CASE("a lost lease sends TERM before KILL, including to processes in other sessions") {
+  HandoffFixture fixture;
+  Run holder = fixture.start_holder(fixture.holder({"--ttl", "6s"}));
+  fixture.server.del(kJobKey);
   CHECK_ENDING(holder.wait(), exit_with(122));
-  CHECK(count(read_log(duel.log), "term", "first") == 1);
-  for (const pid_t pid : pids_of(read_log(duel.log), "first")) CHECK(!is_running(pid));
+  CHECK(count(read_log(fixture.log), "term", "first") == 1);
+  for (const pid_t pid : pids_of(read_log(fixture.log), "first")) CHECK(!is_running(pid));
 }
 
-TEST_CASE("a COMMAND that obeys TERM does not save its deaf descendants from the KILL") {
-  Duel duel;
-  Run holder = probe_job(duel.server, {"--ttl", "2s"},
-                         {"enter", duel.log, "first", "spawn", "session", duel.log, "first",
-                          "spawn", "daemon", duel.log, "first", "beat-forever", duel.log, "first"})
-                   .start();
-  REQUIRE(wait_until([&duel] { return pids_of(read_log(duel.log), "first").size() == 3; }));
-  Run rival = duel.start_rival();
-  duel.server.pause();
+TEST_CASE("descendants that ignore TERM are killed even if COMMAND exits on TERM") {
+  HandoffFixture fixture;
+  Run holder =
+      probe_job(fixture.server, {"--ttl", "2s"},
+                {"enter", fixture.log, "first", "spawn", "session", fixture.log, "first", "spawn",
+                 "daemon", fixture.log, "first", "beat-forever", fixture.log, "first"})
+          .start();
+  REQUIRE(wait_until([&fixture] { return pids_of(read_log(fixture.log), "first").size() == 3; }));
+  Run contender = fixture.start_contender();
+  fixture.server.pause();
   const std::int64_t paused = boottime_ns();
-  const auto tree = pids_of(read_log(duel.log), "first");
+  const auto tree = pids_of(read_log(fixture.log), "first");
   for (const pid_t pid : tree) CHECK(wait_until([pid] { return !is_running(pid); }));
-  CHECK(last_sign_of_life(read_log(duel.log), "first") < paused + 2'000'000'000);
-  duel.server.resume();
+  CHECK(last_sign_of_life(read_log(fixture.log), "first") < paused + 2'000'000'000);
+  fixture.server.resume();
   CHECK_ENDING(holder.wait(), exit_with(122));
-  duel.check_handed_over();
-  duel.finish(rival);
+  fixture.check_handoff();
+  fixture.finish(contender);
 }
 
-TEST_CASE("timeout -s KILL around us leaves no process of the job") {
-  Duel duel;
-  Launch wrapped({"timeout", "-s", "KILL", "2", binary(), "-r", duel.server.url(), "--ttl", "2s",
+TEST_CASE("no job process survives when timeout -s KILL kills redlock-run") {
+  HandoffFixture fixture;
+  Launch wrapped({"timeout", "-s", "KILL", "2", binary(), "-r", fixture.server.url(), "--ttl", "2s",
                   "job", probe()});
-  wrapped.args({"enter", duel.log, "first", "spawn", "deaf", duel.log, "first", "spawn", "daemon",
-                duel.log, "first", "beat-forever", duel.log, "first"});
+  wrapped.args({"enter", fixture.log, "first", "spawn", "deaf", fixture.log, "first", "spawn",
+                "daemon", fixture.log, "first", "beat-forever", fixture.log, "first"});
   Run run = wrapped.start();
-  REQUIRE(wait_until([&duel] { return pids_of(read_log(duel.log), "first").size() == 3; }));
+  REQUIRE(wait_until([&fixture] { return pids_of(read_log(fixture.log), "first").size() == 3; }));
   run.wait();
-  for (const pid_t pid : pids_of(read_log(duel.log), "first")) {
+  for (const pid_t pid : pids_of(read_log(fixture.log), "first")) {
     CHECK(wait_until([pid] { return !is_running(pid); }));
   }
 }

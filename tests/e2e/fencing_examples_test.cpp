@@ -1,5 +1,5 @@
-// The fencing checks that the documents show, run as they are written there: a former holder's
-// write is refused. Without its condition each of them lets that write through.
+// Runs the manual's fencing examples verbatim. Each must reject a former holder's write, and must
+// accept that write once its fencing condition is removed.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("fencing examples");
 namespace redlock::test {
 namespace {
 
-/// The page as a reader has it before him.
+/// The rendered text of redlock-run-limits(7).
 std::string limits_page() {
   const Ending ending =
       Launch({"mandoc", "-T", "ascii", RR_SOURCE_DIR "/man/redlock-run-limits.7"}).run();
@@ -47,11 +47,11 @@ std::string replaced(std::string text, const std::string& what, const std::strin
   return text.replace(at, what.size(), by);
 }
 
-/// Programs in a directory of their own, which come before those of the system.
+/// A directory of example programs that comes first in PATH.
 class Examples {
  public:
   Examples() {
-    // They name no server, as at home, where it is the one of the host.
+    // The examples use the default local server; redirect them to the test server.
     add("redis-cli", "#!/bin/sh\nPATH=${PATH#*:} exec redis-cli -p " +
                          std::to_string(server_.port()) + " \"$@\"\n");
   }
@@ -59,16 +59,16 @@ class Examples {
   void add(const std::string& name, const std::string& script) const {
     dir_.write(name, script, 0755);
   }
-  Launch here(Launch launch) const {
+  Launch in_directory(Launch launch) const {
     return launch.cwd(dir_.path())
         .env("PATH", dir_.path() + ":/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin");
   }
   Ending shell(const std::string& command) const {
-    return here(Launch({"sh", "-c", command})).run();
+    return in_directory(Launch({"sh", "-c", command})).run();
   }
 
-  /// `write` N stores a number, `read` prints it. A holder writes 1 and 2 and loses its lock
-  /// without noticing, for it renews every 20 s. The next one writes 3, and then the first tries 4.
+  /// `write N` stores a number and `read` prints it. A holder writes 1 and 2, then loses the lock
+  /// undetected, as it renews only every 20 s. The next holder writes 3; the first then tries 4.
   Ending write_late(const std::string& write, const std::string& read) {
     const auto stored = [&] { return shell(read).out; };
     const std::string go = dir_.file("go");
@@ -84,19 +84,20 @@ class Examples {
     return former.wait();
   }
 
-  void check_refused(const std::string& write, const std::string& read, const std::string& words) {
+  void check_rejected(const std::string& write, const std::string& read,
+                      const std::string& message) {
     const Ending late = write_late(write, read);
     INFO("stderr: ", late.err);
     CHECK(late.how != exit_with(0));
     CHECK(late.how != exit_with(122));  // the status is that of the write
-    CHECK(contains(late.err, words));
+    CHECK(contains(late.err, message));
     CHECK(shell(read).out == "3\n");
     CHECK_ENDING(job({}, write + " 5").run(), exit_with(0));
     CHECK(shell(write + " 6").how != exit_with(0));  // without any lock
     CHECK(shell(read).out == "5\n");
   }
 
-  void check_let_through(const std::string& write, const std::string& read) {
+  void check_accepted(const std::string& write, const std::string& read) {
     CHECK_ENDING(write_late(write, read), exit_with(0));
     CHECK(shell(read).out == "4\n");
   }
@@ -104,14 +105,14 @@ class Examples {
  private:
   Launch job(std::vector<std::string> options, const std::string& command) const {
     options.insert(options.end(), {"job", "sh", "-c", command});
-    return here(redlock(server_, options));
+    return in_directory(redlock(server_, options));
   }
 
   RedisServer server_;
   TempDir dir_;
 };
 
-TEST_CASE("a database refuses a former holder, and would not without the trigger's condition") {
+TEST_CASE("the SQL example rejects a former holder because of the trigger's condition") {
   const std::string page = limits_page();
   const std::string tables = example(page, "sqlite3 report.db \"", "  CREATE TABLE total");
   const std::string job = example(page, "#!/bin/sh", "# set-total NUMBER, in a database");
@@ -122,35 +123,35 @@ TEST_CASE("a database refuses a former holder, and would not without the trigger
     const std::string text = checked ? tables : replaced(tables, "new.last < old.last", "0");
     CHECK_ENDING(examples.shell(text), exit_with(0));
     if (checked) {
-      examples.check_refused("set-total", read, "a later holder has written");
+      examples.check_rejected("set-total", read, "a later holder has written");
     } else {
-      examples.check_let_through("set-total", read);
+      examples.check_accepted("set-total", read);
     }
   }
 }
 
-TEST_CASE("Redis refuses a former holder, and would not without the script's condition") {
+TEST_CASE("the Redis example rejects a former holder because of the script's condition") {
   const std::string job = example(limits_page(), "#!/bin/sh", "# set-total NUMBER, in Redis");
   const std::string read = "redis-cli GET '{total}'";
   Examples examples;
   examples.add("set-total", job);
-  examples.check_refused("set-total", read, "set-total: a later holder has written");
+  examples.check_rejected("set-total", read, "set-total: a later holder has written");
   Examples unchecked;
   unchecked.add("set-total", replaced(job, "tonumber(ARGV[1]) < tonumber(last)", "false"));
-  unchecked.check_let_through("set-total", read);
+  unchecked.check_accepted("set-total", read);
 }
 
-TEST_CASE("the check for a file refuses a former holder, and would not without its condition") {
+TEST_CASE("the file example rejects a former holder because of its fencing condition") {
   const std::string put = example(limits_page(), "#!/bin/sh", "# put FILE: ");
   const std::string write = "#!/bin/sh\necho \"$1\" | put out\n";
   Examples examples;
   examples.add("put", put);
   examples.add("write", write);
-  examples.check_refused("write", "cat out", "put: out: too late");
+  examples.check_rejected("write", "cat out", "put: out: too late");
   Examples unchecked;
   unchecked.add("put", replaced(put, "[ \"$REDLOCK_FENCE\" -ge \"${last:-0}\" ]", "true"));
   unchecked.add("write", write);
-  unchecked.check_let_through("write", "cat out");
+  unchecked.check_accepted("write", "cat out");
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// What breaks the exclusion, and for how long: servers that lose the lock, or find one again. The
-// page on limits says this, and no more.
+// The effects of a server losing a lock or restoring a stale one, as redlock-run-limits(7) states.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -8,21 +7,20 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 
-TEST_SUITE_BEGIN("forgetting");
+TEST_SUITE_BEGIN("data loss");
 
 namespace redlock::test {
 namespace {
 
-/// A job that ignores SIGTERM, and a rival that waits from the server's restart on.
-struct Restarted {
+/// A job that ignores SIGTERM, and a contender that starts after the server has restarted.
+struct EmptyRestartScenario {
   RedisServer server;
   TempDir dir;
   std::string log = dir.file("log");
   std::int64_t restarted = 0;
 
-  /// The holder's job begins, the server restarts without its data, and both runs come to their
-  /// end.
-  explicit Restarted(const std::vector<std::string>& options) {
+  /// Starts the holder, restarts the server without its data and waits for both runs to exit.
+  explicit EmptyRestartScenario(const std::vector<std::string>& options) {
     Run holder = probe_job(server, options,
                            {"ignore", "15", "enter", log, "first", "beat-forever", log, "first"})
                      .start();
@@ -37,32 +35,30 @@ struct Restarted {
   }
 };
 
-TEST_CASE(
-    "one server that restarts empty lets another in at once; the first is dead a grace later") {
-  const Restarted done({"--ttl", "60s", "-k", "3s", "-w", "30s"});
-  const JobLog log = read_log(done.log);
+TEST_CASE("an empty restart of a single server allows an overlap of about the grace period") {
+  const EmptyRestartScenario scenario({"--ttl", "60s", "-k", "3s", "-w", "30s"});
+  const JobLog log = read_log(scenario.log);
   CHECK(overlap(log) != "");
   CHECK(last_sign_of_life(log, "first") > entered(log, "second"));
-  // The next renewal would be due 20 s after the last, but the connection broke.
-  CHECK(last_sign_of_life(log, "first") < done.restarted + 10'000'000'000);
+  // The broken connection reveals the loss long before the renewal that is due after 20 s.
+  CHECK(last_sign_of_life(log, "first") < scenario.restarted + 10'000'000'000);
   CHECK(fence_disorder(log) == "");
 }
 
-TEST_CASE("with --min-uptime of a ttl the other one comes in when the first is dead") {
-  const Restarted done({"--ttl", "2s", "--min-uptime", "2s", "-w", "30s"});
-  CHECK(overlap(read_log(done.log)) == "");
-  CHECK(fence_disorder(read_log(done.log)) == "");
+TEST_CASE("--min-uptime equal to the TTL prevents an overlap after an empty restart") {
+  const EmptyRestartScenario scenario({"--ttl", "2s", "--min-uptime", "2s", "-w", "30s"});
+  CHECK(overlap(read_log(scenario.log)) == "");
+  CHECK(fence_disorder(read_log(scenario.log)) == "");
 }
 
-TEST_CASE(
-    "a full server that evicts what expires evicts the lock, and one with noeviction does not") {
+TEST_CASE("a full server evicts the lock with volatile-lru but not with noeviction") {
   for (const std::string policy : {"volatile-lru", "noeviction"}) {
     CAPTURE(policy);
     RedisServer server({.arguments = {"--maxmemory", "8mb", "--maxmemory-policy", policy}});
     const TempDir dir;
     Run run = probe_job(server, {"--ttl", "60s"}, {"await", dir.file("go")}).start();
     REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
-    // Data without expiry, until no more is taken or there is more than fits.
+    // Write more non-expiring data than maxmemory allows.
     for (int i = 0; i < 100; ++i) {
       server.command({"SET", "data" + std::to_string(i), std::string(100'000, 'x')});
     }
@@ -73,8 +69,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE(
-    "a server that restarts from an old snapshot may bring back a lock until its ttl is over") {
+TEST_CASE("a restart from an old snapshot can restore a released lock until its TTL expires") {
   RedisServer server;
   const Ending first = redlock(server, {"--ttl", "5s", "job", "redis-cli", "-p",
                                         std::to_string(server.port()), "save"})

@@ -1,6 +1,6 @@
-// Process groups, sessions and pid namespaces that a job makes for itself, without a terminal, as
-// in a crontab: all of it is COMMAND's, is waited for, is told and ends with it. From reports about
-// other wrappers; each test names one.
+// Process groups, sessions and PID namespaces that a job uses without a terminal, as under cron.
+// Their processes belong to the job: they are waited for, signalled and killed with it. The cases
+// come from the cited bug reports against other process wrappers.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -17,7 +17,7 @@ namespace redlock::test {
 namespace {
 
 // util-linux#518: setsid(1) forks, and does not wait, when it is started as the leader of a group.
-TEST_CASE("`setsid COMMAND` runs to its end under the lock") {
+TEST_CASE("`setsid COMMAND` runs to completion under the lock") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -32,7 +32,7 @@ TEST_CASE("`setsid COMMAND` runs to its end under the lock") {
 }
 
 // Supervisor#1158, bazel#14298: timeout(1) gives its command a group of its own.
-TEST_CASE("TERM reaches what runs in another process group of the job") {
+TEST_CASE("TERM is forwarded to the job's other process groups") {
   RedisServer server;
   const TempDir dir;
   const std::string script =
@@ -47,7 +47,7 @@ TEST_CASE("TERM reaches what runs in another process group of the job") {
 }
 
 // pm2#1036, tini#229: KILL without a TERM before it.
-TEST_CASE("whoever is to be killed is told before, even after it has left the session") {
+TEST_CASE("a process receives TERM before KILL even if it has left the session") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -58,7 +58,7 @@ TEST_CASE("whoever is to be killed is told before, even after it has left the se
   SUBCASE("--max-run") {
     CHECK_ENDING(start({"--max-run", "1s", "-k", "500ms"}).wait(), exit_with(124));
   }
-  SUBCASE("TERM to us, with -k") {
+  SUBCASE("TERM sent to the runner, with -k") {
     Run run = start({"-k", "500ms"});
     REQUIRE(wait_until([&log] { return pids_of(read_log(log), "a").size() == 1; }));
     run.signal(SIGTERM);
@@ -68,8 +68,8 @@ TEST_CASE("whoever is to be killed is told before, even after it has left the se
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
-// htop#676: with hidepid, /proc does not show processes that one may not look into.
-TEST_CASE("leftovers that /proc hides from us are waited for") {
+// htop#676: with hidepid, /proc omits processes that the user may not inspect.
+TEST_CASE("leftover processes hidden by hidepid are waited for") {
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");
@@ -84,7 +84,7 @@ TEST_CASE("leftovers that /proc hides from us are waited for") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a leftover that hands over to a child of its own again and again is waited for") {
+TEST_CASE("a leftover process that repeatedly forks and exits is waited for") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -97,8 +97,8 @@ TEST_CASE("a leftover that hands over to a child of its own again and again is w
   }
 }
 
-// Orphans of a pid namespace go to its init, not to us.
-TEST_CASE("what a job starts in a pid namespace of somebody else dies with it") {
+// Orphans in a PID namespace are reparented to its init, not to the guard.
+TEST_CASE("processes that a job starts in an unrelated PID namespace are killed with the job") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");

@@ -1,4 +1,4 @@
-// The harness for several servers: logs that must be called broken, restarts, proxies, partitions.
+// Self-tests of the multi-server harness: fencing checker, restarts, proxies and partitions.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -9,41 +9,41 @@
 #include "support/proxy.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("harness of quorums");
+TEST_SUITE_BEGIN("quorum harness");
 
 namespace redlock::test {
 namespace {
 
-JobLog entering_with(std::int64_t first, std::int64_t second) {
+JobLog log_with_fencing_tokens(std::int64_t first, std::int64_t second) {
   return {{"enter", "a", 1, 100, first},
           {"beat", "a", 1, 150, 0},
           {"enter", "b", 2, 200, second},
           {"leave", "b", 2, 300, 0}};
 }
 
-TEST_CASE("the fence checker is content with numbers that grow, whatever the order of the lines") {
+TEST_CASE("the fencing checker accepts increasing tokens in any order of log lines") {
   CHECK(fence_disorder({}).empty());
-  CHECK(fence_disorder(entering_with(5, 6)).empty());
-  JobLog log = entering_with(5, 6);
+  CHECK(fence_disorder(log_with_fencing_tokens(5, 6)).empty());
+  JobLog log = log_with_fencing_tokens(5, 6);
   std::swap(log[0], log[2]);
   CHECK(fence_disorder(log).empty());
 }
 
-TEST_CASE("the fence checker finds a number that repeats, shrinks or is missing") {
-  CHECK(!fence_disorder(entering_with(5, 5)).empty());
-  CHECK(!fence_disorder(entering_with(6, 5)).empty());
-  CHECK(!fence_disorder(entering_with(5, 0)).empty());
-  CHECK(!fence_disorder(entering_with(0, 5)).empty());
+TEST_CASE("the fencing checker detects a repeated, decreasing or missing token") {
+  CHECK(!fence_disorder(log_with_fencing_tokens(5, 5)).empty());
+  CHECK(!fence_disorder(log_with_fencing_tokens(6, 5)).empty());
+  CHECK(!fence_disorder(log_with_fencing_tokens(5, 0)).empty());
+  CHECK(!fence_disorder(log_with_fencing_tokens(0, 5)).empty());
 }
 
-TEST_CASE("the fence checker compares neighbours in time, not lines") {
-  JobLog log = entering_with(5, 6);
+TEST_CASE("the fencing checker orders entries by timestamp, not by position") {
+  JobLog log = log_with_fencing_tokens(5, 6);
   std::swap(log[0].fence, log[2].fence);
   std::swap(log[0], log[2]);
   CHECK(!fence_disorder(log).empty());
 }
 
-TEST_CASE("a job's enter carries the fencing number of its environment") {
+TEST_CASE("the probe's enter action logs the fencing token from its environment") {
   const TempDir dir;
   const std::string log = dir.file("log");
   CHECK_ENDING(
@@ -56,7 +56,7 @@ TEST_CASE("a job's enter carries the fencing number of its environment") {
   CHECK(fence_disorder(read_log(log)) == "run b entered with 0 after run a with 77");
 }
 
-TEST_CASE("gathering waits for spawned processes that have come loose") {
+TEST_CASE("the probe's gather action waits for daemonized and orphaned processes") {
   const TempDir dir;
   const std::string log = dir.file("log");
   CHECK_ENDING(Launch({probe(), "children-live", "100", "spawn", "daemon", log, "a", "spawn",
@@ -67,7 +67,7 @@ TEST_CASE("gathering waits for spawned processes that have come loose") {
   CHECK(last_sign_of_life(read_log(log), "a") < last_sign_of_life(read_log(log), "b"));
 }
 
-TEST_CASE("a server that keeps its data has them after kill -9, unless it is to be empty") {
+TEST_CASE("a persistent test server keeps its data across kill -9 unless restarted empty") {
   RedisServer server({.keeps_data = true});
   server.set("k", "v");
   server.kill9();
@@ -78,7 +78,7 @@ TEST_CASE("a server that keeps its data has them after kill -9, unless it is to 
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a server listens where it is told, and on a socket") {
+TEST_CASE("a test server listens on the given addresses and on a Unix socket") {
   RedisServer server({.addresses = {"127.0.0.2", "127.0.0.3"}});
   CHECK(server.url() == "redis://127.0.0.2:" + std::to_string(server.port()));
   for (const std::string host : {"127.0.0.2", "127.0.0.3"}) {
@@ -89,7 +89,7 @@ TEST_CASE("a server listens where it is told, and on a socket") {
   CHECK(Launch({"redis-cli", "-s", path, "ping"}).run().out == "PONG\n");
 }
 
-TEST_CASE("a server leaves clients without an answer for the time asked for, and cuts others") {
+TEST_CASE("a test server can pause its clients for a given time and disconnect them") {
   RedisServer server;
   server.pause_clients(milliseconds(300));
   const Stopwatch watch;
@@ -102,12 +102,12 @@ TEST_CASE("a server leaves clients without an answer for the time asked for, and
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
 }
 
-/// What redis-cli gets for PING, when it waits for `seconds` at most.
+/// The output of `redis-cli ping` with a timeout of `seconds`.
 std::string ping(std::uint16_t port, const std::string& seconds = "20") {
   return Launch({"timeout", seconds, "redis-cli", "-p", std::to_string(port), "ping"}).run().out;
 }
 
-TEST_CASE("a proxy passes on, delays, and comes back from it") {
+TEST_CASE("a proxy forwards traffic before, during and after a configured delay") {
   RedisServer server;
   Proxy proxy(server.port());
   CHECK(ping(proxy.port()) == "PONG\n");
@@ -119,7 +119,7 @@ TEST_CASE("a proxy passes on, delays, and comes back from it") {
   CHECK(ping(proxy.port()) == "PONG\n");
 }
 
-TEST_CASE("a frozen proxy keeps a request for later, even of a client that has gone") {
+TEST_CASE("a frozen proxy delivers a request later, even if the client has disconnected") {
   RedisServer server;
   Proxy proxy(server.port());
   proxy.freeze();
@@ -130,7 +130,7 @@ TEST_CASE("a frozen proxy keeps a request for later, even of a client that has g
   CHECK(wait_until([&server] { return server.exists("k"); }));
 }
 
-TEST_CASE("a proxy that swallows executes nothing; one that drops replies executes") {
+TEST_CASE("a proxy can drop requests, or forward them and drop only the replies") {
   RedisServer server;
   Proxy proxy(server.port());
   const std::string port = std::to_string(proxy.port());
@@ -143,20 +143,20 @@ TEST_CASE("a proxy that swallows executes nothing; one that drops replies execut
   CHECK(server.keys() == std::vector<std::string>{"b"});
 }
 
-TEST_CASE("a proxy that refuses resets connections that stand and those to come") {
+TEST_CASE("a refusing proxy resets both established and new connections") {
   RedisServer server;
   Proxy proxy(server.port());
   const std::string port = std::to_string(proxy.port());
-  Run standing = Launch({"redis-cli", "-p", port, "blpop", "x", "0"}).start();
+  Run established = Launch({"redis-cli", "-p", port, "blpop", "x", "0"}).start();
   REQUIRE(wait_until([&server] { return server.info("clients", "blocked_clients") == "1"; }));
   proxy.refuse();
-  CHECK_ENDING(standing.wait(), exit_with(1));
+  CHECK_ENDING(established.wait(), exit_with(1));
   CHECK(ping(proxy.port()) == "");
   proxy.pass();
   CHECK(ping(proxy.port()) == "PONG\n");
 }
 
-TEST_CASE("a network cuts one host off one server, or only its replies, and heals") {
+TEST_CASE("a test network can partition one host from one server and then heal") {
   Network network;
   RedisServer server(
       {.port = 6379, .addresses = {Network::address(2)}, .under = network.among_servers()});
@@ -176,7 +176,7 @@ TEST_CASE("a network cuts one host off one server, or only its replies, and heal
   CHECK(server.keys() == std::vector<std::string>{"a", "c", "d"});
 }
 
-TEST_CASE("nothing of a network is left when it goes out of scope") {
+TEST_CASE("a test network leaves no processes when it goes out of scope") {
   std::vector<pid_t> machines;
   {
     const Network network;

@@ -1,4 +1,4 @@
-// The harness itself: a test that cannot fail would be worse than none.
+// Self-tests of the harness, which show that the tests built on it can fail.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <unistd.h>
@@ -20,25 +20,25 @@ JobLog two_runs(std::int64_t first_end, std::int64_t second_start) {
           {"leave", "b", 3, second_start + 100}};
 }
 
-TEST_CASE("the overlap checker is content with runs one after the other") {
+TEST_CASE("the overlap checker accepts sequential runs") {
   CHECK(overlap({}).empty());
   CHECK(overlap(two_runs(200, 201)).empty());
 }
 
-TEST_CASE("the overlap checker finds two runs alive at the same time") {
+TEST_CASE("the overlap checker detects concurrent runs") {
   CHECK(!overlap(two_runs(200, 200)).empty());
   CHECK(!overlap(two_runs(200, 150)).empty());
   CHECK(!overlap(two_runs(1'000, 150)).empty());  // the second inside the first
 }
 
-TEST_CASE("the overlap checker compares with the longest run, not with the neighbour") {
+TEST_CASE("the overlap checker compares with the longest earlier run, not just the adjacent one") {
   JobLog log = two_runs(1'000, 150);
   log.push_back({"enter", "c", 4, 900});
   std::erase_if(log, [](const Stamp& stamp) { return stamp.run == "b"; });
   CHECK(!overlap(log).empty());
 }
 
-TEST_CASE("two jobs without a lock are caught overlapping") {
+TEST_CASE("the overlap checker detects two jobs that run without a lock") {
   const TempDir dir;
   const std::string log = dir.file("log");
   std::vector<Run> runs;
@@ -52,8 +52,8 @@ TEST_CASE("two jobs without a lock are caught overlapping") {
   CHECK(!overlap(read_log(log)).empty());
 }
 
-TEST_CASE("the checker says when runs have an unprotected stand-in for the lock") {
-  // `timeout` locks nothing; if the checks of the other tests passed with it they would be empty.
+TEST_CASE("the overlap checker detects jobs under a wrapper that does not lock") {
+  // If `timeout` passed the overlap check, the other tests would be vacuous.
   const TempDir dir;
   const std::string log = dir.file("log");
   std::vector<Run> runs;
@@ -65,7 +65,7 @@ TEST_CASE("the checker says when runs have an unprotected stand-in for the lock"
   CHECK(!overlap(read_log(log)).empty());
 }
 
-TEST_CASE("an ending names exit statuses and signals apart") {
+TEST_CASE("a process result distinguishes exit statuses from signals") {
   CHECK(Launch({"sh", "-c", "exit 137"}).run().how == exit_with(137));
   CHECK(Launch({"sh", "-c", "kill -9 $$"}).run().how == killed_by(SIGKILL));
 }
@@ -77,7 +77,7 @@ TEST_CASE("output of any size is captured without a reader") {
   CHECK(ending.err.size() == 500'000);
 }
 
-TEST_CASE("a launched program finds exactly the conditions asked for") {
+TEST_CASE("a launched program starts with exactly the requested process state") {
   const TempDir dir;
   const std::string report = dir.file("report");
   const Pipe pipe;
@@ -118,36 +118,36 @@ TEST_CASE("a run that goes out of scope leaves nothing running") {
   for (const pid_t pid : pids) CHECK(!is_running(pid));
 }
 
-/// Runs test cases of shaky.cpp. How that ended, and which have run, in their order.
-std::string judgement(const std::string& test_case) {
+/// Runs a test case of RR_SHAKY. Returns its exit followed by the cases that ran, in order.
+std::string retry_outcome(const std::string& test_case) {
   const TempDir dir;
   const Ending ending =
       Launch({RR_SHAKY, "--test-case=" + test_case}).env("RR_SHAKY_LOG", dir.file("log")).run();
   return ending.how + ": " + read_file(dir.file("log"));
 }
 
-/// Whether a calm machine judges like this. Any other may run more of them again.
-bool judged_when_calm(const std::string& test_case, const std::string& expected) {
-  constexpr int kTries = 10;
-  for (int i = 0; i < kTries; ++i) {
-    if (judgement(test_case) == expected) return true;
+/// True if any of several attempts gives `expected`; a loaded machine may cause additional retries.
+bool has_outcome_when_idle(const std::string& test_case, const std::string& expected) {
+  constexpr int kMaxAttempts = 10;
+  for (int i = 0; i < kMaxAttempts; ++i) {
+    if (retry_outcome(test_case) == expected) return true;
   }
   return false;
 }
 
-TEST_CASE("a test that fails while the machine keeps it waiting runs again, others do not") {
-  CHECK(judgement("passes") == exit_with(0) + ": passes\n");
-  CHECK(judgement("fails whenever*") == exit_with(1) + ": always\nalways\nalways\n");
-  CHECK(judgement("fails once*") == exit_with(0) + ": once\nonce\n");
-  CHECK(judged_when_calm("fails on a calm machine", exit_with(1) + ": calm\n"));
-  CHECK(judged_when_calm("fails o*", exit_with(1) + ": calm\nonce\n"));
+TEST_CASE("a failed test is retried only if it was starved of CPU time") {
+  CHECK(retry_outcome("passes") == exit_with(0) + ": passes\n");
+  CHECK(retry_outcome("fails whenever*") == exit_with(1) + ": always\nalways\nalways\n");
+  CHECK(retry_outcome("fails once*") == exit_with(0) + ": once\nonce\n");
+  CHECK(has_outcome_when_idle("fails on a calm machine", exit_with(1) + ": calm\n"));
+  CHECK(has_outcome_when_idle("fails o*", exit_with(1) + ": calm\nonce\n"));
 }
 
-TEST_CASE("a test that crashes while its failure is printed ends") {
+TEST_CASE("a test that crashes while its failure is printed does not hang") {
   CHECK_ENDING(Launch({RR_SHAKY, "--test-case=crashes*"}).run(), killed_by(SIGABRT));
 }
 
-TEST_CASE("a traced call that its process did not survive is told from those that returned") {
+TEST_CASE("the strace parser distinguishes unfinished system calls from completed ones") {
   const TempDir dir;
   const std::string log = dir.write("log",
                                     "7 kill(9, SIGTERM <unfinished ...>\n"
@@ -163,14 +163,14 @@ TEST_CASE("a traced call that its process did not survive is told from those tha
   CHECK(calls[1].unfinished);
 }
 
-TEST_CASE("a zombie counts as dead") {
+TEST_CASE("a zombie does not count as running") {
   Run run = Launch({"true"}).start();
   CHECK(wait_until([&run] { return !is_running(run.pid()); }));
   CHECK(process_stat(run.pid())->state == 'Z');
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("a redis server answers, pauses, dies and comes back empty on its port") {
+TEST_CASE("a test server can be queried, paused, killed and restarted empty on the same port") {
   RedisServer server;
   server.set("k", "v");
   CHECK(server.get("k") == "v");
@@ -190,7 +190,7 @@ TEST_CASE("a redis server answers, pauses, dies and comes back empty on its port
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a redis server with a password lets nobody else in") {
+TEST_CASE("a test server with a password rejects unauthenticated clients") {
   RedisServer server({{}, "s3cret", 0});
   CHECK(server.keys().empty());
   CHECK(Launch({"redis-cli", "-p", std::to_string(server.port()), "get", "x"})

@@ -1,4 +1,4 @@
-// --history: what servers remember of runs, and what people, programs and monitors are told of it.
+// --history: how runs are recorded on the servers and reported as text, JSON and exit status.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -19,10 +19,10 @@ namespace redlock::test {
 namespace {
 
 using Json = nlohmann::json;
-using Words = std::vector<std::string>;
+using StringList = std::vector<std::string>;
 
 template <class Servers>
-Json history(const Servers& servers, const std::string& name, Words options = {}) {
+Json history(const Servers& servers, const std::string& name, StringList options = {}) {
   options.insert(options.end(), {"--json", "--history", name});
   const Ending ending = redlock(servers, options).run();
   CAPTURE(ending.out);
@@ -34,15 +34,16 @@ Json history(const Servers& servers, const std::string& name, Words options = {}
 
 /// `outcome` of each run, the latest first.
 template <class Servers>
-Words outcomes(const Servers& servers, const std::string& name, const Words& options = {}) {
-  Words all;
+StringList outcomes(const Servers& servers, const std::string& name,
+                    const StringList& options = {}) {
+  StringList all;
   const Json job = history(servers, name, options);
   for (const Json& run : job["runs"]) all.push_back(run["outcome"]);
   return all;
 }
 
-/// The host dies under its job.
-void lose_power(const Run& run) {
+/// Simulates a host crash.
+void simulate_host_crash(const Run& run) {
   const pid_t guard = run.guard();
   const pid_t command = run.command();
   run.signal(SIGKILL);
@@ -50,17 +51,17 @@ void lose_power(const Run& run) {
   ::kill(command, SIGKILL);
 }
 
-TEST_CASE("every end of a run is remembered as what it was") {
+TEST_CASE("the history records every kind of outcome") {
   RedisServer server;
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
   redlock(server, {"job", "sh", "-c", "kill -9 $$"}).run();
   redlock(server, {"job", "/no/such/command"}).run();
   redlock(server, {"--max-run", "50ms", "job", "sleep", "100"}).run();
-  Run robbed = redlock(server, {"--ttl", "1s", "job", "sleep", "100"}).start();
+  Run lost = redlock(server, {"--ttl", "1s", "job", "sleep", "100"}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   server.del(kJobKey);
-  CHECK_ENDING(robbed.wait(), exit_with(122));
+  CHECK_ENDING(lost.wait(), exit_with(122));
 
   const Json job = history(server, "job");
   CHECK(job["key"] == kJobKey);
@@ -88,7 +89,7 @@ TEST_CASE("every end of a run is remembered as what it was") {
   CHECK(contains(status.out, ": stopped: lock lost, or guard killed\n"));
 }
 
-TEST_CASE("a job that goes on without its lock tells how it ended, and that the lock was lost") {
+TEST_CASE("with --on-lost warn, the history records both the outcome and the lost lock") {
   RedisServer server;
   const TempDir dir;
   Run run =
@@ -103,7 +104,7 @@ TEST_CASE("a job that goes on without its lock tells how it ended, and that the 
   CHECK(last["lost_lock"] == true);
 }
 
-TEST_CASE("a host that dies leaves a run that is running until its lease ends, and then unknown") {
+TEST_CASE("after a host crash a run is listed as running until its lease expires, then unknown") {
   for (const std::size_t servers : {1U, 3U}) {
     CAPTURE(servers);
     Quorum quorum(servers);
@@ -111,24 +112,24 @@ TEST_CASE("a host that dies leaves a run that is running until its lease ends, a
     const Run run =
         probe_job(quorum, {"--ttl", "2s"}, {"touch", dir.file("in"), "await", "/never"}).start();
     REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-    CHECK(outcomes(quorum, "job") == Words{"running"});
-    lose_power(run);
+    CHECK(outcomes(quorum, "job") == StringList{"running"});
+    simulate_host_crash(run);
     REQUIRE(wait_until([&] { return quorum.count(kJobKey) == 0; }));
-    CHECK(outcomes(quorum, "job") == Words{"unknown"});
+    CHECK(outcomes(quorum, "job") == StringList{"unknown"});
     const Ending shown = redlock(quorum, {"--history", "job"}).run();
     CHECK_MESSAGE(contains(shown.out, "  -     no end known: host or network may have died\n"),
                   shown.out);
   }
 }
 
-TEST_CASE("only runs are remembered: not who was refused, gave up, or ran nothing") {
+TEST_CASE("the history omits attempts that did not acquire the lock") {
   Quorum quorum(3);
-  // Two of the three belong to somebody else: we get one, and give it back.
+  // Another holder has two of the three servers; the attempt acquires the third and releases it.
   quorum[1].set_px(kJobKey, "somebody", 60'000);
   quorum[2].set_px(kJobKey, "somebody", 60'000);
   CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(75));
   CHECK(outcomes(quorum, "job").empty());
-  // One that died after it had got the one.
+  // The entry of an attempt that crashed after acquiring only that server.
   quorum[0].command(
       {"SET", kJobHistory, "1 1 0 1\n0a1b2c3d.1 1 - running h:1:1\n", "PX", "7776000000"});
   CHECK(outcomes(quorum, "job").empty());
@@ -136,10 +137,10 @@ TEST_CASE("only runs are remembered: not who was refused, gave up, or ran nothin
   quorum[2].del(kJobKey);
   CHECK_ENDING(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(0));
   CHECK_ENDING(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(75));
-  CHECK(outcomes(quorum, "job") == Words{"success"});
+  CHECK(outcomes(quorum, "job") == StringList{"success"});
 }
 
-TEST_CASE("what a majority of the servers has noted is known when one of them is gone") {
+TEST_CASE("runs recorded on a majority are still listed when one server is down") {
   Quorum quorum(3);
   CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(0));
   REQUIRE(
@@ -148,14 +149,14 @@ TEST_CASE("what a majority of the servers has noted is known when one of them is
   CHECK_ENDING(redlock(quorum, {"job", "sh", "-c", "exit 3"}).run(), exit_with(3));
   quorum[0].restart();
   quorum[1].stop();
-  CHECK(outcomes(quorum, "job") == Words{"failure", "success"});
+  CHECK(outcomes(quorum, "job") == StringList{"failure", "success"});
   quorum[2].stop();
   const Ending ending = redlock(quorum, {"--history", "job"}).run();
   CHECK_ENDING(ending, exit_with(69));
   CHECK(contains(ending.err, quorum[1].name() + ": connection refused"));
 }
 
-TEST_CASE("the runs in all slots are one history, with or without --slots; a nested run is none") {
+TEST_CASE("--history merges all slots without needing --slots, and omits nested runs") {
   RedisServer server;
   const TempDir dir;
   std::vector<Run> runs;
@@ -165,38 +166,38 @@ TEST_CASE("the runs in all slots are one history, with or without --slots; a nes
                        .start());
     REQUIRE(wait_until([&] { return exists(dir.file(name)); }));
   }
-  CHECK(outcomes(server, "job") == Words{"running", "running"});
+  CHECK(outcomes(server, "job") == StringList{"running", "running"});
   const Json all = history(server, "*");
   REQUIRE(all.size() == 1);
   CHECK(all[0]["name"] == "job");
   std::set<int> slots;
   for (const Json& run : all[0]["runs"]) slots.insert(run["slot"].get<int>());
   CHECK(slots == std::set<int>{1, 2});
-  CHECK(outcomes(server, "job#1") == Words{"running"});
+  CHECK(outcomes(server, "job#1") == StringList{"running"});
   touch(dir.file("go"));
   for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
-  CHECK(outcomes(server, "job") == Words{"success", "success"});
+  CHECK(outcomes(server, "job") == StringList{"success", "success"});
 
   const std::string inner = binary() + " -r " + server.url() + " outer true";
   CHECK_ENDING(redlock(server, {"outer", "sh", "-c", inner + " && " + inner}).run(), exit_with(0));
-  CHECK(outcomes(server, "outer") == Words{"success"});
+  CHECK(outcomes(server, "outer") == StringList{"success"});
 }
 
-TEST_CASE("a host whose clock is wrong changes neither the order nor the times nor the answers") {
+TEST_CASE("a wrong host clock affects neither the order and times of runs nor --within") {
   RedisServer server;
-  // The runner reads the clock by way of the library that is put before the C library.
+  // The preloaded library shifts the runner's clock.
   Launch({binary(), "-r", server.url(), "job", "true"})
       .under({"env", std::string("LD_PRELOAD=") + RR_CLOCK_AHEAD, "RR_AHEAD=-90000"})
       .run();
   CHECK_ENDING(redlock(server, {"job", "false"}).run(), exit_with(1));
-  CHECK(outcomes(server, "job") == Words{"failure", "success"});
+  CHECK(outcomes(server, "job") == StringList{"failure", "success"});
   const Json runs = history(server, "job")["runs"];
   CHECK(runs[0]["started"].get<std::string>().substr(0, 10) ==
         runs[1]["started"].get<std::string>().substr(0, 10));
   CHECK_ENDING(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 }
 
-TEST_CASE("a history has 20 runs in 2 KiB at most, and 90 days to live") {
+TEST_CASE("a history is limited to 20 runs and 2 KiB, and expires after 90 days") {
   RedisServer server;
   for (int i = 0; i < 25; ++i)
     redlock(server, {"job", "sh", "-c", "exit " + std::to_string(i)}).run();
@@ -204,10 +205,10 @@ TEST_CASE("a history has 20 runs in 2 KiB at most, and 90 days to live") {
   REQUIRE(runs.size() == 20);
   CHECK(runs[0]["exit_status"] == 24);
   CHECK(runs[19]["exit_status"] == 5);
-  CHECK(history(server, "job")["last_success"].is_string());  // of a run that has been forgotten
+  CHECK(history(server, "job")["last_success"].is_string());  // that run has been trimmed
   CHECK(server.get(kJobHistory)->size() <= 2048);
   CHECK(server.pttl(kJobHistory) > 7'775'900'000);
-  // Hosts with names as long as they may be.
+  // Host names of the maximum length.
   std::string text = "1 1 0 20\n";
   for (int i = 0; i < 20; ++i) {
     text += "0a1b2c" + std::to_string(10 + i) + ".1 1 1 success " + std::string(64, 'h') + ":1:1\n";
@@ -218,7 +219,7 @@ TEST_CASE("a history has 20 runs in 2 KiB at most, and 90 days to live") {
   CHECK(outcomes(server, "job").size() >= 15);
 }
 
-TEST_CASE("without memory to spare a run costs none, and its end is noted all the same") {
+TEST_CASE("a server that is out of memory records a run's outcome but creates no new history") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
@@ -226,19 +227,19 @@ TEST_CASE("without memory to spare a run costs none, and its end is noted all th
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
-  CHECK(outcomes(server, "job") == Words{"success"});
+  CHECK(outcomes(server, "job") == StringList{"success"});
   CHECK_ENDING(redlock(server, {"other", "true"}).run(), exit_with(69));
   CHECK(!server.exists("{lock:other}:history{}:fence"));
 }
 
-TEST_CASE("a history that is damaged, or another program's, is no obstacle") {
+TEST_CASE("a corrupt history, or a history key of the wrong type, does not prevent a run") {
   RedisServer server;
   std::string many = "1 1 1 500000\n";
   for (int i = 0; i < 100'000; ++i) many += "x\n";
   for (const std::string& text : {std::string("garbage"), many}) {
     server.set_px(kJobHistory, text, 60'000);
     CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
-    CHECK(outcomes(server, "job") == Words{"success"});
+    CHECK(outcomes(server, "job") == StringList{"success"});
   }
   server.del(kJobHistory);
   server.command({"RPUSH", kJobHistory, "x"});
@@ -246,7 +247,7 @@ TEST_CASE("a history that is damaged, or another program's, is no obstacle") {
   CHECK(server.command({"LLEN", kJobHistory}).integer == 1);
 }
 
-TEST_CASE("a key that is given back to a run does not change when it began") {
+TEST_CASE("retaking a lost key does not change the recorded start time") {
   RedisServer server;
   const Run run =
       probe_job(server, {"--ttl", "1s", "--on-lost", "retake"}, {"await", "/never"}).start();
@@ -257,7 +258,7 @@ TEST_CASE("a key that is given back to a run does not change when it began") {
   CHECK(contains(*server.get(kJobHistory), " 1 - running "));
 }
 
-TEST_CASE("all jobs, running or not, with their last runs; a glob chooses some") {
+TEST_CASE("--history lists the last run of every job, or of the jobs that match a glob") {
   Quorum quorum(3);
   for (const char* name : {"dump", "{tag}dump", "a\x1b[2J\"b", "tidy"}) {
     CHECK_ENDING(redlock(quorum, {name, "true"}).run(), exit_with(0));
@@ -274,7 +275,7 @@ TEST_CASE("all jobs, running or not, with their last runs; a glob chooses some")
   CHECK(contains(all.out, "  running\n"));
   CHECK(std::count(all.out.begin(), all.out.end(), '\n') == 5);
   CHECK(history(quorum, "*dump").size() == 2);
-  // A job whose name looks like a slot of another is one of its own.
+  // A job whose name resembles a slot of another job is listed separately.
   CHECK_ENDING(redlock(quorum, {"dump#2", "true"}).run(), exit_with(0));
   CHECK(history(quorum, "dump*").size() == 2);
   quorum[2].stop();
@@ -286,7 +287,7 @@ TEST_CASE("all jobs, running or not, with their last runs; a glob chooses some")
   CHECK(contains(nothing.err, "no run of a job like 'no*' is known"));
 }
 
-TEST_CASE("a hundred jobs with full histories are shown at once") {
+TEST_CASE("--history lists 100 jobs with full histories quickly") {
   RedisServer server;
   std::string text = "99 1 99 20\n";
   for (int i = 10; i < 30; ++i) text += "0a1b2c" + std::to_string(i) + ".1 9 1 success host:1:1\n";
@@ -298,24 +299,24 @@ TEST_CASE("a hundred jobs with full histories are shown at once") {
   CHECK(ending.elapsed < milliseconds(5'000));
 }
 
-TEST_CASE("a monitor is told whether a job has succeeded in time: 0, 1, or 69 if nobody knows") {
+TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the server is down") {
   RedisServer server;
-  const auto ask = [&server](const Words& more) {
-    Words words{"--within", "1h", "--history"};
-    words.insert(words.end(), more.begin(), more.end());
-    return redlock(server, words).run();
+  const auto query = [&server](const StringList& more) {
+    StringList args{"--within", "1h", "--history"};
+    args.insert(args.end(), more.begin(), more.end());
+    return redlock(server, args).run();
   };
-  const Ending never = ask({"job"});
+  const Ending never = query({"job"});
   CHECK_ENDING(never, exit_with(1));
   CHECK(never.out == "job: no success is known\n");
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
-  const Ending well = ask({"job"});
-  CHECK_ENDING(well, exit_with(0));
-  CHECK(contains(well.out, "job: succeeded "));
-  CHECK(ask({"job", "-q"}).out.empty());
+  const Ending recent = query({"job"});
+  CHECK_ENDING(recent, exit_with(0));
+  CHECK(contains(recent.out, "job: succeeded "));
+  CHECK(query({"job", "-q"}).out.empty());
   redlock(server, {"other", "false"}).run();
-  const Ending one = ask({"-q", "*"});
+  const Ending one = query({"-q", "*"});
   CHECK_ENDING(one, exit_with(1));
   CHECK(contains(one.out, "other: no success is known; last run 20"));
   CHECK(!contains(one.out, "job"));
@@ -326,35 +327,35 @@ TEST_CASE("a monitor is told whether a job has succeeded in time: 0, 1, or 69 if
   CHECK_ENDING(redlock(server, {"--history", "job", "--within", "inf"}).run(), exit_with(0));
   CHECK_ENDING(redlock(server, {"--history", "other", "--within", "inf"}).run(), exit_with(1));
   server.stop();
-  const Ending nobody = ask({"job"});
-  CHECK_ENDING(nobody, exit_with(69));
-  CHECK(nobody.out.empty());
+  const Ending unreachable = query({"job"});
+  CHECK_ENDING(unreachable, exit_with(69));
+  CHECK(unreachable.out.empty());
 }
 
-TEST_CASE("with the least rights that a lock needs, runs are remembered and can be read") {
+TEST_CASE("the minimum ACL permissions for locking suffice to record and read the history") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "cron", "on", ">pass", "~lock:*", "~{lock:*", "+eval", "+get",
                   "+set", "+pttl", "+pexpire", "+del"});
-  const Words user{"-r", server.url("cron:pass")};
-  const auto run = [&user](Words words) {
-    words.insert(words.begin(), user.begin(), user.end());
-    return redlock(words).run();
+  const StringList user{"-r", server.url("cron:pass")};
+  const auto run = [&user](StringList args) {
+    args.insert(args.begin(), user.begin(), user.end());
+    return redlock(args).run();
   };
   CHECK_ENDING(run({"job", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));
   const Ending all = run({"--history"});
   CHECK_ENDING(all, exit_with(77));
   CHECK(contains(all.err, "--history needs +scan"));
-  // As narrow as the keys of the released version allow.
+  // The narrowest key patterns that work with the released version.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:*", "~{lock:*}:fence"});
   CHECK_ENDING(run({"job", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));
-  // Without the waiting line the end is noted all the same.
+  // The outcome is recorded even without access to the wait queue.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:one", "~{lock:one}:fence",
                   "~{lock:one}:history{}:fence"});
   CHECK_ENDING(run({"one", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "one"}).out, "  ok\n"));
-  // Without the right to the history a run does without, and needs no other right for it.
+  // Without access to the history key, the run is not recorded and needs no further permission.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:other", "~{lock:other}:fence"});
   CHECK_ENDING(run({"other", "true"}), exit_with(0));
   CHECK(!server.exists("{lock:other}:history{}:fence"));
@@ -364,11 +365,11 @@ TEST_CASE("with the least rights that a lock needs, runs are remembered and can 
   CHECK_MESSAGE(contains(refused.err, server.name()), refused.err);
 }
 
-TEST_CASE("the histories of a cluster are those of all its nodes") {
+TEST_CASE("--history covers all nodes of a cluster") {
   const Cluster cluster(3);
-  const auto run = [&cluster](Words words) {
-    words.insert(words.begin(), {"-r", cluster.url()});
-    return redlock(words).run();
+  const auto run = [&cluster](StringList args) {
+    args.insert(args.begin(), {"-r", cluster.url()});
+    return redlock(args).run();
   };
   for (const char* name : {"a", "b", "c", "d"}) CHECK_ENDING(run({name, "true"}), exit_with(0));
   CHECK_ENDING(run({"--slots", "2", "e", "true"}), exit_with(0));

@@ -1,5 +1,5 @@
-// HostsFile of hosts: several addresses, ones that change, and name servers that do not answer.
-// Each job has an /etc/hosts and an /etc/resolv.conf of its own, by a mount namespace.
+// Host name resolution: multiple addresses, changing addresses and unresponsive name servers. A
+// mount namespace gives each job its own /etc/hosts and /etc/resolv.conf.
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
@@ -31,7 +31,7 @@ class NameServer {
     REQUIRE(::inet_pton(AF_INET, ip, &address.sin_addr) == 1);
     REQUIRE_MESSAGE(
         ::bind(socket_.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) == 0,
-        "needs root, to listen on port 53");
+        "listening on port 53 requires root");
   }
 
   /// Replies to one pending query, if any: every name has the address 127.0.0.1 (RFC 1035, 4.1).
@@ -59,15 +59,15 @@ class NameServer {
 class HostsFile {
  public:
   HostsFile() {
-    know("");
+    set_entries("");
     dir_.write("resolv.conf", std::string("nameserver ") + NameServer::kFirst + "\nnameserver " +
                                   NameServer::kSecond + "\n");
   }
-  /// From now on; in place, since the file is mounted.
-  void know(const std::string& lines) {
+  /// Rewrites the file in place, because it is bind-mounted.
+  void set_entries(const std::string& lines) {
     std::ofstream(dir_.file("hosts"), std::ios::trunc) << "127.0.0.1 localhost\n" << lines;
   }
-  std::vector<std::string> words() const {
+  std::vector<std::string> wrapper() const {
     const std::string mount = "mount --bind '" + dir_.file("hosts") +
                               "' /etc/hosts && mount --bind '" + dir_.file("resolv.conf") +
                               "' /etc/resolv.conf && exec \"$@\"";
@@ -82,15 +82,15 @@ std::string url(const RedisServer& server) {
   return "redis://locks.test:" + std::to_string(server.port());
 }
 
-TEST_CASE("of several addresses the one that works is found") {
+TEST_CASE("the addresses of a host name are tried until one connects") {
   RedisServer server;
   HostsFile names;
-  names.know("127.0.0.7 locks.test\n127.0.0.8 locks.test\n127.0.0.1 locks.test\n");
-  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.words()).run(),
+  names.set_entries("127.0.0.7 locks.test\n127.0.0.8 locks.test\n127.0.0.1 locks.test\n");
+  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
                exit_with(0));
 }
 
-TEST_CASE("a server by its IPv6 address") {
+TEST_CASE("a server is reachable over IPv6, by address and by name") {
   if (read_file("/proc/net/if_inet6").empty()) {
     MESSAGE("not tested: this machine has no IPv6");
     return;
@@ -99,27 +99,27 @@ TEST_CASE("a server by its IPv6 address") {
   const std::string port = std::to_string(server.port());
   CHECK_ENDING(redlock({"-r", "redis://[::1]:" + port, "job", "true"}).run(), exit_with(0));
   HostsFile names;
-  names.know("::1 locks.test\n");
-  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.words()).run(),
+  names.set_entries("::1 locks.test\n");
+  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
                exit_with(0));
 }
 
-TEST_CASE("the name moves to the promoted replica under a job: the lease is kept") {
+TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
   const std::uint16_t port = ReservedPort().number();
   RedisServer first({.port = port, .addresses = {"127.0.0.11"}});
   RedisServer second({.arguments = {"--replicaof", "127.0.0.11", std::to_string(port)},
                       .port = port,
                       .addresses = {"127.0.0.12"}});
   HostsFile names;
-  names.know("127.0.0.11 locks.test\n");
+  names.set_entries("127.0.0.11 locks.test\n");
   const TempDir dir;
   const std::string go = dir.file("go");
   Run run = redlock({"-r", url(first), "--ttl", "6s", "job", probe(), "await", go, "exit", "3"})
-                .under(names.words())
+                .under(names.wrapper())
                 .start();
   REQUIRE(wait_until([&] { return second.exists(kJobKey); }));
   second.command({"REPLICAOF", "NO", "ONE"});
-  names.know("127.0.0.12 locks.test\n");
+  names.set_entries("127.0.0.12 locks.test\n");
   first.command({"REPLICAOF", "127.0.0.12", std::to_string(port)});
   second.reset_counters();
   REQUIRE(wait_until([&] { return second.script_calls() > 1; }));
@@ -128,34 +128,34 @@ TEST_CASE("the name moves to the promoted replica under a job: the lease is kept
   CHECK(!second.exists(kJobKey));
 }
 
-TEST_CASE("a name server that does not answer costs a start its limit, and a lease nothing") {
+TEST_CASE("an unresponsive name server times out at startup but does not affect a held lease") {
   const NameServer silent(NameServer::kFirst);
   RedisServer server;
   HostsFile names;
   for (const char* limit : {"--connect-timeout", "-w"}) {
     const Ending start =
-        redlock({"-r", url(server), limit, "1s", "job", "true"}).under(names.words()).run();
+        redlock({"-r", url(server), limit, "1s", "job", "true"}).under(names.wrapper()).run();
     CHECK_ENDING(start, exit_with(69));
     CHECK_MESSAGE(contains(start.err, "'locks.test': the DNS lookup timed out"), start.err);
     CHECK(start.elapsed < milliseconds(4'000));
   }
 
-  names.know("127.0.0.1 locks.test\n");
+  names.set_entries("127.0.0.1 locks.test\n");
   const TempDir dir;
   const std::string go = dir.file("go");
   Run run = redlock({"-r", url(server), "--ttl", "3s", "job", probe(), "await", go, "exit", "3"})
-                .under(names.words())
+                .under(names.wrapper())
                 .start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
-  names.know("");
+  names.set_entries("");
   server.cut_clients();
-  // Longer than the lease, which goes on at the address that worked.
+  // Wait longer than the TTL: renewals continue at the last working address.
   CHECK(holds_for(milliseconds(3'500), [&] { return server.exists(kJobKey) && !run.ended(); }));
   touch(go);
   CHECK_ENDING(run.wait(), exit_with(3));
 }
 
-TEST_CASE("the job runs when the first of two name servers is dead, whatever the ttl") {
+TEST_CASE("the job runs with any TTL when the first of two name servers is down") {
   const NameServer dead(NameServer::kFirst);
   const NameServer second(NameServer::kSecond);
   SentinelGroup group({.replicas = 1});
@@ -164,7 +164,7 @@ TEST_CASE("the job runs when the first of two name servers is dead, whatever the
       "redis+sentinel://locks.test:" + std::to_string(group.sentinel(0).port()) + "/locks";
   std::vector<Run> runs;
   for (const std::string& server : {url(group.master()), sentinel}) {
-    const Launch launch = redlock({"-r", server}).under(names.words());
+    const Launch launch = redlock({"-r", server}).under(names.wrapper());
     for (const char* ttl : {"3s", "30s"}) {
       runs.push_back(
           Launch(launch).args({"--ttl", ttl, std::to_string(runs.size()), "true"}).start());

@@ -1,4 +1,4 @@
-// COMMAND finds the world as redlock-run's caller left it, and nothing of ours in it.
+// COMMAND inherits the caller's process state unchanged; none of redlock-run's own state leaks.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -17,7 +17,7 @@ TEST_SUITE_BEGIN("inherit");
 namespace redlock::test {
 namespace {
 
-/// A probe's report without what differs between any two processes, and without our additions.
+/// A probe's report without the process IDs and the REDLOCK_ variables.
 std::string comparable(const std::string& report) {
   std::string kept;
   std::istringstream lines(report);
@@ -29,7 +29,7 @@ std::string comparable(const std::string& report) {
   return kept;
 }
 
-/// Reports of a probe run directly and under a lock, with the same preparations.
+/// Reports of a probe run directly and under a lock, with the same setup.
 struct Reports {
   std::string direct;
   std::string locked;
@@ -53,13 +53,13 @@ Reports compare(const RedisServer& server, const std::function<void(Launch&)>& p
   return reports;
 }
 
-TEST_CASE("COMMAND's descriptors, signals, directory, limits and environment are the caller's") {
+TEST_CASE("COMMAND inherits the caller's descriptors, signals, directory, limits and environment") {
   RedisServer server;
   const Reports reports = compare(server, [](Launch&) {});
   CHECK(reports.locked == reports.direct);
 }
 
-TEST_CASE("every combination of closed descriptors 0, 1 and 2 is passed on") {
+TEST_CASE("COMMAND inherits every combination of closed descriptors 0, 1 and 2") {
   RedisServer server;
   for (int closed = 0; closed < 8; ++closed) {
     CAPTURE(closed);
@@ -73,7 +73,7 @@ TEST_CASE("every combination of closed descriptors 0, 1 and 2 is passed on") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("with descriptors 0 to 2 closed, talkative or conflicting runs write into no file") {
+TEST_CASE("with descriptors 0 to 2 closed, messages are not written to another descriptor") {
   RedisServer server;
   const TempDir dir;
   const UniqueFd sink(::open(dir.file("sink").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
@@ -88,7 +88,7 @@ TEST_CASE("with descriptors 0 to 2 closed, talkative or conflicting runs write i
   CHECK(server.get(kJobKey) == "x");
 }
 
-TEST_CASE("an inherited descriptor reaches COMMAND") {
+TEST_CASE("COMMAND inherits additional file descriptors") {
   RedisServer server;
   const Pipe pipe;
   const Reports reports =
@@ -97,7 +97,7 @@ TEST_CASE("an inherited descriptor reaches COMMAND") {
   CHECK(contains(reports.locked, "fd 7 pipe:"));
 }
 
-TEST_CASE("ignored and blocked signals reach COMMAND as they are") {
+TEST_CASE("COMMAND inherits ignored and blocked signals") {
   RedisServer server;
   const Reports reports = compare(server, [](Launch& launch) {
     launch.ignoring(SIGPIPE).ignoring(SIGHUP).ignoring(SIGRTMIN + 3);
@@ -106,13 +106,13 @@ TEST_CASE("ignored and blocked signals reach COMMAND as they are") {
   CHECK(reports.locked == reports.direct);
 }
 
-TEST_CASE("a caller that blocks every signal is served, and COMMAND has them blocked too") {
+TEST_CASE("a run succeeds with all signals blocked, and COMMAND inherits the mask") {
   RedisServer server;
   const Reports reports = compare(server, [](Launch& launch) { launch.blocking_all(); });
   CHECK(reports.locked == reports.direct);
 }
 
-TEST_CASE("a caller that ignores SIGCHLD still gets COMMAND's status, and COMMAND ignores it too") {
+TEST_CASE("COMMAND inherits an ignored SIGCHLD, and its exit status is still propagated") {
   RedisServer server;
   const Reports reports = compare(server, [](Launch& launch) { launch.ignoring(SIGCHLD); });
   CHECK(reports.locked == reports.direct);
@@ -120,7 +120,7 @@ TEST_CASE("a caller that ignores SIGCHLD still gets COMMAND's status, and COMMAN
                exit_with(11));
 }
 
-TEST_CASE("directory, umask and niceness reach COMMAND") {
+TEST_CASE("COMMAND inherits the working directory, umask and nice value") {
   RedisServer server;
   const Reports reports =
       compare(server, [](Launch& launch) { launch.cwd("/usr").umask(0137).nice(7); });
@@ -128,7 +128,7 @@ TEST_CASE("directory, umask and niceness reach COMMAND") {
   CHECK(contains(reports.locked, "cwd /usr\numask 137\nnice 7\n"));
 }
 
-TEST_CASE("scheduling, CPUs, limits, timer slack and the OOM killer's opinion are the caller's") {
+TEST_CASE("COMMAND inherits scheduling policy, CPU affinity, limits, timer slack and OOM score") {
   RedisServer server;
   const std::string script =
       "cd /proc/self; cat oom_score_adj timerslack_ns limits; grep _allowed status; nice; umask;"
@@ -154,24 +154,23 @@ TEST_CASE("stdin passes through byte for byte") {
   Launch feeder({"cat", dir.write("input", bytes)});
   const Run feed = feeder.descriptor(1, pipe.writer.get()).start();
   Run run = probe_job(server, {}, {"copy", "exit", "11"}).descriptor(0, pipe.reader.get()).start();
-  pipe.writer.reset();  // the feeder's is the last one
+  pipe.writer.reset();  // the feeder now has the only write end
   CHECK_ENDING(run.wait(), exit_with(11));
   CHECK(run.out() == bytes);
 }
 
-TEST_CASE("what COMMAND does not read from stdin is left for the caller") {
+TEST_CASE("input that COMMAND does not consume remains available to the caller") {
   RedisServer server;
   const TempDir dir;
   const std::string both = "\"$1\" -r \"$2\" job head -c 4; cat";
   const UniqueFd input(::open(dir.write("input", "abcdefgh").c_str(), O_RDONLY | O_CLOEXEC));
   const Ending ending =
       Launch({"sh", "-c", both, "sh", binary(), server.url()}).descriptor(0, input.get()).run();
-  // head may read ahead, but as a seekable file its input is put back to where it stopped.
+  // head may read ahead, but it restores the offset of a seekable file.
   CHECK(ending.out == "abcdefgh");
 }
 
-/// COMMAND closes descriptor `number`, one end of a pipe; the other end must notice although we
-/// run.
+/// COMMAND closes descriptor `number`, a pipe end; the peer must see EOF or EPIPE during the run.
 void check_not_pinned(int number) {
   CAPTURE(number);
   RedisServer server;
@@ -198,13 +197,13 @@ void check_not_pinned(int number) {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("neither of our processes keeps the caller's pipes open") {
+TEST_CASE("neither runner nor guard keeps the caller's pipes open") {
   check_not_pinned(0);
   check_not_pinned(1);
   check_not_pinned(7);
 }
 
-TEST_CASE("neither of our processes keeps the caller's directory busy") {
+TEST_CASE("neither runner nor guard keeps the caller's working directory busy") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {}, {"await", dir.file("go")}).cwd(dir.path()).start();
@@ -217,8 +216,8 @@ TEST_CASE("neither of our processes keeps the caller's directory busy") {
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-/// What COMMAND unmounts, locks or writes anew at once must not be held by us.
-TEST_CASE("when COMMAND has begun, both processes let go of the caller's things without a wait") {
+/// COMMAND may immediately unmount, lock or rewrite what runner and guard inherited.
+TEST_CASE("runner and guard release inherited resources as soon as COMMAND starts") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("strace");
@@ -226,7 +225,7 @@ TEST_CASE("when COMMAND has begun, both processes let go of the caller's things 
   std::map<pid_t, bool> waited;
   std::size_t moved = 0;
   for (const Traced& call : read_strace(log)) {
-    // The guard knows of COMMAND by the first, the runner by what it reads after the second.
+    // COMMAND's start is marked by vfork in the guard, and by the read after wait4 in the runner.
     if (call.name == "vfork" || call.name == "wait4") waited[call.pid] = false;
     if (contains(call.name, "poll")) waited[call.pid] = true;
     if (call.name != "chdir") continue;
@@ -236,7 +235,7 @@ TEST_CASE("when COMMAND has begun, both processes let go of the caller's things 
   CHECK(moved == 2);
 }
 
-TEST_CASE("the guard holds nothing of the caller's and no terminal") {
+TEST_CASE("the guard has none of the caller's descriptors and no controlling terminal") {
   RedisServer server;
   const TempDir dir;
   const Pipe pipe;
@@ -262,7 +261,7 @@ TEST_CASE("without a terminal COMMAND has a process group of its own in the call
   const auto stat = process_stat(run.command());
   REQUIRE(stat);
   CHECK(stat->group != ::getpgid(run.pid()));
-  CHECK(stat->group != stat->pid);  // whoever leads one cannot call setsid()
+  CHECK(stat->group != stat->pid);  // a group leader could not call setsid()
   CHECK(stat->session == run.pid());
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));

@@ -1,5 +1,4 @@
-// The moments that no luck would hit: signals, deaths and failures between any two system calls on
-// the way to COMMAND.
+// Uses strace to inject signals and errors at each system call before COMMAND starts.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -18,8 +17,8 @@ TEST_SUITE_BEGIN("injection");
 namespace redlock::test {
 namespace {
 
-/// A COMMAND that leaves a file and stays until it is killed.
-struct Start {
+/// A COMMAND that creates a file and then runs until it is killed.
+struct TracedStartup {
   RedisServer server;
   TempDir dir;
   const std::string ran = dir.file("ran");
@@ -29,11 +28,13 @@ struct Start {
     return under_strace(probe_job(server, {}, {"touch", ran, "await", dir.file("never")}), log,
                         strace_options);
   }
-  /// Stops COMMAND between fork and exec, before it is bound to the guard: everybody's first
-  /// prctl() does nothing, and its caller is stopped. For the runner and the guard it is one that
-  /// they can do without, and they are sent on.
-  Launch launch_unborn() { return launch({"-e", "inject=prctl:retval=0:signal=SIGSTOP:when=1"}); }
-  pid_t stop_unborn(const Run& run) const {
+  /// Stops COMMAND between fork and exec, before it sets its parent-death signal: strace skips the
+  /// first prctl() of each process and stops the caller. In the runner and the guard that call is
+  /// not essential, and stop_before_exec() resumes them.
+  Launch launch_with_exec_stop() {
+    return launch({"-e", "inject=prctl:retval=0:signal=SIGSTOP:when=1"});
+  }
+  pid_t stop_before_exec(const Run& run) const {
     constexpr std::size_t kOthers = 2;
     for (std::size_t i = 0; i < kOthers; ++i) ::kill(stopped(i), SIGCONT);
     const pid_t command = stopped(kOthers);
@@ -46,8 +47,8 @@ struct Start {
   }
 
  private:
-  /// Who was stopped after `before` others. By the log, since /proc cannot tell this from other
-  /// stops of a tracee.
+  /// The process that was stopped after `before` others. Reads the strace log, because /proc does
+  /// not distinguish SIGSTOP from other ptrace stops.
   pid_t stopped(std::size_t before) const {
     std::vector<pid_t> all;
     REQUIRE(wait_until([&] {
@@ -68,9 +69,9 @@ struct Step {
   int occurrence = 0;
 };
 
-/// What the runner does from the moment it can hear signals until COMMAND runs undisturbed.
+/// The runner's system calls from the creation of its signalfd until COMMAND's startup is complete.
 std::vector<Step> steps_to_command() {
-  Start start;
+  TracedStartup start;
   Run run = start.launch({}).start();
   REQUIRE(wait_until([&start] { return exists(start.ran); }));
   REQUIRE(wait_until([&run] { return proc_link(run.pid(), "cwd") == "/"; }));
@@ -78,27 +79,26 @@ std::vector<Step> steps_to_command() {
   CHECK_ENDING(run.wait(), killed_by(SIGTERM));
   std::vector<Step> steps;
   std::map<std::string, int> counts;
-  bool hears = false;
+  bool has_signalfd = false;
   for (const Traced& call : read_strace(start.log)) {
     if (call.pid != run.pid() || call.name.empty()) continue;
     const int occurrence = ++counts[call.name];
-    if (hears) steps.push_back({call.name, occurrence});
-    hears = hears || call.name == "signalfd4";
+    if (has_signalfd) steps.push_back({call.name, occurrence});
+    has_signalfd = has_signalfd || call.name == "signalfd4";
     if (call.name == "chdir") break;
   }
   REQUIRE(steps.size() > 20);
   return steps;
 }
 
-/// Whether strace wrote down the signal before the first reply of the server. Which step comes when
-/// is a little different each time.
+/// True if strace logged the signal before the first server reply. The order varies between runs.
 bool came_before_reply(const std::string& log) {
   std::string lines;
   REQUIRE(wait_until([&] { return contains(lines = read_file(log), "+++ killed by"); }));
   return lines.find("--- SIGTERM") < lines.find("recvfrom(");
 }
 
-/// Starts jobs under a lock of their own, each of which gets the signal at another step.
+/// Starts jobs under separate locks; each receives the signal at a different step.
 std::vector<Run> signalled_at(const std::vector<Step>& steps, std::size_t first, std::size_t count,
                               const std::string& signal, const std::string& ttl,
                               const RedisServer& server, const TempDir& dir) {
@@ -117,14 +117,14 @@ std::vector<Run> signalled_at(const std::vector<Step>& steps, std::size_t first,
   return runs;
 }
 
-TEST_CASE("TERM at any step on the way to COMMAND is our end, COMMAND's too, and frees the key") {
-  constexpr std::size_t kAtOnce = 4;
+TEST_CASE("TERM at any startup system call terminates runner and COMMAND and releases the lock") {
+  constexpr std::size_t kBatchSize = 4;
   const std::vector<Step> steps = steps_to_command();
   RedisServer server;
   const TempDir dir;
-  for (std::size_t first = 0; first < steps.size(); first += kAtOnce) {
-    // With a ttl that does not free the key in our place.
-    std::vector<Run> runs = signalled_at(steps, first, kAtOnce, "SIGTERM", "60s", server, dir);
+  for (std::size_t first = 0; first < steps.size(); first += kBatchSize) {
+    // The TTL is long enough that expiry cannot hide a missing release.
+    std::vector<Run> runs = signalled_at(steps, first, kBatchSize, "SIGTERM", "60s", server, dir);
     for (std::size_t i = 0; i < runs.size(); ++i) {
       CAPTURE(steps[first + i].name);
       CAPTURE(steps[first + i].occurrence);
@@ -132,7 +132,7 @@ TEST_CASE("TERM at any step on the way to COMMAND is our end, COMMAND's too, and
       const std::string number = std::to_string(first + i);
       const std::string ran = dir.file(number);
       REQUIRE(wait_until([&] { return run.ended() || exists(ran); }));
-      // Chance is asked for more or less often: the step may not have come at all.
+      // The number of requests for random bytes varies, so this step may never have occurred.
       if (!wait_until([&] { return run.ended(); }, milliseconds(3'000))) run.signal(SIGTERM);
       CHECK_ENDING(run.wait(), killed_by(SIGTERM));
       if (came_before_reply(dir.file("log" + number))) CHECK(!exists(ran));
@@ -141,18 +141,17 @@ TEST_CASE("TERM at any step on the way to COMMAND is our end, COMMAND's too, and
   CHECK(only_records_left(server));
 }
 
-TEST_CASE(
-    "KILL at any step on the way to COMMAND leaves no process, and a history without an end") {
-  constexpr std::size_t kAtOnce = 4;
+TEST_CASE("KILL at any startup system call leaves no process, and an unfinished history entry") {
+  constexpr std::size_t kBatchSize = 4;
   const std::vector<Step> steps = steps_to_command();
   RedisServer server;
   const TempDir dir;
-  for (std::size_t first = 0; first < steps.size(); first += kAtOnce) {
-    std::vector<Run> runs = signalled_at(steps, first, kAtOnce, "SIGKILL", "3s", server, dir);
+  for (std::size_t first = 0; first < steps.size(); first += kBatchSize) {
+    std::vector<Run> runs = signalled_at(steps, first, kBatchSize, "SIGKILL", "3s", server, dir);
     for (std::size_t i = 0; i < runs.size(); ++i) {
       CAPTURE(steps[first + i].name);
       CAPTURE(steps[first + i].occurrence);
-      // Chance is asked for more or less often: the step may not have come at all.
+      // The number of requests for random bytes varies, so this step may never have occurred.
       if (!wait_until([&] { return runs[i].ended(); }, milliseconds(1'000))) {
         runs[i].signal(SIGKILL);
       }
@@ -164,21 +163,22 @@ TEST_CASE(
   for (std::size_t i = 0; i < steps.size(); ++i) {
     if (!exists(dir.file(std::to_string(i)))) continue;
     CAPTURE(steps[i].name);
-    // The lease may not be over yet.
-    const Ending known = redlock(server, {"--history", "job" + std::to_string(i)}).run();
-    const bool is_true = contains(known.out, "no end known") || contains(known.out, "running");
-    CHECK_MESSAGE(is_true, known.out);
+    // The lease may not have expired yet.
+    const Ending listing = redlock(server, {"--history", "job" + std::to_string(i)}).run();
+    const bool unfinished =
+        contains(listing.out, "no end known") || contains(listing.out, "running");
+    CHECK_MESSAGE(unfinished, listing.out);
   }
 }
 
-TEST_CASE("a runner that is stopped at any step on the way to COMMAND gets there when it goes on") {
-  constexpr std::size_t kAtOnce = 8;
+TEST_CASE("a runner stopped at any startup system call runs COMMAND after it resumes") {
+  constexpr std::size_t kBatchSize = 8;
   const std::vector<Step> steps = steps_to_command();
   RedisServer server;
   const TempDir dir;
   touch(dir.file("go"));
-  for (std::size_t first = 0; first < steps.size(); first += kAtOnce) {
-    std::vector<Run> runs = signalled_at(steps, first, kAtOnce, "SIGSTOP", "3s", server, dir);
+  for (std::size_t first = 0; first < steps.size(); first += kBatchSize) {
+    std::vector<Run> runs = signalled_at(steps, first, kBatchSize, "SIGSTOP", "3s", server, dir);
     pace(milliseconds(200));
     for (std::size_t i = 0; i < runs.size(); ++i) {
       CAPTURE(steps[first + i].name);
@@ -191,7 +191,7 @@ TEST_CASE("a runner that is stopped at any step on the way to COMMAND gets there
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("Ctrl-C just before COMMAND is forked ends it, though the runner hears of it later") {
+TEST_CASE("Ctrl-C just before the fork terminates COMMAND even if the runner handles it late") {
   RedisServer server;
   const TempDir dir;
   Terminal terminal;
@@ -213,12 +213,12 @@ TEST_CASE("Ctrl-C just before COMMAND is forked ends it, though the runner hears
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("TERM between the guard's fork and COMMAND's exec: COMMAND is not started") {
-  Start start;
-  Run run = start.launch_unborn().start();
-  const pid_t command = start.stop_unborn(run);
+TEST_CASE("TERM between the guard's fork and COMMAND's exec prevents the start") {
+  TracedStartup start;
+  Run run = start.launch_with_exec_stop().start();
+  const pid_t command = start.stop_before_exec(run);
   run.signal(SIGTERM);
-  // Taken from the queue: what follows from it, follows in the same turn.
+  // Once dequeued, the signal is handled in the same iteration of the event loop.
   REQUIRE(wait_until(
       [&run] { return !contains(proc_file(run.pid(), "status"), "ShdPnd:\t0000000000004000"); }));
   pace(milliseconds(50));
@@ -227,12 +227,12 @@ TEST_CASE("TERM between the guard's fork and COMMAND's exec: COMMAND is not star
   start.check_not_started();
 }
 
-TEST_CASE("a COMMAND whose guard died before it was bound to it is never started") {
-  Start start;
-  Run run = start.launch_unborn().start();
-  const pid_t command = start.stop_unborn(run);
+TEST_CASE("COMMAND does not start if the guard dies before PR_SET_PDEATHSIG") {
+  TracedStartup start;
+  Run run = start.launch_with_exec_stop().start();
+  const pid_t command = start.stop_before_exec(run);
   ::kill(run.guard(), SIGKILL);
-  // The runner, whose child it is then, may have killed it by now.
+  // COMMAND is reparented to the runner, which may already have killed it.
   REQUIRE(wait_until([&] {
     const auto stat = process_stat(command);
     return !stat || stat->parent == run.pid();
@@ -243,13 +243,13 @@ TEST_CASE("a COMMAND whose guard died before it was bound to it is never started
   start.check_not_started();
 }
 
-TEST_CASE("a COMMAND whose guard and runner died before it was bound to them is never started") {
-  Start start;
-  // With HUP ignored, which comes to a stopped group that is orphaned.
-  Run run = start.launch_unborn().ignoring(SIGHUP).start();
-  const pid_t command = start.stop_unborn(run);
+TEST_CASE("COMMAND does not start if guard and runner both die before PR_SET_PDEATHSIG") {
+  TracedStartup start;
+  // Ignore the HUP that the kernel sends to an orphaned process group with stopped members.
+  Run run = start.launch_with_exec_stop().ignoring(SIGHUP).start();
+  const pid_t command = start.stop_before_exec(run);
   const pid_t guard = run.guard();
-  // The runner first, so that nobody is left to kill COMMAND.
+  // Kill the runner first, so that it cannot kill COMMAND.
   run.signal(SIGKILL);
   ::kill(guard, SIGKILL);
   run.wait();
@@ -259,7 +259,7 @@ TEST_CASE("a COMMAND whose guard and runner died before it was bound to them is 
   CHECK(!exists(start.ran));
 }
 
-TEST_CASE("COMMAND gets its process group, however late the runner makes it") {
+TEST_CASE("COMMAND joins its process group even if the runner creates the group late") {
   RedisServer server;
   const TempDir dir;
   const Ending ending = under_strace(redlock(server, {"job", "true"}), dir.file("strace"),
@@ -269,7 +269,7 @@ TEST_CASE("COMMAND gets its process group, however late the runner makes it") {
   CHECK_ENDING(ending, exit_with(0));
 }
 
-TEST_CASE("a COMMAND that kills or stops its whole group at once does that to nobody else") {
+TEST_CASE("a COMMAND that immediately signals its process group affects neither runner nor guard") {
   RedisServer server;
   const TempDir dir;
   const auto run = [&](const char* script) {
@@ -282,7 +282,7 @@ TEST_CASE("a COMMAND that kills or stops its whole group at once does that to no
   CHECK(killed.err() == "");
   Run stopped = run("kill -STOP 0; exit 3");
   const pid_t command = stopped.command();
-  // Time and again, since /proc does not tell when a traced process is stopped.
+  // Send CONT repeatedly, because /proc does not show when a traced process is stopped.
   CHECK(wait_until([&] {
     ::kill(command, SIGCONT);
     return stopped.ended();
@@ -291,11 +291,11 @@ TEST_CASE("a COMMAND that kills or stops its whole group at once does that to no
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a guard or a COMMAND that cannot be forked is 71 and a line, and frees the key") {
-  // Where vfork() is no system call of its own it is a clone, too, and the guard's first.
+TEST_CASE("failure to fork the guard or COMMAND exits 71 with one error line and leaves no lock") {
+  // On architectures without a vfork system call, vfork() is the guard's first clone.
   for (const std::string calls : {"clone,clone3,?fork", "?vfork"}) {
     CAPTURE(calls);
-    Start start;
+    TracedStartup start;
     const Ending ending = start.launch({"-e", "inject=" + calls + ":error=EAGAIN"}).run();
     CHECK_ENDING(ending, exit_with(71));
     CHECK(contains(ending.err, "Resource temporarily unavailable"));

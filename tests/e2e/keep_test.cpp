@@ -1,4 +1,4 @@
-// Locks that outlive their holder on purpose: --min-hold and --once-per.
+// Locks that are retained after the holder exits: --min-hold and --once-per.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -9,13 +9,12 @@
 #include "support/lock_run.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("keep");
+TEST_SUITE_BEGIN("retention");
 
 namespace redlock::test {
 namespace {
 
-TEST_CASE(
-    "20 starts, one after the other, of a short job under --min-hold: one runs, and nobody stays") {
+TEST_CASE("with --min-hold, one of 20 sequential starts runs the job and none blocks") {
   for (const std::size_t servers : {1U, 3U}) {
     CAPTURE(servers);
     Quorum quorum(servers);
@@ -39,8 +38,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE(
-    "a success keeps the name for the period and says when it ran; a failure frees it at once") {
+TEST_CASE("--once-per retains the lock and reports the run after a success, but not a failure") {
   RedisServer server;
   const auto run = [&](const std::vector<std::string>& actions) {
     return probe_job(server, {"--once-per", "1h"}, actions).run();
@@ -57,7 +55,7 @@ TEST_CASE(
   CHECK(contains(skipped.err, ", free again in 5"));
 }
 
-TEST_CASE("a server that is away as the job ends keeps the name for the period when it is back") {
+TEST_CASE("--once-per retains the lock if the server is briefly unresponsive when the job exits") {
   RedisServer server;
   const TempDir dir;
   Run run =
@@ -66,13 +64,13 @@ TEST_CASE("a server that is away as the job ends keeps the name for the period w
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.pause();
   touch(dir.file("go"));
-  pace(milliseconds(4'000));  // longer than a lock that is not to be kept would be worth
+  pace(milliseconds(4'000));  // longer than the timeout of an ordinary release
   server.resume();
   CHECK_ENDING(run.wait(), exit_with(0));
   CHECK(server.pttl(kJobKey) > 3'000'000);
 }
 
-TEST_CASE("a job that never ran, or was ended by a signal, does not count as a success") {
+TEST_CASE("a job that fails to start or is terminated by a signal does not retain the lock") {
   RedisServer server;
   CHECK_ENDING(redlock(server, {"--once-per", "1h", "--min-hold", "1h", "job", "/no/such"}).run(),
                exit_with(127));
@@ -86,8 +84,7 @@ TEST_CASE("a job that never ran, or was ended by a signal, does not count as a s
   CHECK(only_records_left(server));
 }
 
-TEST_CASE(
-    "whoever waits gets a kept lock when its time is over, and memory that is full is no matter") {
+TEST_CASE("an out-of-memory server retains a lock, and a waiter acquires it when it expires") {
   RedisServer server;
   const TempDir dir;
   const std::string go = dir.file("go");
@@ -95,7 +92,7 @@ TEST_CASE(
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   const std::int64_t taken = boottime_ns();
   Run next = probe_job(server, {"-w", "20s"}, {"exit", "6"}).start();
-  // It has seen a lease of 30 s, and learns of the shorter time when the job ends.
+  // The waiter has seen a TTL of 30 s and is notified of the shorter one when the job exits.
   REQUIRE(wait_until([&] { return server.exists("{lock:job}:waiters"); }));
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   touch(go);

@@ -1,5 +1,4 @@
-// The lease under a running job: kept while the server can be asked, and the job dead in time when
-// it cannot be kept.
+// The lease is renewed while the server is reachable; otherwise the job is killed before expiry.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -15,8 +14,8 @@ TEST_SUITE_BEGIN("lease");
 namespace redlock::test {
 namespace {
 
-/// A job that beats until told to go, with exit status 11.
-struct BeatingJob {
+/// A job that logs heartbeats until the file `go` exists, then exits 11.
+struct HeartbeatJob {
   RedisServer server;
   TempDir dir;
   std::string log = dir.file("log");
@@ -46,13 +45,13 @@ struct BeatingJob {
   }
 };
 
-TEST_CASE("a server silent past the lease costs the job its life in time, and the exit is 122") {
-  BeatingJob job;
+TEST_CASE("if the server hangs, the job is killed before the lease expires and the run exits 122") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "2s"});
   job.server.pause();
   const std::int64_t paused = boottime_ns();
   CHECK_ENDING(run.wait(), exit_with(122));
-  // No renewal can have been sent after the pause, so no lease lasts longer than this.
+  // No renewal can have succeeded after the pause, which bounds the lease.
   CHECK(last_sign_of_life(read_log(job.log), "job") < paused + 2'000'000'000);
   CHECK(job.alive() == 0);
   CHECK(run.err().find("redlock-run: ") == 0);
@@ -60,8 +59,8 @@ TEST_CASE("a server silent past the lease costs the job its life in time, and th
   job.server.resume();
 }
 
-TEST_CASE("a server that dies under the job costs the job its life in time, and the exit is 122") {
-  BeatingJob job;
+TEST_CASE("if the server crashes, the job is killed before lease expiry and the run exits 122") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "2s"});
   job.server.kill9();
   const std::int64_t died = boottime_ns();
@@ -70,20 +69,20 @@ TEST_CASE("a server that dies under the job costs the job its life in time, and 
   CHECK(job.alive() == 0);
 }
 
-TEST_CASE("a server that comes back before the stop line is not noticed by the job") {
-  BeatingJob job;
+TEST_CASE("a server that recovers before the stop deadline does not affect the job") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "4s"});
   for (int round = 0; round < 3; ++round) {
     job.server.pause();
-    pace(milliseconds(800));  // the stop line is at least 1.4 s away at any time
+    pace(milliseconds(800));  // the stop deadline is always at least 1.4 s away
     job.server.resume();
     CHECK(wait_until([&job] { return job.server.pttl(kJobKey) > 3'300; }));
   }
   job.check_unharmed(run);
 }
 
-TEST_CASE("connections cut by the server are replaced without harm to the job") {
-  BeatingJob job;
+TEST_CASE("connections closed by the server are re-established without affecting the job") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "2s"});
   for (int round = 0; round < 3; ++round) {
     job.server.command({"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"});
@@ -94,8 +93,8 @@ TEST_CASE("connections cut by the server are replaced without harm to the job") 
   job.check_unharmed(run);
 }
 
-TEST_CASE("scripts flushed between renewals do not matter") {
-  BeatingJob job;
+TEST_CASE("SCRIPT FLUSH between renewals does not affect the job") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "2s"});
   for (int round = 0; round < 3; ++round) {
     job.server.command({"SCRIPT", "FLUSH"});
@@ -105,8 +104,8 @@ TEST_CASE("scripts flushed between renewals do not matter") {
   job.check_unharmed(run);
 }
 
-TEST_CASE("a server that runs out of memory keeps renewing and releasing a held lock") {
-  BeatingJob job;
+TEST_CASE("a held lock can be renewed and released on a server that is out of memory") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "2s"});
   job.server.command({"CONFIG", "SET", "maxmemory", "1"});
   REQUIRE(job.server.command({"SET", "x", "y"}).text.find("OOM") == 0);
@@ -114,37 +113,36 @@ TEST_CASE("a server that runs out of memory keeps renewing and releasing a held 
   job.check_unharmed(run);
 }
 
-/// `interfere` takes the lock away from a running job of ttl 3 s, which must notice at its next
-/// renewal.
+/// `interfere` removes the lock of a running job (TTL 3 s); the next renewal must detect the loss.
 void check_lost(const std::function<void(RedisServer&)>& interfere) {
-  BeatingJob job;
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "3s"});
   interfere(job.server);
   const Stopwatch watch;
   CHECK_ENDING(run.wait(), exit_with(122));
-  // One renewal interval of 1 s and a grace of 0.75 s, plus what a loaded machine adds.
+  // A renewal interval of 1 s, a grace period of 0.75 s, and a margin for a loaded machine.
   CHECK(watch.elapsed() < milliseconds(3'000));
   CHECK(job.alive() == 0);
   CHECK(run.err().find("redlock-run: job: ") == 0);
 }
 
-TEST_CASE("a deleted key stops the job within one renewal, exit 122") {
+TEST_CASE("deleting the key stops the job at the next renewal with status 122") {
   check_lost([](RedisServer& server) { server.del(kJobKey); });
 }
 
-TEST_CASE("a flushed server stops the job within one renewal, exit 122") {
+TEST_CASE("FLUSHALL stops the job at the next renewal with status 122") {
   check_lost([](RedisServer& server) { server.command({"FLUSHALL"}); });
 }
 
-TEST_CASE("a server restarted empty stops the job within one renewal, exit 122") {
+TEST_CASE("an empty restart of the server stops the job at the next renewal with status 122") {
   check_lost([](RedisServer& server) {
     server.kill9();
     server.restart();
   });
 }
 
-TEST_CASE("a key overwritten by somebody else stops the job, exit 122, and stays untouched") {
-  BeatingJob job;
+TEST_CASE("a key overwritten by another client stops the job with status 122 and is preserved") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "3s"});
   job.server.set_px(kJobKey, "somebody-else", 60'000);
   CHECK_ENDING(run.wait(), exit_with(122));
@@ -153,8 +151,8 @@ TEST_CASE("a key overwritten by somebody else stops the job, exit 122, and stays
   CHECK(job.alive() == 0);
 }
 
-TEST_CASE("a key overwritten with another type stops the job, exit 122, and stays untouched") {
-  BeatingJob job;
+TEST_CASE("a key replaced by another data type stops the job with status 122 and is preserved") {
+  HeartbeatJob job;
   Run run = job.start({"--ttl", "3s"});
   job.server.del(kJobKey);
   job.server.command({"RPUSH", kJobKey, "x"});
@@ -162,7 +160,7 @@ TEST_CASE("a key overwritten with another type stops the job, exit 122, and stay
   CHECK(job.server.command({"TYPE", kJobKey}).text == "list");
 }
 
-TEST_CASE("a lock lost to somebody else after COMMAND has ended is a warning, not 122") {
+TEST_CASE("a lost lock detected after COMMAND has exited causes a warning, not status 122") {
   RedisServer server;
   const std::string steal =
       "redis-cli -p " + std::to_string(server.port()) + " set lock:job thief >/dev/null; exit 11";
@@ -172,7 +170,7 @@ TEST_CASE("a lock lost to somebody else after COMMAND has ended is a warning, no
   CHECK(server.get(kJobKey) == "thief");
 }
 
-TEST_CASE("a lost lease wins over the exit status of a COMMAND that ends during its grace") {
+TEST_CASE("status 122 overrides the status of a COMMAND that exits during the grace period") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {"--ttl", "3s"},
@@ -185,7 +183,7 @@ TEST_CASE("a lost lease wins over the exit status of a COMMAND that ends during 
   CHECK(read_file(dir.file("signals")) == "15\n");
 }
 
-TEST_CASE("--signal is what a lost lease sends first, and -k 0 sends KILL alone") {
+TEST_CASE("a lost lease sends --signal first, or only KILL with -k 0") {
   RedisServer server;
   const TempDir dir;
   for (const bool kill_at_once : {false, true}) {

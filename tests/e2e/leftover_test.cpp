@@ -1,5 +1,4 @@
-// COMMAND has ended by itself, but others of its job have not: --leftover says what becomes of
-// them.
+// --leftover: the handling of job processes that are still running when COMMAND exits.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -14,8 +13,8 @@ TEST_SUITE_BEGIN("leftover");
 namespace redlock::test {
 namespace {
 
-/// A COMMAND that exits with 11 at once and leaves `shapes` behind, each of them signed in.
-struct Leaver {
+/// A COMMAND that spawns `shapes` and exits 11 as soon as each of them has logged its pid.
+struct JobWithLeftovers {
   RedisServer server;
   TempDir dir;
   std::string log = dir.file("log");
@@ -38,53 +37,52 @@ struct Leaver {
   }
 };
 
-TEST_CASE(
-    "wait, the default: the lock is kept, and a line after a second names who is waited for") {
+TEST_CASE("wait (default): the lock stays held, and the leftovers are listed after one second") {
   for (const std::vector<std::string>& options :
        {std::vector<std::string>{"--ttl", "1s"}, {"--ttl", "1s", "--leftover", "wait"}}) {
-    Leaver leaver;
-    Run run = leaver.start(options, {"orphan", "deaf"});
+    JobWithLeftovers job;
+    Run run = job.start(options, {"orphan", "deaf"});
     CHECK(wait_until([&run] { return !run.err().empty(); }));
     CHECK(contains(run.err(), "still run: pid "));
     CHECK(contains(run.err(), "the lock is kept until they end"));
-    for (const pid_t pid : leaver.pids()) CHECK(contains(run.err(), std::to_string(pid)));
-    CHECK(holds_for(milliseconds(1'200), [&] { return leaver.server.exists(kJobKey); }));
-    leaver.kill_all();
+    for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
+    CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
+    job.kill_all();
     CHECK_ENDING(run.wait(), exit_with(11));
-    CHECK(only_records_left(leaver.server));
+    CHECK(only_records_left(job.server));
   }
 }
 
-TEST_CASE("kill: leftovers get TERM, and KILL after the grace, before the lock is free") {
-  Leaver leaver;
-  Run run = leaver.start({"--leftover", "kill", "-k", "500ms"}, {"orphan", "deaf", "stopped"});
+TEST_CASE("kill: leftovers receive TERM, then KILL after the grace period, before the release") {
+  JobWithLeftovers job;
+  Run run = job.start({"--leftover", "kill", "-k", "500ms"}, {"orphan", "deaf", "stopped"});
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(11));
   CHECK(contains(ending.err, "stopping them (--leftover kill)"));
-  for (const pid_t pid : leaver.pids()) CHECK(!is_running(pid));
-  CHECK(only_records_left(leaver.server));
+  for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
+  CHECK(only_records_left(job.server));
 }
 
-TEST_CASE("kill: who obeys TERM is not waited for any longer") {
-  Leaver leaver;
-  Run run = leaver.start({"--leftover", "kill", "--ttl", "3m", "-k", "30s"}, {"orphan", "child"});
+TEST_CASE("kill: the grace period ends early if all leftovers exit on TERM") {
+  JobWithLeftovers job;
+  Run run = job.start({"--leftover", "kill", "--ttl", "3m", "-k", "30s"}, {"orphan", "child"});
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(11));
   CHECK(ending.elapsed < milliseconds(15'000));
-  for (const pid_t pid : leaver.pids()) CHECK(!is_running(pid));
+  for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
 }
 
-TEST_CASE("kill: a daemon that left the session has left the job, and lives") {
-  Leaver leaver;
-  Run run = leaver.start({"--leftover", "kill", "-k", "0"}, {"deaf", "daemon"});
+TEST_CASE("kill: a daemon that has left the session is not killed") {
+  JobWithLeftovers job;
+  Run run = job.start({"--leftover", "kill", "-k", "0"}, {"deaf", "daemon"});
   CHECK_ENDING(run.wait(), exit_with(11));
   std::size_t alive = 0;
-  for (const pid_t pid : leaver.pids()) alive += is_running(pid) ? 1U : 0U;
+  for (const pid_t pid : job.pids()) alive += is_running(pid) ? 1U : 0U;
   CHECK(alive == 1);
-  leaver.kill_all();
+  job.kill_all();
 }
 
-TEST_CASE("kill: leftovers of a job with process groups of its own are found as well") {
+TEST_CASE("kill: leftovers in other process groups are also killed") {
   RedisServer server;
   const TempDir dir;
   const std::string pids = dir.file("pids");
@@ -100,21 +98,19 @@ TEST_CASE("kill: leftovers of a job with process groups of its own are found as 
   CHECK(seen == 3);
 }
 
-TEST_CASE("TERM while leftovers are waited for, with -k, ends them and spares daemons") {
-  Leaver leaver;
-  Run run = leaver.start({"-k", "500ms"}, {"deaf", "daemon"});
+TEST_CASE("with -k, TERM during the wait for leftovers kills them but not daemons") {
+  JobWithLeftovers job;
+  Run run = job.start({"-k", "500ms"}, {"deaf", "daemon"});
   CHECK(wait_until([&run] { return contains(run.err(), "still run"); }));
   run.signal(SIGTERM);
   CHECK_ENDING(run.wait(), exit_with(11));
   std::size_t alive = 0;
-  for (const pid_t pid : leaver.pids()) alive += is_running(pid) ? 1U : 0U;
+  for (const pid_t pid : job.pids()) alive += is_running(pid) ? 1U : 0U;
   CHECK(alive == 1);
-  leaver.kill_all();
+  job.kill_all();
 }
 
-TEST_CASE(
-    "TERM for a COMMAND that has its work in another session, as su -c does: the lock stays for "
-    "it") {
+TEST_CASE("after TERM, the lock stays held for a child in another session, as with su -c") {
   RedisServer server;
   const TempDir dir;
   const std::string work =
@@ -129,13 +125,13 @@ TEST_CASE(
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("the lock is free when the last of the session has ended, whoever its parent is") {
+TEST_CASE("the lock is released when the session's last process exits, regardless of its parent") {
   RedisServer server;
   for (const std::string ttl : {"1s", "30s"}) {
     CAPTURE(ttl);
     const TempDir dir;
     const std::string pid = dir.file("pid");
-    // The parent leaves the session, so that nobody is told of its child's end.
+    // The parent leaves the session but keeps running, so the guard gets no SIGCHLD for its child.
     const std::string script = "sh -c 'echo $$ > " + pid +
                                "; sleep 1 & exec setsid sleep 30' & until [ -s " + pid +
                                " ]; do sleep 0.02; done; exit 11";
@@ -146,7 +142,7 @@ TEST_CASE("the lock is free when the last of the session has ended, whoever its 
   }
 }
 
-TEST_CASE("only those are named as left behind that are there when it is said") {
+TEST_CASE("the message about leftovers lists only processes that are still running") {
   RedisServer server;
   const Ending ending =
       redlock(server, {"job", "sh", "-c", "sleep 0.3 & sleep 2.5 & exit 3"}).run();
@@ -155,41 +151,41 @@ TEST_CASE("only those are named as left behind that are there when it is said") 
   CHECK(ending.err.find("pid ") == ending.err.rfind("pid "));
 }
 
-TEST_CASE("release: the lock is free at once, a line says so, and the leftovers live on") {
-  Leaver leaver;
-  Run run = leaver.start({"--leftover", "release"}, {"orphan"});
+TEST_CASE("release: the lock is released immediately with a message, and leftovers keep running") {
+  JobWithLeftovers job;
+  Run run = job.start({"--leftover", "release"}, {"orphan"});
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(11));
   CHECK(contains(ending.err, "the lock is released all the same"));
-  REQUIRE(leaver.pids().size() == 1);
-  CHECK(is_running(leaver.pids().front()));
-  CHECK(only_records_left(leaver.server));
-  leaver.kill_all();
+  REQUIRE(job.pids().size() == 1);
+  CHECK(is_running(job.pids().front()));
+  CHECK(only_records_left(job.server));
+  job.kill_all();
 }
 
-TEST_CASE("processes that end just after COMMAND are no leftovers: not a word about them") {
+TEST_CASE("processes that exit just after COMMAND are not reported as leftovers") {
   RedisServer server;
   const Ending ending = probe_job(server, {}, {"orphans", "5"}).run();
   CHECK_ENDING(ending, exit_with(0));
   CHECK(ending.err == "");
 }
 
-TEST_CASE("a lease lost while leftovers are waited for takes the whole tree and is 122") {
-  Leaver leaver;
-  Run run = leaver.start({"--ttl", "2s"}, {"deaf", "daemon"});
+TEST_CASE("a lease lost during the wait for leftovers kills the whole tree and exits 122") {
+  JobWithLeftovers job;
+  Run run = job.start({"--ttl", "2s"}, {"deaf", "daemon"});
   REQUIRE(wait_until([&run] { return contains(run.err(), "still run"); }));
-  leaver.server.pause();
-  for (const pid_t pid : leaver.pids()) CHECK(wait_until([pid] { return !is_running(pid); }));
-  leaver.server.resume();
+  job.server.pause();
+  for (const pid_t pid : job.pids()) CHECK(wait_until([pid] { return !is_running(pid); }));
+  job.server.resume();
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("--max-run counts leftovers that are waited for: all are stopped, and it is 124") {
-  Leaver leaver;
-  Run run = leaver.start({"--max-run", "1500ms", "-k", "200ms"}, {"deaf"});
+TEST_CASE("--max-run expiring during the wait for leftovers kills them and exits 124") {
+  JobWithLeftovers job;
+  Run run = job.start({"--max-run", "1500ms", "-k", "200ms"}, {"deaf"});
   CHECK_ENDING(run.wait(), exit_with(124));
-  for (const pid_t pid : leaver.pids()) CHECK(!is_running(pid));
-  CHECK(only_records_left(leaver.server));
+  for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
+  CHECK(only_records_left(job.server));
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// What is scarce: descriptors, room for signals, for files and for arguments. A sanitizer needs
-// more of that than we do.
+// Resource limits: file descriptors, pending signals, file size and argument length. Sanitizer
+// builds need higher limits than these.
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("limits");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("few descriptors, no signal queue, no file size and a small stack are enough for us") {
+TEST_CASE("a run succeeds with low limits on descriptors, pending signals, file size and stack") {
   RedisServer server;
   for (const std::string limit : {"-i 0", "-f 0", "-n 16", "-s 128"}) {
     CAPTURE(limit);
@@ -26,7 +26,7 @@ TEST_CASE("few descriptors, no signal queue, no file size and a small stack are 
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("too few descriptors are said to be too few, COMMAND is not started, and no key stays") {
+TEST_CASE("descriptor exhaustion is reported, does not start COMMAND and leaves no lock") {
   RedisServer server;
   const TempDir dir;
   int enough = 0;
@@ -52,7 +52,7 @@ TEST_CASE("too few descriptors are said to be too few, COMMAND is not started, a
   CHECK(enough > 0);
 }
 
-TEST_CASE("a file of options that has no end, or no beginning, is refused with the reason") {
+TEST_CASE("an endless or oversized configuration file, or a FIFO without a writer, is rejected") {
   const TempDir dir;
   REQUIRE(::mkfifo(dir.file("pipe").c_str(), 0600) == 0);
   dir.write("large", std::string(2'000'000, '\n'));
@@ -66,27 +66,27 @@ TEST_CASE("a file of options that has no end, or no beginning, is refused with t
   }
 }
 
-TEST_CASE("a job of a thousand processes that ignore TERM is dead before its lease can end") {
-  const WholeMachine alone;
+TEST_CASE("a job of 1000 processes that ignore TERM is killed before its lease expires") {
+  const WholeMachine exclusive;
   RedisServer server;
   const TempDir dir;
-  const std::string crowd =
+  const std::string script =
       "trap '' TERM; i=0; while [ $i -lt 1000 ]; do sleep 99 & i=$((i+1)); done; "
       "touch " +
       dir.file("in") + "; wait";
-  Run run = redlock(server, {"--ttl", "10s", "job", "sh", "-c", crowd}).start();
+  Run run = redlock(server, {"--ttl", "10s", "job", "sh", "-c", script}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   const pid_t guard = run.guard();
   const milliseconds left(server.pttl(kJobKey));
   const Stopwatch watch;
   server.pause();
-  // It ends when the job is dead; we go on trying to give the lock back.
+  // The guard exits once the job is killed; the runner keeps trying to release the lock.
   REQUIRE(wait_until([guard] { return !is_running(guard); }));
   CHECK(watch.elapsed() < left);
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("arguments as long as the kernel takes them arrive") {
+TEST_CASE("arguments up to the kernel's length limit are passed to COMMAND") {
   RedisServer server;
   const TempDir dir;
   const std::string longest(100'000, 'x');

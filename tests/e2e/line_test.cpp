@@ -1,5 +1,4 @@
-// Many who wait for one lock: each gets it, one after the other, soon after the one before,
-// whatever becomes of the others that wait.
+// The wait queue: each waiter acquires the lock promptly and in order, even if other waiters fail.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -12,15 +11,15 @@
 #include "support/proxy.h"
 #include "support/quorum.h"
 
-TEST_SUITE_BEGIN("line");
+TEST_SUITE_BEGIN("wait queue");
 
 namespace redlock::test {
 namespace {
 
-const std::string kLine = "{lock:job}:waiters";
+const std::string kJobWaitQueueKey = "{lock:job}:waiters";
 
-/// A holder that works until told to go, and waiters behind it that log when they work.
-struct Queue {
+/// A holder that runs until the file `go` exists, and waiters whose jobs log when they run.
+struct WaitQueueFixture {
   RedisServer server;
   TempDir dir;
   std::string go = dir.file("go");
@@ -28,13 +27,13 @@ struct Queue {
   Run holder = probe_job(server, {}, {"touch", dir.file("in"), "await", go}).start();
   std::deque<Run> waiters;
 
-  Queue() {
+  WaitQueueFixture() {
     REQUIRE(wait_until([this] { return exists(dir.file("in")); }));
   }
   std::size_t length() {
-    return static_cast<std::size_t>(server.command({"ZCARD", kLine}).integer);
+    return static_cast<std::size_t>(server.command({"ZCARD", kJobWaitQueueKey}).integer);
   }
-  /// Returns when it has its place.
+  /// Starts a waiter and returns once it is queued.
   Run& join(const std::string& wait = "60s") {
     const std::size_t before = length();
     const std::string name = std::to_string(waiters.size());
@@ -43,7 +42,7 @@ struct Queue {
     REQUIRE(wait_until([this, before] { return length() > before; }));
     return waiters.back();
   }
-  /// The holder ends; how long it takes from there until waiter `i` works.
+  /// Lets the holder exit; returns the time from then until the job of waiter `i` starts.
   milliseconds hand_over_to(std::size_t i) {
     touch(go);
     CHECK_ENDING(holder.wait(), exit_with(0));
@@ -54,8 +53,8 @@ struct Queue {
   }
 };
 
-TEST_CASE("whoever waits gets the lock in the order of arrival, and the server keeps no line") {
-  Queue queue;
+TEST_CASE("waiters acquire the lock in FIFO order, and the queue is removed afterwards") {
+  WaitQueueFixture queue;
   for (int i = 0; i < 8; ++i) queue.join();
   queue.hand_over_to(0);
   for (Run& waiter : queue.waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
@@ -68,38 +67,38 @@ TEST_CASE("whoever waits gets the lock in the order of arrival, and the server k
   CHECK(only_records_left(queue.server));
 }
 
-TEST_CASE("whoever is far from the server gets its turn, however often a near one begins again") {
-  Queue queue;
+TEST_CASE("a high-latency waiter is not starved by low-latency contenders") {
+  WaitQueueFixture queue;
   Proxy network(queue.server.port());
   network.delay(milliseconds(20));
   Run far = redlock({"-w", "60s", "-r", network.url(), "job", "true"}).start();
   REQUIRE(wait_until([&queue] { return queue.length() == 1; }));
   touch(queue.go);
-  int rivals = 0;
-  for (; rivals < 50 && !far.ended(); ++rivals) {
+  int contenders = 0;
+  for (; contenders < 50 && !far.ended(); ++contenders) {
     CHECK_ENDING(redlock(queue.server, {"-w", "60s", "job", "true"}).run(), exit_with(0));
   }
-  CHECK(rivals < 10);
+  CHECK(contenders < 10);
   CHECK_ENDING(far.wait(), exit_with(0));
 }
 
-TEST_CASE("what a server is asked for each run does not depend on how many wait") {
+TEST_CASE("the number of requests per run does not depend on the number of waiters") {
   const auto requests_for = [](int waiters) {
-    Queue queue;
+    WaitQueueFixture queue;
     queue.server.reset_counters();
     for (int i = 0; i < waiters; ++i) queue.join();
     queue.hand_over_to(0);
     for (Run& waiter : queue.waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
     return static_cast<double>(queue.server.script_calls()) / waiters;
   };
-  // To ask, for a place, to acquire when called, to release; now and then a call that crosses with
-  // another question.
+  // First attempt, enqueue, acquire after the notification, and release. Occasionally a
+  // notification races with another request.
   CHECK(requests_for(3) <= 6);
   CHECK(requests_for(24) <= 6);
 }
 
-TEST_CASE("a waiter is idle, and so is the server") {
-  Queue queue;
+TEST_CASE("a queued waiter sends no requests") {
+  WaitQueueFixture queue;
   Run& waiter = queue.join();
   queue.server.reset_counters();
   CHECK(holds_for(milliseconds(3'000), [&waiter] { return !waiter.ended(); }));
@@ -108,8 +107,8 @@ TEST_CASE("a waiter is idle, and so is the server") {
   CHECK_ENDING(waiter.wait(), exit_with(0));
 }
 
-TEST_CASE("a waiter that is stopped, or was killed, delays the next by a moment only") {
-  Queue queue;
+TEST_CASE("a stopped or killed waiter delays the next one only briefly") {
+  WaitQueueFixture queue;
   const int signal = [] {
     int chosen = SIGSTOP;
     SUBCASE("stopped") {}
@@ -129,8 +128,8 @@ TEST_CASE("a waiter that is stopped, or was killed, delays the next by a moment 
   CHECK(only_records_left(queue.server));
 }
 
-TEST_CASE("several that are stopped delay the last in line by a moment only") {
-  Queue queue;
+TEST_CASE("several stopped waiters delay the last one in the queue only briefly") {
+  WaitQueueFixture queue;
   for (int i = 0; i < 5; ++i) queue.join();
   for (std::size_t i = 0; i < 4; ++i) queue.waiters[i].signal(SIGSTOP);
   CHECK(queue.hand_over_to(4) < milliseconds(4'000));
@@ -139,14 +138,14 @@ TEST_CASE("several that are stopped delay the last in line by a moment only") {
   CHECK(overlap(read_log(queue.log)) == "");
 }
 
-TEST_CASE("whoever gives up leaves the line before it ends") {
-  Queue queue;
-  SUBCASE("by a signal") {
+TEST_CASE("a waiter that aborts leaves the queue before it exits") {
+  WaitQueueFixture queue;
+  SUBCASE("on a signal") {
     Run& waiter = queue.join();
     waiter.signal(SIGTERM);
     CHECK_ENDING(waiter.wait(), killed_by(SIGTERM));
   }
-  SUBCASE("at the end of the wait") {
+  SUBCASE("on timeout") {
     CHECK_ENDING(queue.join("1s").wait(), exit_with(75));
   }
   CHECK(queue.length() == 0);
@@ -154,10 +153,10 @@ TEST_CASE("whoever gives up leaves the line before it ends") {
   queue.hand_over_to(queue.waiters.size() - 1);
 }
 
-TEST_CASE("a waiter whose connection is cut, or whose server forgets it, is there all the same") {
-  Queue queue;
+TEST_CASE("a waiter still acquires the lock after a disconnect or a loss of server state") {
+  WaitQueueFixture queue;
   Run& waiter = queue.join();
-  SUBCASE("cut") {
+  SUBCASE("disconnected") {
     queue.server.cut_clients();
     REQUIRE(wait_until([&queue] { return queue.server.other_clients() > 0; }));
   }
@@ -175,7 +174,7 @@ TEST_CASE("a waiter whose connection is cut, or whose server forgets it, is ther
   CHECK_ENDING(waiter.wait(milliseconds(60'000)), exit_with(0));
 }
 
-TEST_CASE("where the server may not call, waiting is asking now and then, and -v says so") {
+TEST_CASE("a waiter falls back to polling when Pub/Sub is denied, and -v logs it") {
   RedisServer server;
   REQUIRE(server
               .command({"ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all", "-subscribe",
@@ -190,21 +189,21 @@ TEST_CASE("where the server may not call, waiting is asking now and then, and -v
   CHECK(!contains(ending.err, "pw"));
 }
 
-TEST_CASE("a lock of another program that is deleted early is found free soon") {
+TEST_CASE("a waiter soon detects that another program's lock was deleted before its expiry") {
   RedisServer server;
   server.set_px(kJobKey, "somebody", 100'000);
   Run waiter = redlock(server, {"-w", "60s", "job", "true"}).start();
-  REQUIRE(wait_until([&server] { return server.exists(kLine); }));
+  REQUIRE(wait_until([&server] { return server.exists(kJobWaitQueueKey); }));
   server.del(kJobKey);
   const Stopwatch watch;
   CHECK_ENDING(waiter.wait(), exit_with(0));
   CHECK(watch.elapsed() < milliseconds(8'000));
 }
 
-TEST_CASE("over five servers each of many gets its turn, with two of them silent as well") {
+TEST_CASE("every waiter acquires the lock on 5 servers, even if 2 are unresponsive") {
   Quorum quorum(5);
-  SUBCASE("all well") {}
-  SUBCASE("two silent") {
+  SUBCASE("all servers healthy") {}
+  SUBCASE("two servers unresponsive") {
     quorum.each(3, 5, [](RedisServer& server) { server.pause(); });
   }
   const TempDir dir;

@@ -36,7 +36,7 @@ class Fleet {
   std::vector<Run> runs_;
 };
 
-TEST_CASE("one of three hosts runs the job after a stall, whatever the ttl") {
+TEST_CASE("exactly one of three hosts runs the job after a server stall, with any TTL") {
   for (const int stall : {2'500, 6'000}) {
     CAPTURE(stall);
     RedisServer server;
@@ -66,7 +66,7 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
   CHECK_ENDING(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
 }
 
-TEST_CASE("--status does not give a silent minority the whole connect timeout") {
+TEST_CASE("--status does not wait the full connect timeout for an unresponsive minority") {
   Quorum quorum(3);
   quorum[0].pause();
   CHECK_ENDING(

@@ -1,4 +1,4 @@
-// --status, --list, --break: what people and programs are shown of locks, and taking one away.
+// Inspecting and breaking locks: --status, --list and --break.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -13,19 +13,19 @@
 #include "support/quorum.h"
 #include "support/terminal.h"
 
-TEST_SUITE_BEGIN("look");
+TEST_SUITE_BEGIN("inspect");
 
 namespace redlock::test {
 namespace {
 
 using Json = nlohmann::json;
-using Words = std::vector<std::string>;
+using StringList = std::vector<std::string>;
 
-/// Has the lock `name` while it lives.
+/// Holds the lock `name` until destroyed.
 template <class Servers>
 class HeldLock {
  public:
-  HeldLock(const Servers& servers, const std::string& name, Words options = {}) {
+  HeldLock(const Servers& servers, const std::string& name, StringList options = {}) {
     options.insert(options.end(), {name, probe(), "touch", dir_.file("in"), "await", "/never"});
     run_ = std::make_unique<Run>(redlock(servers, options).start());
     REQUIRE(wait_until([this] { return exists(dir_.file("in")); }));
@@ -46,8 +46,7 @@ Json json_of(const Ending& ending) {
   return json;
 }
 
-TEST_CASE(
-    "--status says who has the lock, for how long, and who waits; the exit status says held") {
+TEST_CASE("--status shows the holder, remaining lease and waiters of a held lock, and exits 75") {
   RedisServer server;
   const Ending free = redlock(server, {"--status", "job"}).run();
   CHECK_ENDING(free, exit_with(0));
@@ -73,7 +72,7 @@ TEST_CASE(
   CHECK(json["servers"].size() == 1);
 }
 
-TEST_CASE("--status shows where servers disagree, and what a majority says counts") {
+TEST_CASE("--status lists servers that disagree, and needs replies from a majority") {
   Quorum quorum(3);
   const HeldLock holder(quorum, "job");
   quorum[1].del(kJobKey);
@@ -87,7 +86,7 @@ TEST_CASE("--status shows where servers disagree, and what a majority says count
   CHECK_ENDING(redlock(quorum, {"--status", "job"}).run(), exit_with(69));
 }
 
-TEST_CASE("--status of a lock with slots: one line for each, and free as long as one is") {
+TEST_CASE("--status with --slots counts the held slots and exits 0 while one is free") {
   RedisServer server;
   const HeldLock one(server, "job", {"--slots", "2"});
   const Ending ending = redlock(server, {"--slots", "2", "--status", "job"}).run();
@@ -101,18 +100,18 @@ TEST_CASE("--status of a lock with slots: one line for each, and free as long as
   CHECK(down.out.starts_with("job: unknown"));
 }
 
-TEST_CASE("a server that cannot answer now is no refusal: 69, with its words") {
+TEST_CASE("inspection exits 69 on a temporary server error and shows the error text") {
   RedisServer server(
       {.arguments = {"--replicaof", "127.0.0.1", "1", "--replica-serve-stale-data", "no"}});
-  for (const char* look : {"--status", "--break", "--list"}) {
-    CAPTURE(look);
-    const Ending ending = redlock(server, {look, "job"}).run();
+  for (const char* option : {"--status", "--break", "--list"}) {
+    CAPTURE(option);
+    const Ending ending = redlock(server, {option, "job"}).run();
     CHECK_ENDING(ending, exit_with(69));
     CHECK(contains(ending.out + ending.err, "MASTERDOWN"));
   }
 }
 
-TEST_CASE("--list shows the locks that are held, and none of the keys beside them") {
+TEST_CASE("--list shows held locks and no other keys") {
   RedisServer server;
   const Ending none = redlock(server, {"--list"}).run();
   CHECK_ENDING(none, exit_with(0));
@@ -122,23 +121,23 @@ TEST_CASE("--list shows the locks that are held, and none of the keys beside the
   server.set_px("lock:theirs", "x", 60'000);
   server.set_px("other:key", "x", 60'000);
   for (int i = 0; i < 3000; ++i) server.set_px("noise:" + std::to_string(i), "x", 60'000);
-  const auto names = [&](const Words& options) {
-    Words found;
+  const auto names = [&](const StringList& options) {
+    StringList found;
     for (const Json& one : json_of(redlock(server, options).run())) found.push_back(one["name"]);
     return found;
   };
-  CHECK(names({"--list", "--json"}) == Words{"import", "nightly [1]", "theirs"});
-  CHECK(names({"--list", "--json", "i*"}) == Words{"import"});
-  CHECK(names({"--list", "--json", "[!i]*"}) == Words{"nightly [1]", "theirs"});
+  CHECK(names({"--list", "--json"}) == StringList{"import", "nightly [1]", "theirs"});
+  CHECK(names({"--list", "--json", "i*"}) == StringList{"import"});
+  CHECK(names({"--list", "--json", "[!i]*"}) == StringList{"nightly [1]", "theirs"});
   CHECK(contains(redlock(server, {"--list", "x*"}).run().err, "no held lock matches 'x*'"));
   const Ending table = redlock(server, {"--list"}).run();
   CHECK(table.out.starts_with("NAME         HOLDER"));
   CHECK(contains(table.out, "\ntheirs       another program"));
 }
 
-TEST_CASE("--list goes through all masters of a cluster") {
+TEST_CASE("--list scans all masters of a cluster") {
   const Cluster cluster(3);
-  const auto in_cluster = [&cluster](Words args) {
+  const auto in_cluster = [&cluster](StringList args) {
     args.insert(args.begin(), {"-r", cluster.url()});
     return redlock(args);
   };
@@ -153,9 +152,9 @@ TEST_CASE("--list goes through all masters of a cluster") {
           .start();
   REQUIRE(wait_until([&] { return exists(dir.file("down")); }));
   CHECK(json_of(in_cluster({"--list", "--json"}).run()).size() == 7);
-  const Json mine = json_of(in_cluster({"--list", "--json", "down*"}).run());
-  REQUIRE(mine.size() == 1);
-  CHECK_ENDING(in_cluster({"-n", mine[0]["name"], "true"}).run(), exit_with(75));
+  const Json matches = json_of(in_cluster({"--list", "--json", "down*"}).run());
+  REQUIRE(matches.size() == 1);
+  CHECK_ENDING(in_cluster({"-n", matches[0]["name"], "true"}).run(), exit_with(75));
   CHECK_ENDING(in_cluster({"--status", "e"}).run(), exit_with(75));
   CHECK_ENDING(in_cluster({"--break", "e", "--yes"}).run(), exit_with(0));
   CHECK_ENDING(in_cluster({"--status", "e"}).run(), exit_with(0));
@@ -163,7 +162,7 @@ TEST_CASE("--list goes through all masters of a cluster") {
   CHECK(contains(part.err, "write redis+cluster://"));
 }
 
-TEST_CASE("--break takes the lock away on all servers, its holder stops, and the next one goes") {
+TEST_CASE("--break deletes the lock on all servers, which stops the holder and starts a waiter") {
   for (const std::size_t servers : {std::size_t{1}, std::size_t{3}}) {
     Quorum quorum(servers);
     HeldLock holder(quorum, "job", {"--ttl", "3s"});
@@ -179,7 +178,7 @@ TEST_CASE("--break takes the lock away on all servers, its holder stops, and the
   }
 }
 
-TEST_CASE("--break touches nothing where too few servers answer") {
+TEST_CASE("--break changes nothing without a quorum") {
   Quorum quorum(3);
   const HeldLock holder(quorum, "job");
   const std::string token = quorum.agreed(kJobKey);
@@ -194,12 +193,12 @@ TEST_CASE("--break touches nothing where too few servers answer") {
   quorum[2].resume();
 }
 
-TEST_CASE("--break asks on a terminal, and does nothing without a yes") {
+TEST_CASE("--break prompts on a terminal and does nothing without confirmation") {
   RedisServer server;
   const HeldLock holder(server, "job");
-  const Ending alone = redlock(server, {"--break", "job"}).run();
-  CHECK_ENDING(alone, exit_with(64));
-  CHECK(contains(alone.err, "--yes"));
+  const Ending no_terminal = redlock(server, {"--break", "job"}).run();
+  CHECK_ENDING(no_terminal, exit_with(64));
+  CHECK(contains(no_terminal.err, "--yes"));
   for (const char* answer : {"\n", "n\n", "y\n"}) {
     CAPTURE(answer);
     CHECK(server.exists(kJobKey));
@@ -213,7 +212,7 @@ TEST_CASE("--break asks on a terminal, and does nothing without a yes") {
   CHECK(!server.exists(kJobKey));
 }
 
-TEST_CASE("without the right to look the remedy is named, and the status is no 'free'") {
+TEST_CASE("without permission, --status does not report free and --list names the remedy") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "poor", "on", ">pw", "~lock:*", "~{lock:*", "+eval", "+get"});
   const std::string url = server.url("poor:pw");
@@ -225,10 +224,10 @@ TEST_CASE("without the right to look the remedy is named, and the status is no '
   CHECK(contains(list.err, "+scan"));
 }
 
-TEST_CASE("looks take no COMMAND, one at a time") {
-  for (const Words& args :
-       {Words{"--status"}, Words{"--status", "job", "true"}, Words{"--status", "--list"},
-        Words{"--check", "job"}, Words{"--yes", "--list"}}) {
+TEST_CASE("invalid arguments or combinations of inspection options are usage errors") {
+  for (const StringList& args : {StringList{"--status"}, StringList{"--status", "job", "true"},
+                                 StringList{"--status", "--list"}, StringList{"--check", "job"},
+                                 StringList{"--yes", "--list"}}) {
     CHECK_ENDING(redlock(args).run(), exit_with(64));
   }
 }

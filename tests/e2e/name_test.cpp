@@ -1,4 +1,4 @@
-// Names and keys: any bytes, exactly those, on the server.
+// The binary-safe mapping from lock names to Redis keys.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -10,7 +10,7 @@ TEST_SUITE_BEGIN("name");
 namespace redlock::test {
 namespace {
 
-/// Runs a job under `name` and checks, while it runs, that exactly `key` and `fence` exist.
+/// Runs a job under `name` and checks that only `key`, `fence` and the history key exist meanwhile.
 void check_key(RedisServer& server, const std::vector<std::string>& options,
                const std::string& name, const std::string& key, const std::string& fence) {
   CAPTURE(name);
@@ -41,7 +41,7 @@ TEST_CASE("the key is the prefix and the name, byte for byte") {
   }
 }
 
-TEST_CASE("a key that has a hash tag keeps it for its counter") {
+TEST_CASE("the fencing counter uses the lock key's hash tag if it has one") {
   RedisServer server;
   check_key(server, {}, "a{tag}b", "lock:a{tag}b", "lock:a{tag}b:fence");
 }
@@ -53,7 +53,7 @@ TEST_CASE("--prefix replaces the prefix, and may be empty") {
   check_key(server, {"--prefix="}, "job", "job", "{job}:fence");
 }
 
-TEST_CASE("a name of 1024 bytes is accepted, one more or none at all is a usage error") {
+TEST_CASE("a name of 1024 bytes is accepted; a longer or empty one is a usage error") {
   RedisServer server;
   const std::string longest(1'024, 'x');
   check_key(server, {}, longest, "lock:" + longest, "{lock:" + longest + "}:fence");
@@ -64,14 +64,14 @@ TEST_CASE("a name of 1024 bytes is accepted, one more or none at all is a usage 
   }
 }
 
-TEST_CASE("a name whose key would look like one of our own is a usage error") {
+TEST_CASE("a name whose key could collide with an auxiliary key is a usage error") {
   RedisServer server;
   for (const std::string name : {"{x}:fence", "{x}:waiters", "a{x}b:fence"}) {
     CAPTURE(name);
     CHECK_ENDING(redlock(server, {name, "true"}).run(), exit_with(64));
   }
   CHECK(server.keys().empty());
-  CHECK_ENDING(redlock(server, {"x:fence", "true"}).run(), exit_with(0));  // no tag, no likeness
+  CHECK_ENDING(redlock(server, {"x:fence", "true"}).run(), exit_with(0));  // no hash tag
 }
 
 }  // namespace

@@ -13,10 +13,10 @@ TEST_SUITE_BEGIN("nesting");
 namespace redlock::test {
 namespace {
 
-/// What a job is told, whatever was set before.
-constexpr const char* kShow = "echo $REDLOCK_TOKEN $REDLOCK_FENCE";
+/// Prints the lock token and the fencing token that a job receives.
+constexpr const char* kPrintTokens = "echo $REDLOCK_TOKEN $REDLOCK_FENCE";
 
-TEST_CASE("the inner run has the lease of the outer one, and leaves it alone when it ends") {
+TEST_CASE("a nested run shares the outer lease and does not release it") {
   for (const std::size_t servers : {std::size_t{1}, std::size_t{5}}) {
     CAPTURE(servers);
     Quorum quorum(servers);
@@ -42,7 +42,7 @@ TEST_CASE("the inner run has the lease of the outer one, and leaves it alone whe
   }
 }
 
-TEST_CASE("one TERM is one TERM for COMMAND, however deep the runs are nested") {
+TEST_CASE("COMMAND receives TERM exactly once through nested runs") {
   RedisServer server;
   const TempDir dir;
   const std::string signals = dir.file("signals");
@@ -58,7 +58,7 @@ TEST_CASE("one TERM is one TERM for COMMAND, however deep the runs are nested") 
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("another lock in between does not matter") {
+TEST_CASE("a nested run joins the outer lease across intermediate runs with other locks") {
   RedisServer server;
   const std::string run = binary() + " -n ";
   const Ending ending = redlock(server, {"a", "sh", "-c",
@@ -71,7 +71,7 @@ TEST_CASE("another lock in between does not matter") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a lock of the same name on other servers in between does not matter either") {
+TEST_CASE("a nested run joins the outer lease across a same-named lock on other servers") {
   RedisServer one;
   RedisServer two;
   const std::string run = binary() + " -n -r ";
@@ -86,7 +86,7 @@ TEST_CASE("a lock of the same name on other servers in between does not matter e
   CHECK(only_records_left(two));
 }
 
-TEST_CASE("an inner run that has left the session keeps the lease of the outer one until it ends") {
+TEST_CASE("the outer lease is held until a nested run that has left the session exits") {
   RedisServer server;
   const TempDir dir;
   const std::string inner = "setsid " + binary() + " job " + probe() + " touch " + dir.file("in") +
@@ -103,13 +103,13 @@ TEST_CASE("an inner run that has left the session keeps the lease of the outer o
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("the token of a lease that has ended is noticed: the lock is taken like any other") {
+TEST_CASE("a stale inherited token is detected and the lock is acquired normally") {
   RedisServer server;
   const TempDir dir;
-  const std::string keep = "env | grep ^REDLOCK_ > " + dir.file("env");
-  CHECK_ENDING(redlock(server, {"job", "sh", "-c", keep}).run(), exit_with(0));
+  const std::string save_env = "env | grep ^REDLOCK_ > " + dir.file("env");
+  CHECK_ENDING(redlock(server, {"job", "sh", "-c", save_env}).run(), exit_with(0));
   const std::string again = "set -a; . " + dir.file("env") + "; exec " + binary() + " -r " +
-                            server.url() + " job sh -c '" + kShow + "'";
+                            server.url() + " job sh -c '" + kPrintTokens + "'";
   const Ending ending = Launch({"sh", "-c", again}).run();
   CHECK_ENDING(ending, exit_with(0));
   CHECK(contains(ending.out, ".1@"));
@@ -121,12 +121,13 @@ TEST_CASE("the token of a lease that has ended is noticed: the lock is taken lik
   CHECK(server.get(kJobKey) == "somebody");
 }
 
-TEST_CASE("variables that a job has passed on to a run beside it do not let that in") {
+TEST_CASE("a run outside the job cannot join the lease by copying the job's environment") {
   RedisServer server;
   const TempDir dir;
-  const std::string keep = "env | grep ^REDLOCK_ > " + dir.file("new") + "; mv " + dir.file("new") +
-                           " " + dir.file("env") + "; exec " + probe() + " await " + dir.file("go");
-  Run run = redlock(server, {"job", "sh", "-c", keep}).start();
+  const std::string save_env = "env | grep ^REDLOCK_ > " + dir.file("new") + "; mv " +
+                               dir.file("new") + " " + dir.file("env") + "; exec " + probe() +
+                               " await " + dir.file("go");
+  Run run = redlock(server, {"job", "sh", "-c", save_env}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("env")); }));
   const std::string again =
       "set -a; . " + dir.file("env") + "; exec " + binary() + " -r " + server.url() + " job true";
@@ -135,11 +136,11 @@ TEST_CASE("variables that a job has passed on to a run beside it do not let that
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("a lease that is lost costs the inner job its life, too") {
+TEST_CASE("losing the lease also kills the nested job") {
   RedisServer server;
   const TempDir dir;
   const std::string inner = binary() + " --ttl 30s job -- " + probe() + " touch " + dir.file("in") +
-                            " await /never; exec sleep 60";  // until the outer run notices, too
+                            " await /never; exec sleep 60";  // until the outer run detects it
   Run run =
       redlock(server, {"--ttl", "2s", "--leftover", "release", "job", "setsid", "sh", "-c", inner})
           .env("REDLOCK_RUN_REDIS", server.url())

@@ -1,4 +1,4 @@
-// --on-error: what becomes of COMMAND when the servers cannot be reached, or refuse us.
+// --on-error: whether COMMAND runs when the servers are unreachable or deny access.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -12,9 +12,9 @@ TEST_SUITE_BEGIN("on_error");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("skip: as if somebody else had the lock, with the reason on stderr") {
-  const ReservedPort nobody;
-  const std::string url = "redis://127.0.0.1:" + std::to_string(nobody.number());
+TEST_CASE("skip: exits as if the lock were held and prints the cause to stderr") {
+  const ReservedPort closed_port;
+  const std::string url = "redis://127.0.0.1:" + std::to_string(closed_port.number());
   const TempDir dir;
   const std::vector<std::string> job{"job", probe(), "touch", dir.file("ran")};
   const auto run = [&](std::vector<std::string> options) {
@@ -30,7 +30,7 @@ TEST_CASE("skip: as if somebody else had the lock, with the reason on stderr") {
   CHECK(!exists(dir.file("ran")));
 }
 
-TEST_CASE("run: COMMAND runs without a lock, is told so, and is supervised all the same") {
+TEST_CASE("run: COMMAND runs without a lock or tokens and is still supervised") {
   RedisServer server({.password = "secret"});
   const Ending ending =
       redlock(server, {"--on-error", "run", "job", "sh", "-c",
@@ -55,7 +55,7 @@ TEST_CASE("run: COMMAND runs without a lock, is told so, and is supervised all t
   CHECK(wait_until([command] { return !is_running(command); }));
 }
 
-TEST_CASE("run does not run what somebody else is running") {
+TEST_CASE("run: COMMAND does not run if another client holds the lock") {
   RedisServer server;
   server.set_px(kJobKey, "somebody", 60'000);
   const TempDir dir;

@@ -1,4 +1,4 @@
-// --on-lost: what becomes of COMMAND when the lease under it is lost.
+// --on-lost: the handling of a lease that is lost while COMMAND runs.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -14,8 +14,8 @@ TEST_SUITE_BEGIN("on_lost");
 namespace redlock::test {
 namespace {
 
-/// A job that works until told to go, with exit status 11.
-struct PatientJob {
+/// A job that runs until end() is called, then exits 11.
+struct BlockingJob {
   TempDir dir;
 
   template <class Servers>
@@ -32,9 +32,9 @@ struct PatientJob {
   }
 };
 
-TEST_CASE("retake: a deleted key is taken again, with a larger fencing number and one line") {
+TEST_CASE("retake: a deleted key is reacquired with a higher fencing token, which is logged") {
   RedisServer server;
-  PatientJob job;
+  BlockingJob job;
   Run run = job.start(server, {"--ttl", "1s", "--on-lost", "retake"});
   const std::string token = server.get(kJobKey).value_or("");
   const long long fence = std::stoll(server.get(kJobFence).value_or("0"));
@@ -48,11 +48,11 @@ TEST_CASE("retake: a deleted key is taken again, with a larger fencing number an
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("retake: a server that comes back empty gets the key again, and so do three of three") {
+TEST_CASE("retake: the key is restored after an empty restart of all of 1 or 3 servers") {
   for (const std::size_t servers : {std::size_t{1}, std::size_t{3}}) {
     CAPTURE(servers);
     Quorum quorum(servers);
-    PatientJob job;
+    BlockingJob job;
     Run run = job.start(quorum, {"--ttl", "5s", "--on-lost", "retake"});
     const std::string token = quorum.agreed(kJobKey);
     quorum.each(0, servers, [](RedisServer& server) { server.kill9(); });
@@ -63,18 +63,18 @@ TEST_CASE("retake: a server that comes back empty gets the key again, and so do 
   }
 }
 
-TEST_CASE("retake: somebody who took the lock meanwhile keeps it, and COMMAND is stopped") {
+TEST_CASE("retake: if another client now holds the lock, it keeps it and COMMAND is stopped") {
   RedisServer server;
-  PatientJob job;
+  BlockingJob job;
   Run run = job.start(server, {"--ttl", "1s", "--on-lost", "retake"});
   server.set_px(kJobKey, "somebody", 60'000);
   CHECK_ENDING(run.wait(), exit_with(122));
   CHECK(server.get(kJobKey) == "somebody");
 }
 
-TEST_CASE("retake: COMMAND is stopped, too, if somebody had the lock in between") {
+TEST_CASE("retake: COMMAND is stopped if another run held the lock in the meantime") {
   RedisServer server;
-  PatientJob job;
+  BlockingJob job;
   Run run = job.start(server, {"--ttl", "6s", "--on-lost", "retake"});
   server.del(kJobKey);
   CHECK_ENDING(probe_job(server, {}, {}).run(), exit_with(0));
@@ -82,47 +82,47 @@ TEST_CASE("retake: COMMAND is stopped, too, if somebody had the lock in between"
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("retake: a server that stays away costs COMMAND its life in time, as ever") {
+TEST_CASE("retake: COMMAND is still stopped if the server remains unresponsive") {
   RedisServer server;
-  PatientJob job;
+  BlockingJob job;
   Run run = job.start(server, {"--ttl", "2s", "--on-lost", "retake"});
   server.pause();
   CHECK_ENDING(run.wait(), exit_with(122));
   server.resume();
 }
 
-TEST_CASE("warn: COMMAND goes on without the lock, says so once, and has its own exit status") {
+TEST_CASE("warn: COMMAND continues after one warning, and its exit status is propagated") {
   RedisServer server;
-  for (const bool silent : {false, true}) {
-    CAPTURE(silent);
-    PatientJob job;
+  for (const bool unresponsive : {false, true}) {
+    CAPTURE(unresponsive);
+    BlockingJob job;
     Run run = job.start(server, {"--ttl", "1s", "--on-lost", "warn"});
-    if (silent) {
+    if (unresponsive) {
       server.pause();
     } else {
       server.set_px(kJobKey, "somebody", 60'000);
     }
     const auto lines = [&run] {
-      const std::string said = run.err();
-      return std::count(said.begin(), said.end(), '\n');
+      const std::string output = run.err();
+      return std::count(output.begin(), output.end(), '\n');
     };
     REQUIRE(wait_until([&run] { return contains(run.err(), "lease lost: "); }));
     CHECK(contains(run.err(), "other hosts may start it"));
-    if (silent) server.resume();
+    if (unresponsive) server.resume();
     job.end(run);
     CHECK(lines() == 1);
-    if (!silent) CHECK(server.get(kJobKey) == "somebody");
+    if (!unresponsive) CHECK(server.get(kJobKey) == "somebody");
     server.del(kJobKey);
   }
 }
 
-TEST_CASE("warn: what else ends a job still does") {
+TEST_CASE("warn: --max-run and a killed runner still terminate the job") {
   RedisServer server;
   CHECK_ENDING(probe_job(server, {"--on-lost", "warn", "--max-run", "300ms", "-k", "200ms"},
                          {"await", "/never"})
                    .run(),
                exit_with(124));
-  PatientJob job;
+  BlockingJob job;
   Run run = job.start(server, {"--ttl", "1s", "--on-lost", "warn"});
   const pid_t command = run.command();
   run.signal(SIGKILL);

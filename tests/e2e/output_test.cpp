@@ -1,4 +1,4 @@
-// What we write, where, and that a stderr nobody reads never holds up the fence.
+// Output on stdout and stderr. A blocked stderr must never delay killing the job.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -15,7 +15,7 @@ TEST_SUITE_BEGIN("output");
 namespace redlock::test {
 namespace {
 
-/// Every line must be ours, by its beginning.
+/// Checks that every line starts with the program name.
 void check_lines(const std::string& text) {
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
@@ -36,7 +36,7 @@ TEST_CASE("a run that succeeds writes nothing") {
   CHECK(ending.err == "");
 }
 
-TEST_CASE("stdout and stderr carry what COMMAND writes and nothing else") {
+TEST_CASE("stdout and stderr contain only COMMAND's output") {
   RedisServer server;
   const Ending ending =
       redlock(server, {"job", "sh", "-c", "echo out; echo err >&2; exit 7"}).run();
@@ -45,19 +45,19 @@ TEST_CASE("stdout and stderr carry what COMMAND writes and nothing else") {
   CHECK(ending.err == "err\n");
 }
 
-TEST_CASE("a held lock is one line, and none with -q") {
+TEST_CASE("a held lock is reported in one line, which -q suppresses") {
   RedisServer server;
   server.set_px(kJobKey, "0123456789abcdef0123456789abcdef.1@web-07:4242:1700000000", 60'000);
-  const Ending loud = redlock(server, {"job", "true"}).run();
-  CHECK_ENDING(loud, exit_with(75));
-  CHECK(line_count(loud.err) == 1);
-  check_lines(loud.err);
+  const Ending normal = redlock(server, {"job", "true"}).run();
+  CHECK_ENDING(normal, exit_with(75));
+  CHECK(line_count(normal.err) == 1);
+  check_lines(normal.err);
   const Ending quiet = redlock(server, {"-q", "job", "true"}).run();
   CHECK_ENDING(quiet, exit_with(75));
   CHECK(quiet.err == "");
 }
 
-TEST_CASE("errors and losses are said even with -q") {
+TEST_CASE("errors and lost leases are reported even with -q") {
   const ReservedPort port;
   const Ending unreachable =
       redlock({"-q", "-r", "redis://127.0.0.1:" + std::to_string(port.number()), "job", "true"})
@@ -75,7 +75,7 @@ TEST_CASE("errors and losses are said even with -q") {
   CHECK(run.err() != "");
 }
 
-TEST_CASE("-v tells the changes of state on stderr, every line marked as ours") {
+TEST_CASE("-v logs state changes to stderr, each line prefixed with the program name") {
   RedisServer server;
   const Ending ending = redlock(server, {"-v", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(0));
@@ -102,7 +102,7 @@ TEST_CASE("control characters of a name or holder do not reach the terminal") {
   CHECK(ending.err.find('\033') == std::string::npos);
 }
 
-/// A job that floods its stderr while beating; the lease is lost by a silent server.
+/// Runs a job that floods stderr (`err`) and logs heartbeats, then pauses the server.
 void check_fenced_with_stderr(int err) {
   RedisServer server;
   const TempDir dir;
@@ -120,17 +120,17 @@ void check_fenced_with_stderr(int err) {
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
-TEST_CASE("a full stderr pipe that nobody reads delays neither renewals nor the fence") {
+TEST_CASE("a full stderr pipe delays neither renewals nor killing the job") {
   const Pipe pipe;
   check_fenced_with_stderr(pipe.writer.get());
 }
 
-TEST_CASE("a full disk behind stderr delays neither renewals nor the fence") {
+TEST_CASE("stderr on a full disk delays neither renewals nor killing the job") {
   const UniqueFd full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
   check_fenced_with_stderr(full.get());
 }
 
-TEST_CASE("a stderr that nobody can be told on leaves every status as it is") {
+TEST_CASE("an unwritable stderr does not change the exit status") {
   RedisServer server;
   Pipe broken;
   broken.reader.reset();
@@ -144,7 +144,7 @@ TEST_CASE("a stderr that nobody can be told on leaves every status as it is") {
   }
 }
 
-TEST_CASE("a limit on the size of files that our lines reach costs the lines, not the job") {
+TEST_CASE("exceeding the file size limit on stderr does not affect the job") {
   RedisServer server;
   const TempDir dir;
   const Ending ending =
@@ -162,14 +162,14 @@ TEST_CASE("an inherited stderr is not switched to non-blocking") {
   CHECK((::fcntl(pipe.writer.get(), F_GETFL) & O_NONBLOCK) == 0);
 }
 
-TEST_CASE("a COMMAND that has its work done elsewhere is told of once, and -q keeps that away") {
+TEST_CASE("a COMMAND that delegates its work, like ssh, causes one warning unless -q is given") {
   RedisServer server;
   const TempDir dir;
   const std::string client = dir.write("ssh", "#!/bin/sh\nexit 3\n", 0755);
-  const Ending told = redlock(server, {"job", client, "db", "dump"}).run();
-  CHECK_ENDING(told, exit_with(3));
-  CHECK(contains(told.err, "'ssh' has its work done elsewhere"));
-  CHECK(std::count(told.err.begin(), told.err.end(), '\n') == 1);
+  const Ending warned = redlock(server, {"job", client, "db", "dump"}).run();
+  CHECK_ENDING(warned, exit_with(3));
+  CHECK(contains(warned.err, "'ssh' has its work done elsewhere"));
+  CHECK(std::count(warned.err.begin(), warned.err.end(), '\n') == 1);
   CHECK(redlock(server, {"-q", "job", client, "db", "dump"}).run().err == "");
 }
 

@@ -1,5 +1,5 @@
-// Networks that fall apart, made of real network namespaces: the holder on one host, a rival on
-// another, five servers that each of them can or cannot reach.
+// Network partitions between real network namespaces: the holder on one host, a contender on
+// another, and five servers that can be disconnected from either.
 #include <doctest/doctest.h>
 
 #include "support/job_log.h"
@@ -22,8 +22,8 @@ struct Partition {
 
   Run start_holder() { return job.start({"--ttl", "2s"}, network.on_host(0)); }
 
-  /// On the other host; waits for the lock.
-  Run start_rival() {
+  /// Starts a waiter on the other host.
+  Run start_contender() {
     const std::vector<std::string> actions{"enter", job.log, "rival", "leave", job.log, "rival"};
     return probe_job(job.quorum, {"--ttl", "2s", "-w", "60s"}, actions)
         .under(network.on_host(1))
@@ -41,30 +41,30 @@ struct Partition {
   }
 };
 
-TEST_CASE("a host cut off from a majority stops its job in time, and a rival elsewhere gets in") {
+TEST_CASE("a holder partitioned from a majority kills its job before a contender acquires") {
   Partition partition;
   Run holder = partition.start_holder();
-  Run rival = partition.start_rival();
+  Run contender = partition.start_contender();
   partition.cut(0, 0, 3);
-  // No renewal by a majority was sent after this.
+  // No renewal sent after this point reaches a majority.
   partition.job.check_lost(holder, boottime_ns() + 2'000'000'000);
-  CHECK_ENDING(rival.wait(), exit_with(0));
+  CHECK_ENDING(contender.wait(), exit_with(0));
   partition.check_order();
   partition.network.heal();
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a host cut off from all servers stops its job in time, and a rival elsewhere gets in") {
+TEST_CASE("a holder partitioned from all servers kills its job before a contender acquires") {
   Partition partition;
   Run holder = partition.start_holder();
-  Run rival = partition.start_rival();
+  Run contender = partition.start_contender();
   partition.cut(0, 0, 5);
   partition.job.check_lost(holder, boottime_ns() + 2'000'000'000);
-  CHECK_ENDING(rival.wait(), exit_with(0));
+  CHECK_ENDING(contender.wait(), exit_with(0));
   partition.check_order();
 }
 
-TEST_CASE("a host that a majority's answers do not reach stops its job in time") {
+TEST_CASE("a holder that receives no replies from a majority kills its job before lease expiry") {
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 0, 3, Network::Cut::replies);
@@ -73,35 +73,35 @@ TEST_CASE("a host that a majority's answers do not reach stops its job in time")
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a host cut off from a minority keeps its job and its lock, with one warning") {
+TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warning") {
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 3, 5);
   partition.job.see_renewals(0, 3, 4);
-  const Ending rival = redlock(partition.job.quorum, {"-n", "job", "true"})
-                           .under(partition.network.on_host(1))
-                           .run();
-  CHECK_ENDING(rival, exit_with(75));
+  const Ending contender = redlock(partition.job.quorum, {"-n", "job", "true"})
+                               .under(partition.network.on_host(1))
+                               .run();
+  CHECK_ENDING(contender, exit_with(75));
   partition.job.check_unharmed(holder);
   CHECK(lines_of(holder.wait().err).size() == 1);
   CHECK(contains(holder.wait().err, Network::address(3)));
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("two hosts that reach one server in common do not both get the lock") {
+TEST_CASE("two hosts that share only one reachable server do not both acquire the lock") {
   Partition partition;
   partition.cut(0, 3, 5);
   partition.cut(1, 0, 2);
   Run holder = partition.start_holder();
-  const Launch rival =
+  const Launch contender =
       redlock(partition.job.quorum, {"-n", "job", "true"}).under(partition.network.on_host(1));
-  const Ending ending = rival.run();
+  const Ending ending = contender.run();
   CHECK(ending.how != exit_with(0));
   partition.job.check_unharmed(holder);
-  CHECK_ENDING(rival.run(), exit_with(0));
+  CHECK_ENDING(contender.run(), exit_with(0));
 }
 
-TEST_CASE("a minority that comes back to a host under a job carries its key again") {
+TEST_CASE("the key is set on a partitioned minority once it is reachable again") {
   Partition partition;
   partition.cut(0, 0, 2);
   Run holder = partition.start_holder();

@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("password_command");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("a password command may take longer than the ttl, and runs once for all servers") {
+TEST_CASE("a password command may take longer than the TTL, and runs once for all servers") {
   Quorum quorum(3, [](std::size_t) { return RedisServer::Options{.password = "pw"}; });
   const TempDir dir;
   const std::string command = "echo >> " + dir.file("calls") + "; sleep 6; echo pw";
@@ -25,7 +25,7 @@ TEST_CASE("a password command may take longer than the ttl, and runs once for al
   CHECK_ENDING(status.wait(), exit_with(0));
 }
 
-TEST_CASE("a slow password command does not cost the lease at a reconnect") {
+TEST_CASE("the lease survives a slow password command during a reconnect") {
   RedisServer server({.password = "old"});
   const TempDir dir;
   dir.write("fetch", "echo old");
@@ -33,10 +33,10 @@ TEST_CASE("a slow password command does not cost the lease at a reconnect") {
                       {"touch", dir.file("in"), "await", dir.file("go")})
                 .start();
   run.reach([&] { return exists(dir.file("in")); });
-  SUBCASE("it hangs, and the previous password is still valid") {
+  SUBCASE("the command hangs and the previous password is still valid") {
     dir.write("fetch", "sleep 60");
   }
-  SUBCASE("it takes longer than a connection may, and the password has changed") {
+  SUBCASE("the command outlasts the connection timeout and the password has changed") {
     dir.write("fetch", "sleep 2; echo new");
     server.command({"CONFIG", "SET", "requirepass", "new"});
   }
@@ -48,7 +48,7 @@ TEST_CASE("a slow password command does not cost the lease at a reconnect") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("NOAUTH on an open connection causes a login with a new token") {
+TEST_CASE("NOAUTH on an open connection triggers authentication with a new token") {
   RedisServer server;
   const TempDir dir;
   dir.write("token", "1");

@@ -1,5 +1,5 @@
-// A job that must not get away: whatever it does and whatever ends it, none of its processes may
-// live when somebody else can have the lock.
+// A fixture that verifies that no job process is still running when a contender can acquire the
+// lock, regardless of the job's behaviour and of why it is terminated.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -19,41 +19,45 @@
 
 namespace redlock::test {
 
-enum class End { server_hangs, key_deleted, max_run, runner_killed, guard_killed };
+enum class KillCause { server_hangs, key_deleted, max_run, runner_killed, guard_killed };
 
-/// Renewed every two seconds; the KILL falls a second before the end, which is much, because a
-/// storm on two CPUs delays everybody.
-inline const std::vector<std::string> kTimes{"--ttl", "6s", "-k", "300ms", "--kill-margin", "1s"};
-/// The storm itself is not to cost the lease before its time is up.
-inline const std::vector<std::string> kMaxRun{"--ttl", "20s", "-k", "300ms", "--max-run", "6s"};
+/// Renews every 2 s. KILL is sent a full second before expiry, because a fork storm on two CPUs
+/// delays every process.
+inline const std::vector<std::string> kTrackedJobOptions{"--ttl",         "6s", "-k", "300ms",
+                                                         "--kill-margin", "1s"};
+/// The long TTL keeps a fork storm from causing a lost lease before --max-run expires.
+inline const std::vector<std::string> kTrackedMaxRunOptions{"--ttl", "20s",       "-k",
+                                                            "300ms", "--max-run", "6s"};
 
-/// As long as it lives we get the CPU before any storm, where that is allowed: the sooner a look
-/// comes, the closer it tells the time of death.
-class Precedence {
+/// Gives the test real-time priority for its scope, if permitted, so that a fork storm cannot delay
+/// polling and distort the measured time of termination.
+class ScopedRealtimePriority {
  public:
-  Precedence() { (void)::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &first_); }
-  Precedence(const Precedence&) = delete;
-  Precedence& operator=(const Precedence&) = delete;
-  ~Precedence() { (void)::sched_setscheduler(0, SCHED_OTHER, &usual_); }
+  ScopedRealtimePriority() {
+    (void)::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &realtime_);
+  }
+  ScopedRealtimePriority(const ScopedRealtimePriority&) = delete;
+  ScopedRealtimePriority& operator=(const ScopedRealtimePriority&) = delete;
+  ~ScopedRealtimePriority() { (void)::sched_setscheduler(0, SCHED_OTHER, &normal_); }
 
  private:
-  const sched_param first_{.sched_priority = 2};
-  const sched_param usual_{.sched_priority = 0};
+  const sched_param realtime_{.sched_priority = 2};
+  const sched_param normal_{.sched_priority = 0};
 };
 
-/// Words before a command line that give it the same: as on another host than the storm's.
-inline const std::vector<std::string> kElsewhere{
+/// A command prefix for real-time priority, which simulates a host unaffected by the fork storm.
+inline const std::vector<std::string> kRealtimePrefix{
     "sh", "-c", "chrt --rr --pid 1 $$ 2> /dev/null; exec \"$0\" \"$@\""};
 
-/// A job whose processes all carry a mark, and a rival that waits for its lock.
-class Prey {
+/// A job whose processes are identified by an environment variable, and a contender for its lock.
+class TrackedJob {
  public:
-  /// Whose job it is: that of `user`, or ours.
-  Prey(const Unprivileged* user, std::vector<std::string> shapes, std::size_t processes)
+  /// The job runs as `user`, or as the current user if that is null.
+  TrackedJob(const Unprivileged* user, std::vector<std::string> shapes, std::size_t processes)
       : user_(user), shapes_(std::move(shapes)), processes_(processes) {}
 
-  /// The command line; `start` takes it, changed or not.
-  Launch launch(const std::vector<std::string>& options = kTimes) {
+  /// The command line, which the caller may modify before passing it to start().
+  Launch launch(const std::vector<std::string>& options = kTrackedJobOptions) {
     std::vector<std::string> actions{"enter", log_, "prey"};
     for (const std::string& shape : shapes_) {
       actions.insert(actions.end(), {"spawn", shape, log_, "prey"});
@@ -68,43 +72,45 @@ class Prey {
     guard_ = run_->guard();
   }
   void await_all() {
-    const auto all_there = [this] { return pids_of(read_log(log_), "prey").size() >= processes_; };
-    REQUIRE_MESSAGE(wait_until([&] { return all_there() || run_->ended(); }), run_->err());
+    const auto all_started = [this] {
+      return pids_of(read_log(log_), "prey").size() >= processes_;
+    };
+    REQUIRE_MESSAGE(wait_until([&] { return all_started() || run_->ended(); }), run_->err());
     REQUIRE_MESSAGE(!run_->ended(), run_->err());
   }
-  void start_rival() {
+  void start_contender() {
     REQUIRE(wait_until([this] { return server_.exists(kJobKey); }));
-    rival_.emplace(probe_job(server_, {"--ttl", "30s", "-w", "60s"},
-                             {"enter", log_, "rival", "beat", log_, "rival", "300"})
-                       .under(kElsewhere)
-                       .start());
+    contender_.emplace(probe_job(server_, {"--ttl", "30s", "-w", "60s"},
+                                 {"enter", log_, "rival", "beat", log_, "rival", "300"})
+                           .under(kRealtimePrefix)
+                           .start());
     REQUIRE(wait_until([this] { return server_.other_clients() >= 2; }));
   }
 
-  void strike(End how) {
-    // So that no renewal comes between the look at the lease and its end.
-    const Precedence precedence;
+  void trigger(KillCause how) {
+    // Keep a renewal from occurring between the PTTL request and the fault.
+    const ScopedRealtimePriority priority;
     expires_ = boottime_ns() + server_.pttl(kJobKey) * 1'000'000;
     switch (how) {
-      case End::server_hangs:
+      case KillCause::server_hangs:
         server_.pause();
         break;
-      case End::key_deleted:
+      case KillCause::key_deleted:
         server_.del(kJobKey);
         break;
-      case End::max_run:
-        expires_ = INT64_MAX;  // renewed until then
+      case KillCause::max_run:
+        expires_ = INT64_MAX;  // renewed until --max-run expires
         break;
-      case End::runner_killed:
+      case KillCause::runner_killed:
         run_->signal(SIGKILL);
         break;
-      case End::guard_killed:
+      case KillCause::guard_killed:
         ::kill(guard_, SIGKILL);
         break;
     }
   }
 
-  /// Takes a look, which may last; true once one has found nobody.
+  /// Scans /proc, which may be slow; true once a scan has found no job process.
   bool is_dead() {
     const std::int64_t now = boottime_ns();
     dead_ = dead_ || none_left();
@@ -116,13 +122,13 @@ class Prey {
     CHECK(alive_at_ < expires_);
     server_.resume();
   }
-  void check_ending(const std::string& how) {
+  void check_exit(const std::string& how) {
     CHECK_ENDING(run_->wait(), how);
-    if (rival_) CHECK_ENDING(rival_->wait(), exit_with(0));
-    // What that look has missed would have left signs of life until now.
+    if (contender_) CHECK_ENDING(contender_->wait(), exit_with(0));
+    // A process that the scan missed would have kept logging heartbeats.
     const JobLog log = read_log(log_);
     CHECK(last_sign_of_life(log, "prey") < expires_);
-    if (rival_) CHECK(overlap(log) == "");
+    if (contender_) CHECK(overlap(log) == "");
     CHECK(processes_marked("RR_MARK=" + mark()).empty());
   }
 
@@ -138,29 +144,29 @@ class Prey {
   const Unprivileged* const user_;
   const std::vector<std::string> shapes_;
   const std::size_t processes_;
-  RedisServer server_{{.under = kElsewhere}};
+  RedisServer server_{{.under = kRealtimePrefix}};
   TempDir dir_;
   const std::string log_ =
       user_ == nullptr ? dir_.file("log") : user_->file(dir_.path().substr(dir_.path().rfind('/')));
   std::optional<Run> run_;
-  std::optional<Run> rival_;
+  std::optional<Run> contender_;
   pid_t guard_ = -1;
   std::int64_t expires_ = 0;
   std::int64_t alive_at_ = 0;
   bool dead_ = false;
 };
 
-/// Looks at all of them in turn, so that none has to wait for the end of another.
-template <class Preys, class Get>
-void check_all_dead_in_time(Preys& preys, const Get& get) {
-  const Precedence precedence;
+/// Polls the jobs round-robin, so that a slow one does not delay the measurement of the others.
+template <class Jobs, class Get>
+void check_all_dead_in_time(Jobs& jobs, const Get& get) {
+  const ScopedRealtimePriority priority;
   (void)wait_until([&] {
     bool all_dead = true;
-    pace(milliseconds(20));  // the dying need the CPU as well
-    for (auto& prey : preys) all_dead = get(prey).is_dead() && all_dead;
+    pace(milliseconds(20));  // exiting processes need CPU time too
+    for (auto& job : jobs) all_dead = get(job).is_dead() && all_dead;
     return all_dead;
   });
-  for (auto& prey : preys) get(prey).check_dead_in_time();
+  for (auto& job : jobs) get(job).check_dead_in_time();
 }
 
 }  // namespace redlock::test

@@ -1,6 +1,6 @@
-// The COMMAND of the tests: performs the actions named by its arguments, in order, and exits 0
-// after the last one. Every action is one line of kActions; stamps go to a job log (job_log.h).
-// Nothing here lives longer than two minutes, whatever becomes of the test.
+// The COMMAND of the tests: performs the actions named by its arguments (see kActions) in order,
+// then exits 0. Timestamps go to a job log (job_log.h). No process runs longer than two minutes,
+// even if the test crashes.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -34,18 +34,18 @@ using redlock::test::kLifetimeMs;
 using redlock::test::nap;
 using redlock::test::now_ms;
 
-[[noreturn]] void misuse(const std::string& what) {
+[[noreturn]] void fail(const std::string& what) {
   std::fprintf(stderr, "probe: %s\n", what.c_str());
   std::exit(98);
 }
 
-/// The arguments not yet used.
-class Words {
+/// The remaining command-line arguments.
+class Arguments {
  public:
-  Words(int argc, char** argv) : next_(argv + 1), end_(argv + argc) {}
+  Arguments(int argc, char** argv) : next_(argv + 1), end_(argv + argc) {}
   bool empty() const { return next_ == end_; }
   const char* take() {
-    if (empty()) misuse("an argument is missing");
+    if (empty()) fail("an argument is missing");
     return *next_++;
   }
   long number() { return std::strtol(take(), nullptr, 10); }
@@ -59,7 +59,7 @@ class Words {
 
 const char* signal_file = nullptr;
 
-void note_signal(int number) {
+void log_signal(int number) {
   std::array<char, 8> line{};
   const int length = std::snprintf(line.data(), line.size(), "%d\n", number);
   const int fd = ::open(signal_file, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
@@ -67,7 +67,7 @@ void note_signal(int number) {
   ::close(fd);
 }
 
-/// "1,15" -> both.
+/// Installs `handler` for each signal in a comma-separated list such as "1,15".
 void for_each_signal(const char* list, void (*handler)(int)) {
   for (const char* at = list; *at != '\0';) {
     char* end = nullptr;
@@ -76,14 +76,14 @@ void for_each_signal(const char* list, void (*handler)(int)) {
   }
 }
 
-void count_signals(Words& words) {
-  signal_file = words.take();
-  for_each_signal(words.take(), note_signal);
+void count_signals(Arguments& args) {
+  signal_file = args.take();
+  for_each_signal(args.take(), log_signal);
 }
 
-/// Sends to the runner process: the parent of our parent.
-void signal_runner(Words& words) {
-  const int number = static_cast<int>(words.number());
+/// Signals the runner, which is this process's grandparent.
+void signal_runner(Arguments& args) {
+  const int number = static_cast<int>(args.number());
   std::array<char, 64> path{};
   std::snprintf(path.data(), path.size(), "/proc/%ld/stat", static_cast<long>(::getppid()));
   long runner = -1;
@@ -91,98 +91,98 @@ void signal_runner(Words& words) {
     if (std::fscanf(file, "%*d (%*[^)]) %*c %ld", &runner) != 1) runner = -1;
     std::fclose(file);
   }
-  if (runner <= 1) misuse("no runner process");
+  if (runner <= 1) fail("no runner process");
   ::kill(static_cast<pid_t>(runner), number);
 }
 
-// Signs of life ------------------------------------------------------------------------------
+// Heartbeats ---------------------------------------------------------------------------------
 
-/// How long a spawned process beats unless it is killed.
+/// How long a spawned process logs heartbeats unless it is killed.
 long child_life_ms = kLifetimeMs;
 
-void beat_forever(Words& words) {
-  const char* log = words.take();
-  const char* run = words.take();
+void beat_forever(Arguments& args) {
+  const char* log = args.take();
+  const char* run = args.take();
   const long end = now_ms() + child_life_ms;
   beat_while(log, run, [end] { return now_ms() < end; });
 }
 
-void beat_for(Words& words) {
-  const char* log = words.take();
-  const char* run = words.take();
-  const long end = now_ms() + words.number();
+void beat_for(Arguments& args) {
+  const char* log = args.take();
+  const char* run = args.take();
+  const long end = now_ms() + args.number();
   beat_while(log, run, [end] { return now_ms() < end; });
 }
 
-void beat_until(Words& words) {
-  const char* log = words.take();
-  const char* run = words.take();
-  const char* file = words.take();
+void beat_until(Arguments& args) {
+  const char* log = args.take();
+  const char* run = args.take();
+  const char* file = args.take();
   beat_while(log, run, [file] { return ::access(file, F_OK) != 0; });
 }
 
-/// Enters, stays for a moment and leaves, as a run of its own whose name begins with WHO: for
-/// rivals that start the same command line again and again.
-void take_turn(Words& words) {
-  const char* log = words.take();
-  const std::string run = words.take() + ("." + std::to_string(redlock::test::boottime_ns()));
+/// Logs a short run under a unique name that starts with WHO, for contenders that repeat the same
+/// command line.
+void log_short_run(Arguments& args) {
+  const char* log = args.take();
+  const std::string run = args.take() + ("." + std::to_string(redlock::test::boottime_ns()));
   append_stamp(log, "enter", run.c_str());
   redlock::test::pace(redlock::test::milliseconds(2));
   append_stamp(log, "leave", run.c_str());
 }
 
-/// For the copy that has the setuid bit: all three ids, so that our user may not signal us.
-void become_root(Words&) {
-  if (::setresuid(0, 0, 0) != 0) misuse("no setuid bit, or it has no effect here");
+/// For the setuid copy: sets all three UIDs, so that the invoking user cannot signal this process.
+void become_root(Arguments&) {
+  if (::setresuid(0, 0, 0) != 0) fail("the setuid bit is missing or ignored");
 }
 
-void await(Words& words) {
-  const char* file = words.take();
+void await(Arguments& args) {
+  const char* file = args.take();
   const long end = now_ms() + kLifetimeMs;
   while (::access(file, F_OK) != 0 && now_ms() < end) nap();
 }
 
-void touch(Words& words) {
-  const int fd = ::open(words.take(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
-  if (fd < 0) misuse("touch failed");
+void touch(Arguments& args) {
+  const int fd = ::open(args.take(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+  if (fd < 0) fail("touch failed");
   ::close(fd);
 }
 
 // Children ------------------------------------------------------------------------------------
 
-/// Every spawned process has the writing end, until it ends.
-std::array<int, 2> life_line{-1, -1};
+/// Every spawned process keeps the write end open until it exits.
+std::array<int, 2> exit_pipe{-1, -1};
 
-void spawn(Words& words) {
-  if (life_line[0] < 0 && ::pipe2(life_line.data(), O_CLOEXEC) != 0) misuse("no pipe");
-  const std::string shape = words.take();
-  if (!redlock::test::is_shape(shape)) misuse("no such shape");
-  const char* log = words.take();
-  const char* run = words.take();
+void spawn(Arguments& args) {
+  if (exit_pipe[0] < 0 && ::pipe2(exit_pipe.data(), O_CLOEXEC) != 0) fail("pipe2 failed");
+  const std::string shape = args.take();
+  if (!redlock::test::is_shape(shape)) fail("no such shape");
+  const char* log = args.take();
+  const char* run = args.take();
   if (::fork() == 0) redlock::test::live_as(shape, {log, run, child_life_ms});
 }
 
-/// Waits for the end of all that was spawned, however it has come loose from us.
-void gather(Words&) {
-  if (life_line[0] < 0) return;
-  ::close(life_line[1]);
-  char nothing = 0;
-  while (::read(life_line[0], &nothing, 1) < 0 && errno == EINTR) continue;
-  ::close(life_line[0]);
-  life_line = {-1, -1};
+/// Waits for all spawned processes to exit, including daemonized and orphaned ones.
+void wait_for_spawned(Arguments&) {
+  if (exit_pipe[0] < 0) return;
+  ::close(exit_pipe[1]);
+  char byte = 0;
+  while (::read(exit_pipe[0], &byte, 1) < 0 && errno == EINTR) continue;
+  ::close(exit_pipe[0]);
+  exit_pipe = {-1, -1};
 }
 
 /// A child that writes to stderr as fast as it can.
-void chatter(Words&) {
+void flood_stderr(Arguments&) {
   if (::fork() != 0) return;
   const long end = now_ms() + kLifetimeMs;
   while (now_ms() < end && ::write(2, "chatter\n", 8) > 0) continue;
   ::_exit(0);
 }
 
-/// Processes that want all the CPU time there is, until they are killed.
-void burn(Words& words) {
-  for (long left = words.number(); left > 0; --left) {
+/// Forks busy loops that ignore SIGTERM.
+void spawn_busy_loops(Arguments& args) {
+  for (long left = args.number(); left > 0; --left) {
     if (::fork() != 0) continue;
     handle(SIGTERM, SIG_IGN);
     for (const long end = now_ms() + kLifetimeMs; now_ms() < end;) continue;
@@ -190,18 +190,18 @@ void burn(Words& words) {
   }
 }
 
-/// Memory that is really there.
-void fill(Words& words) {
-  const std::size_t size = static_cast<std::size_t>(words.number()) << 20U;
+/// Allocates memory and makes it resident.
+void allocate_memory(Arguments& args) {
+  const std::size_t size = static_cast<std::size_t>(args.number()) << 20U;
   void* const memory =
       ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) misuse("no memory");
+  if (memory == MAP_FAILED) fail("mmap failed");
   ::madvise(memory, size, MADV_NOHUGEPAGE);
   std::memset(memory, 1, size);
 }
 
-void many_orphans(Words& words) {
-  for (long left = words.number(); left > 0; --left) {
+void many_orphans(Arguments& args) {
+  for (long left = args.number(); left > 0; --left) {
     if (::fork() == 0) {
       if (::fork() == 0) nap();
       ::_exit(static_cast<int>(left % 7));
@@ -211,10 +211,10 @@ void many_orphans(Words& words) {
 
 // Reports ------------------------------------------------------------------------------------
 
-void copy_stdin(Words&) {
+void copy_stdin(Arguments&) {
   std::array<char, 65536> block{};
   for (ssize_t got = 0; (got = ::read(0, block.data(), block.size())) > 0;) {
-    if (::write(1, block.data(), static_cast<std::size_t>(got)) != got) misuse("short write");
+    if (::write(1, block.data(), static_cast<std::size_t>(got)) != got) fail("short write");
   }
 }
 
@@ -264,10 +264,10 @@ std::string open_descriptors() {
   return lines;
 }
 
-void report(Words& words) {
+void report(Arguments& args) {
   const std::string open = open_descriptors();  // before anything is opened here
-  FILE* out = std::fopen(words.take(), "we");
-  if (out == nullptr) misuse("cannot write the report");
+  FILE* out = std::fopen(args.take(), "we");
+  if (out == nullptr) fail("cannot write the report");
   std::fputs(open.c_str(), out);
   report_signals(out);
   report_limits(out);
@@ -289,49 +289,50 @@ void report(Words& words) {
   std::fclose(out);
 }
 
-const std::map<std::string, std::function<void(Words&)>> kActions{
+const std::map<std::string, std::function<void(Arguments&)>> kActions{
     {"report", report},  // FILE
-    {"exit", [](Words& words) { std::exit(static_cast<int>(words.number())); }},
+    {"exit", [](Arguments& args) { std::exit(static_cast<int>(args.number())); }},
     {"enter",
-     [](Words& words) {  // LOG RUN
-       const char* log = words.take();
-       append_stamp(log, "enter", words.take());
+     [](Arguments& args) {  // LOG RUN
+       const char* log = args.take();
+       append_stamp(log, "enter", args.take());
      }},
     {"leave",
-     [](Words& words) {  // LOG RUN
-       const char* log = words.take();
-       append_stamp(log, "leave", words.take());
+     [](Arguments& args) {  // LOG RUN
+       const char* log = args.take();
+       append_stamp(log, "leave", args.take());
      }},
-    {"turn", take_turn},             // LOG WHO
+    {"turn", log_short_run},         // LOG WHO
     {"beat", beat_for},              // LOG RUN MILLISECONDS
     {"beat-until", beat_until},      // LOG RUN FILE
     {"beat-forever", beat_forever},  // LOG RUN
     {"await", await},                // FILE
     {"touch", touch},                // FILE
-    {"ignore", [](Words& words) { for_each_signal(words.take(), SIG_IGN); }},  // NUMBER[,NUMBER]...
-    {"count", count_signals},          // FILE NUMBER[,NUMBER]...
-    {"signal-runner", signal_runner},  // NUMBER
-    {"close", [](Words& words) { ::close(static_cast<int>(words.number())); }},  // NUMBER
-    {"spawn", spawn},                                                            // SHAPE LOG RUN
-    {"children-live", [](Words& words) { child_life_ms = words.number(); }},     // MILLISECONDS
-    {"gather", gather},                                                          //
-    {"chatter", chatter},                                                        //
-    {"fill", fill},                                                              // MEGABYTES
-    {"burn", burn},                                                              // COUNT
-    {"become-root", become_root},                                                //
-    {"orphans", many_orphans},                                                   // COUNT
-    {"copy", copy_stdin},                                                        //
+    {"ignore",
+     [](Arguments& args) { for_each_signal(args.take(), SIG_IGN); }},  // NUMBER[,NUMBER]...
+    {"count", count_signals},                                          // FILE NUMBER[,NUMBER]...
+    {"signal-runner", signal_runner},                                  // NUMBER
+    {"close", [](Arguments& args) { ::close(static_cast<int>(args.number())); }},  // NUMBER
+    {"spawn", spawn},                                                              // SHAPE LOG RUN
+    {"children-live", [](Arguments& args) { child_life_ms = args.number(); }},     // MILLISECONDS
+    {"gather", wait_for_spawned},                                                  //
+    {"chatter", flood_stderr},                                                     //
+    {"fill", allocate_memory},                                                     // MEGABYTES
+    {"burn", spawn_busy_loops},                                                    // COUNT
+    {"become-root", become_root},                                                  //
+    {"orphans", many_orphans},                                                     // COUNT
+    {"copy", copy_stdin},                                                          //
 };
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  Words words(argc, argv);
-  while (!words.empty()) {
-    const std::string name = words.take();
+  Arguments args(argc, argv);
+  while (!args.empty()) {
+    const std::string name = args.take();
     const auto action = kActions.find(name);
-    if (action == kActions.end()) misuse("no action " + name);
-    action->second(words);
+    if (action == kActions.end()) fail("unknown action " + name);
+    action->second(args);
   }
   return 0;
 }

@@ -1,5 +1,5 @@
-// Servers that fail under a running job: a minority is a warning, a majority is the end of the job
-// before its lease can be somebody else's.
+// Server failures while a job runs. A failed minority causes a warning; with a failed majority the
+// job is killed before its lease expires.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -15,8 +15,8 @@ TEST_SUITE_BEGIN("quorum fault");
 namespace redlock::test {
 namespace {
 
-/// After renewals by the servers 0..to-1, the job is well and has said one thing: a warning that
-/// names one of the others at least.
+/// Checks that the job survives on renewals by servers [0, to), with a single warning that names at
+/// least one of the other servers.
 void check_one_warning(QuorumJob& job, Run& run, std::size_t to) {
   CHECK(wait_until([&run] { return !run.err().empty(); }));
   job.see_renewals(0, to);
@@ -32,14 +32,14 @@ void check_one_warning(QuorumJob& job, Run& run, std::size_t to) {
   for (std::size_t i = 0; i < to; ++i) CHECK(!contains(err, job.quorum[i].name()));
 }
 
-TEST_CASE("kill -9 of a minority under a job is one warning, and the exit is the job's") {
+TEST_CASE("kill -9 of a minority causes one warning and does not affect the job") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(3, 5, [](RedisServer& server) { server.kill9(); });
   check_one_warning(job, run, 3);
 }
 
-TEST_CASE("SIGSTOP of a minority under a job is one warning, and leaves no key on it") {
+TEST_CASE("SIGSTOP of a minority causes one warning and leaves no lock on those servers") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(3, 5, [](RedisServer& server) { server.pause(); });
@@ -48,14 +48,14 @@ TEST_CASE("SIGSTOP of a minority under a job is one warning, and leaves no key o
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a server that dies under one job of three servers is one warning") {
+TEST_CASE("a crash of one of 3 servers causes one warning") {
   QuorumJob job(3);
   Run run = job.start({"--ttl", "2s"});
   job.quorum[2].kill9();
   check_one_warning(job, run, 2);
 }
 
-TEST_CASE("clients paused on a minority for longer than the lease do not harm the job") {
+TEST_CASE("CLIENT PAUSE on a minority for longer than the TTL does not affect the job") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(3, 5, [](RedisServer& server) { server.pause_clients(milliseconds(3'000)); });
@@ -63,18 +63,18 @@ TEST_CASE("clients paused on a minority for longer than the lease do not harm th
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("clients paused on all servers for less than the lease do not harm the job") {
+TEST_CASE("CLIENT PAUSE on all servers for less than the TTL does not affect the job") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "4s"});
   job.see_renewals(0, 5, 1);
-  // The next renewal is due in 1.3 s and will be late; the stop line is 2.7 s away.
+  // The next renewal is due in 1.3 s and will be late; the stop deadline is 2.7 s away.
   job.quorum.each(0, 5, [](RedisServer& server) { server.pause_clients(milliseconds(1'800)); });
   job.see_renewals(0, 5, 1);
   job.check_unharmed(run);
   CHECK(job.quorum.only_records_left());
 }
 
-TEST_CASE("connections cut on all servers ten times a second do not cost the lease") {
+TEST_CASE("the lease survives all servers closing their connections ten times per second") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
@@ -89,18 +89,18 @@ TEST_CASE("connections cut on all servers ten times a second do not cost the lea
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a silent majority costs the job its life in time; the line names those servers") {
+TEST_CASE("if a majority hangs, the job is killed in time and the error names those servers") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(0, 3, [](RedisServer& server) { server.pause(); });
-  // No renewal by a majority was sent after this.
+  // No renewal sent after this point is confirmed by a majority.
   job.check_lost(run, boottime_ns() + 2'000'000'000);
   for (std::size_t i = 0; i < 3; ++i) CHECK(contains(run.err(), job.quorum[i].name()));
   job.quorum.each(0, 3, [](RedisServer& server) { server.resume(); });
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a majority that dies costs the job its life in time; the line names those servers") {
+TEST_CASE("if a majority crashes, the job is killed in time and the error names those servers") {
   QuorumJob job(3);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });
@@ -109,20 +109,20 @@ TEST_CASE("a majority that dies costs the job its life in time; the line names t
   CHECK(only_records_left(job.quorum[2]));
 }
 
-TEST_CASE("a rival gets in after a lost majority is back, never before the job is dead") {
+TEST_CASE("a contender acquires the lock after a majority recovers, without an overlap") {
   QuorumJob job(3);
   Run run = job.start({"--ttl", "2s"});
   job.quorum.each(0, 2, [](RedisServer& server) { server.pause(); });
-  Run rival =
+  Run contender =
       probe_job(job.quorum, {"--ttl", "10s", "-w", "60s"}, {"enter", job.log, "rival"}).start();
   CHECK_ENDING(run.wait(), exit_with(122));
   job.quorum.each(0, 2, [](RedisServer& server) { server.resume(); });
-  CHECK_ENDING(rival.wait(), exit_with(0));
+  CHECK_ENDING(contender.wait(), exit_with(0));
   CHECK(overlap(read_log(job.log)) == "");
   CHECK(fence_disorder(read_log(job.log)) == "");
 }
 
-/// A job over five servers of which all are reached through proxies.
+/// A job on five servers, each behind a proxy.
 struct ProxiedJob {
   QuorumJob job{5};
   std::vector<std::unique_ptr<Proxy>> proxies;
@@ -139,7 +139,7 @@ struct ProxiedJob {
   }
 };
 
-TEST_CASE("a minority behind a bad network does not harm the job, whatever the network does") {
+TEST_CASE("no kind of network fault on a minority affects the job") {
   ProxiedJob proxied;
   Run run = proxied.job.start({"--ttl", "2s"});
   for (const auto mode : {&Proxy::freeze, &Proxy::swallow, &Proxy::drop_replies, &Proxy::refuse}) {
@@ -153,7 +153,7 @@ TEST_CASE("a minority behind a bad network does not harm the job, whatever the n
   CHECK(wait_until([&proxied] { return proxied.job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("a majority behind a cut network costs the job its life in time, and keeps no key") {
+TEST_CASE("if a majority is unreachable, the job is killed in time and no lock remains") {
   ProxiedJob proxied;
   Run run = proxied.job.start({"--ttl", "2s"});
   proxied.on(0, 3, &Proxy::freeze);
@@ -162,7 +162,7 @@ TEST_CASE("a majority behind a cut network costs the job its life in time, and k
   CHECK(wait_until([&proxied] { return proxied.job.quorum.only_records_left(); }));
 }
 
-TEST_CASE("replies lost on a majority cost the job its life in time, though requests arrive") {
+TEST_CASE("if a majority's replies are lost, the job is killed in time although requests arrive") {
   ProxiedJob proxied;
   Run run = proxied.job.start({"--ttl", "2s"});
   proxied.on(0, 3, &Proxy::drop_replies);
@@ -170,8 +170,8 @@ TEST_CASE("replies lost on a majority cost the job its life in time, though requ
   CHECK(wait_until([&proxied] { return proxied.job.quorum.only_records_left(); }));
 }
 
-/// A SET that is 600 ms under way to the first of three servers, of which the last is held by
-/// another: the attempt fails without it, and what arrives late must not stay.
+/// Delays the SET to the first of three servers by 600 ms while another client holds the third. The
+/// attempt fails, and the key that the late SET creates must be deleted.
 void check_late_set_is_undone(const std::vector<std::string>& options) {
   Quorum quorum(3);
   Proxy proxy(quorum[0].port());
@@ -182,7 +182,7 @@ void check_late_set_is_undone(const std::vector<std::string>& options) {
   all.insert(all.end(), options.begin(), options.end());
   const Ending ending = probe_job(quorum, all, {"exit", "11"}).run();
   CHECK(ending.how != exit_with(11));
-  CHECK(wait_until([&quorum] { return quorum[0].exists(kJobFence); }));  // it has arrived
+  CHECK(wait_until([&quorum] { return quorum[0].exists(kJobFence); }));  // the SET has arrived
   CHECK(wait_until([&quorum] { return quorum[0].other_clients() == 0; }));
   CHECK(!quorum[0].exists(kJobKey));
   CHECK(!quorum[1].exists(kJobKey));
@@ -193,7 +193,7 @@ TEST_CASE("a SET that arrives after its attempt has failed is undone") {
   check_late_set_is_undone({"-n"});
 }
 
-TEST_CASE("a SET that arrives after a wait with many attempts has run out is undone") {
+TEST_CASE("a SET that arrives after a wait with many attempts has timed out is undone") {
   check_late_set_is_undone({"-w", "2s"});
 }
 

@@ -1,5 +1,5 @@
-// Servers that have lost or never had the key of a running job: they get it as long as a majority
-// of the others confirms the lease, and what is somebody else's is left alone.
+// Healing: servers that lack the key of a running job receive it while a majority confirms the
+// lease. Keys of other clients are never modified.
 #include <doctest/doctest.h>
 
 #include <functional>
@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("quorum heal");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("a rolling restart of all servers, empty, does not cost the lease") {
+TEST_CASE("the lease survives a rolling restart of 5 servers without persistence") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
@@ -30,7 +30,7 @@ TEST_CASE("a rolling restart of all servers, empty, does not cost the lease") {
   CHECK(job.quorum.only_records_left());
 }
 
-TEST_CASE("a rolling restart of 3 servers, empty, does not cost the lease either") {
+TEST_CASE("the lease survives a rolling restart of 3 servers without persistence") {
   QuorumJob job(3);
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
@@ -43,7 +43,7 @@ TEST_CASE("a rolling restart of 3 servers, empty, does not cost the lease either
   CHECK(job.quorum.only_records_left());
 }
 
-TEST_CASE("the fencing number survives a rolling restart of all servers, empty") {
+TEST_CASE("the fencing token survives a rolling restart of all servers without persistence") {
   QuorumJob job(3);
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
@@ -59,7 +59,7 @@ TEST_CASE("the fencing number survives a rolling restart of all servers, empty")
   CHECK(fence_disorder(read_log(job.log)) == "");
 }
 
-TEST_CASE("a restart of all servers at once with their data does not cost the lease") {
+TEST_CASE("the lease survives a simultaneous restart of all servers with persistence") {
   QuorumJob job(Quorum(3, [](std::size_t) { return Quorum::Options{.keeps_data = true}; }));
   Run run = job.start({"--ttl", "4s"});
   const std::string token = job.token();
@@ -72,26 +72,26 @@ TEST_CASE("a restart of all servers at once with their data does not cost the le
   CHECK(job.quorum.only_records_left());
 }
 
-/// `harm` takes the key from some servers under a job; it must come back to all of them.
-void check_healed(const std::function<void(Quorum&)>& harm) {
+/// `fault` deletes a running job's key on some servers; it must be restored on all of them.
+void check_key_restored(const std::function<void(Quorum&)>& fault) {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
-  harm(job.quorum);
+  fault(job.quorum);
   CHECK(job.all_carry(token));
   job.check_unharmed(run);
   CHECK(run.wait().err == "");
   CHECK(job.quorum.only_records_left());
 }
 
-TEST_CASE("a minority that is flushed gets the key back, silently") {
-  check_healed([](Quorum& quorum) {
+TEST_CASE("the key is restored on a flushed minority without a warning") {
+  check_key_restored([](Quorum& quorum) {
     quorum.each(1, 3, [](RedisServer& server) { server.command({"FLUSHALL"}); });
   });
 }
 
-TEST_CASE("a key that is deleted on one server comes back, silently, and does so again") {
-  check_healed([](Quorum& quorum) {
+TEST_CASE("a key deleted repeatedly on one server is restored each time without a warning") {
+  check_key_restored([](Quorum& quorum) {
     for (int round = 0; round < 2; ++round) {
       quorum[0].del(kJobKey);
       CHECK(wait_until([&quorum] { return quorum[0].exists(kJobKey); }));
@@ -99,21 +99,21 @@ TEST_CASE("a key that is deleted on one server comes back, silently, and does so
   });
 }
 
-/// Takes the key from a majority: the job must be dead within a ttl.
-void check_not_healed(const std::function<void(RedisServer&)>& harm) {
+/// Applies `fault` to a majority; the job must be killed within one TTL.
+void check_key_not_restored(const std::function<void(RedisServer&)>& fault) {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "3s"});
-  job.quorum.each(0, 3, harm);
+  job.quorum.each(0, 3, fault);
   job.check_lost(run, boottime_ns() + 3'000'000'000);
   CHECK(wait_until(
       [&job] { return !job.quorum[3].exists(kJobKey) && !job.quorum[4].exists(kJobKey); }));
 }
 
-TEST_CASE("a majority that is flushed is a lost lease: 122, the job dead, nothing healed") {
-  check_not_healed([](RedisServer& server) { server.command({"FLUSHALL"}); });
+TEST_CASE("flushing a majority kills the job with status 122, and the key is not restored") {
+  check_key_not_restored([](RedisServer& server) { server.command({"FLUSHALL"}); });
 }
 
-TEST_CASE("a majority taken over by others is a lost lease: 122, and their keys stay") {
+TEST_CASE("keys overwritten on a majority kill the job with status 122 and are preserved") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "3s"});
   job.quorum.each(0, 3, [](RedisServer& server) { server.set(kJobKey, "other"); });
@@ -122,7 +122,7 @@ TEST_CASE("a majority taken over by others is a lost lease: 122, and their keys 
   CHECK(job.quorum.count(kJobKey) == 3);
 }
 
-TEST_CASE("a key of another on a minority is never touched, whenever it came") {
+TEST_CASE("another client's key on a minority is preserved, whether set before or during the job") {
   QuorumJob job(5);
   job.quorum[0].set(kJobKey, "earlier");
   Run run = job.start({"--ttl", "2s"});
@@ -137,7 +137,7 @@ TEST_CASE("a key of another on a minority is never touched, whenever it came") {
   CHECK(job.quorum.count(kJobKey) == 2);
 }
 
-TEST_CASE("servers with a stale key at acquisition are taken over when it has run out") {
+TEST_CASE("servers that had a stale key at acquisition receive the lock when that key expires") {
   QuorumJob job(5);
   job.quorum.each(3, 5, [](RedisServer& server) { server.set_px(kJobKey, "stale", 1'500); });
   Run run = job.start({"--ttl", "3s"});
@@ -145,13 +145,13 @@ TEST_CASE("servers with a stale key at acquisition are taken over when it has ru
   REQUIRE(token != "");
   CHECK(token != "stale");
   CHECK(job.all_carry(token));
-  // Now the loss of one of the first three no longer decides anything.
+  // The quorum no longer depends on all of the first three servers.
   job.quorum[0].set(kJobKey, "other");
   job.see_renewals(1, 5);
   job.check_unharmed(run);
 }
 
-TEST_CASE("servers that were dead or silent at acquisition get the key when they are back") {
+TEST_CASE("servers that were down or hung at acquisition receive the key when they recover") {
   QuorumJob job(5);
   job.quorum[0].kill9();
   job.quorum[1].pause();

@@ -1,4 +1,4 @@
-// The list of servers itself: the same one twice, none for locks, too young, a poor number of them.
+// Validation of the server list: duplicates, wrong roles, minimum uptime and an even server count.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -12,51 +12,51 @@ TEST_SUITE_BEGIN("quorum list");
 namespace redlock::test {
 namespace {
 
-/// Runs over these URLs and checks that COMMAND was not started, and the status.
+/// Runs against `urls` and checks that the run exits with `code` without starting COMMAND.
 Ending refused(const std::vector<std::string>& urls, const std::vector<std::string>& options,
                int code) {
   const TempDir dir;
-  std::vector<std::string> words;
-  for (const std::string& url : urls) words.insert(words.end(), {"-r", url});
-  words.insert(words.end(), options.begin(), options.end());
-  words.insert(words.end(), {"job", "touch", dir.file("ran")});
-  const Ending ending = redlock(words).run();
+  std::vector<std::string> args;
+  for (const std::string& url : urls) args.insert(args.end(), {"-r", url});
+  args.insert(args.end(), options.begin(), options.end());
+  args.insert(args.end(), {"job", "touch", dir.file("ran")});
+  const Ending ending = redlock(args).run();
   CHECK_ENDING(ending, exit_with(code));
   CHECK(!exists(dir.file("ran")));
   return ending;
 }
 
-const std::vector<std::string> kFreshVotes{"--min-uptime", "0"};
+const std::vector<std::string> kZeroMinUptime{"--min-uptime", "0"};
 
-TEST_CASE("one server by two addresses is 78, names both, and starts nothing") {
+TEST_CASE("one server listed under two addresses exits 78, and the error names both") {
   RedisServer one({.addresses = {"127.0.0.1", "127.0.0.2"}});
   const std::string second = "127.0.0.2:" + std::to_string(one.port());
-  const Ending ending = refused({one.url(), "redis://" + second}, kFreshVotes, 78);
+  const Ending ending = refused({one.url(), "redis://" + second}, kZeroMinUptime, 78);
   CHECK(contains(ending.err, one.name()));
   CHECK(contains(ending.err, second));
   CHECK(contains(ending.err, "same server"));
   CHECK(only_records_left(one));
 }
 
-TEST_CASE("one server by its port and its socket is 78, names both, and starts nothing") {
+TEST_CASE("one server listed by TCP port and by Unix socket exits 78, and the error names both") {
   RedisServer one;
-  const Ending ending = refused({one.socket_url(), one.url()}, kFreshVotes, 78);
+  const Ending ending = refused({one.socket_url(), one.url()}, kZeroMinUptime, 78);
   CHECK(contains(ending.err, one.name()));
   CHECK(contains(ending.err, one.socket_url().substr(7)));
   CHECK(contains(ending.err, "same server"));
   CHECK(only_records_left(one));
 }
 
-TEST_CASE("one server listed twice is 78 while the others are dead, too") {
+TEST_CASE("a duplicate server exits 78 even if the other servers are down") {
   RedisServer one({.addresses = {"127.0.0.1", "127.0.0.2"}});
   const ReservedPort dead;
   refused({one.url(), "redis://127.0.0.2:" + std::to_string(one.port()),
            "redis://127.0.0.1:" + std::to_string(dead.number())},
-          kFreshVotes, 78);
+          kZeroMinUptime, 78);
   CHECK(only_records_left(one));
 }
 
-TEST_CASE("the same address twice is 78 without asking anybody") {
+TEST_CASE("a duplicate address exits 78 without connecting") {
   RedisServer one;
   one.reset_counters();
   const std::string port = std::to_string(one.port());
@@ -64,19 +64,20 @@ TEST_CASE("the same address twice is 78 without asking anybody") {
   CHECK(one.info("stats", "total_connections_received") == "0");
 }
 
-TEST_CASE("servers that refuse INFO vote, and one line says what is off and how to allow it") {
+TEST_CASE("servers that deny INFO vote; one warning names the disabled check and the remedy") {
   Quorum quorum(3);
-  std::vector<std::string> words{"--min-uptime", "1h", "--ttl", "2s"};
-  quorum.each(0, 3, [&words](RedisServer& server) {
+  std::vector<std::string> args{"--min-uptime", "1h", "--ttl", "2s"};
+  quorum.each(0, 3, [&args](RedisServer& server) {
     server.command({"ACL", "SETUSER", "app", "on", ">pw", "~lock:*", "~{lock:*", "+eval", "+get",
                     "+set", "+pttl", "+pexpire", "+del", "+role"});
-    words.insert(words.end(), {"-r", server.url("app:pw")});
+    args.insert(args.end(), {"-r", server.url("app:pw")});
   });
   const TempDir dir;
-  words.insert(words.end(), {"job", probe(), "await", dir.file("go")});
+  args.insert(args.end(), {"job", probe(), "await", dir.file("go")});
   quorum.each(0, 3, [](RedisServer& server) { server.reset_counters(); });
-  Run run = redlock(words).start();
-  // Two would do for COMMAND to start, and to end. Whom we ask again, we have heard.
+  Run run = redlock(args).start();
+  // Two servers would suffice for the whole run. A second request proves that the runner has
+  // processed a server's first reply.
   quorum.each(0, 3, [](RedisServer& server) {
     REQUIRE(wait_until([&server] { return server.script_calls() > 1; }));
   });
@@ -85,7 +86,7 @@ TEST_CASE("servers that refuse INFO vote, and one line says what is off and how 
   CHECK_ENDING(ending, exit_with(0));
   CAPTURE(ending.err);
   std::vector<std::string> lines = lines_of(ending.err);
-  // A busy machine may be told of, too.
+  // A loaded machine may cause other warnings.
   std::erase_if(lines, [](const std::string& line) { return !contains(line, "INFO"); });
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines.front(), "+info"));
@@ -94,7 +95,7 @@ TEST_CASE("servers that refuse INFO vote, and one line says what is off and how 
   CHECK(!contains(ending.err, "pw@"));
 }
 
-TEST_CASE("two servers work, with one line of advice; so do four") {
+TEST_CASE("2 or 4 servers work but cause a one-line warning") {
   for (const std::size_t size : {std::size_t{2}, std::size_t{4}}) {
     Quorum quorum(size);
     const Ending ending = redlock(quorum, {"job", "true"}).run();
@@ -106,7 +107,7 @@ TEST_CASE("two servers work, with one line of advice; so do four") {
   }
 }
 
-TEST_CASE("two servers need both: one dead is 69") {
+TEST_CASE("a run on 2 servers exits 69 if one is down") {
   Quorum quorum(2);
   quorum[0].kill9();
   const Ending ending = redlock(quorum, {"job", "true"}).run();
@@ -115,7 +116,7 @@ TEST_CASE("two servers need both: one dead is 69") {
   CHECK(only_records_left(quorum[1]));
 }
 
-/// A Sentinel on a port of its own that watches `master`.
+/// A Sentinel that monitors `master`.
 struct Sentinel {
   TempDir dir;
   ReservedPort port;
@@ -139,17 +140,17 @@ struct Sentinel {
   std::string url() const { return "redis://127.0.0.1:" + std::to_string(port.number()); }
 };
 
-TEST_CASE("a Sentinel among the servers is 78, and the line says what to do") {
+TEST_CASE("a Sentinel in the server list exits 78, and the error identifies it") {
   RedisServer server;
   const Sentinel sentinel(server);
-  // Neither can be spared, so it does not matter who answers first.
-  const Ending ending = refused({server.url(), sentinel.url()}, kFreshVotes, 78);
+  // The quorum needs both, so the order of their replies does not matter.
+  const Ending ending = refused({server.url(), sentinel.url()}, kZeroMinUptime, 78);
   CHECK(contains(ending.err, sentinel.url().substr(8)));
   CHECK(contains(ending.err, "Sentinel"));
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a replica does not vote, and the line says so and what to do") {
+TEST_CASE("a replica does not count toward the quorum, and the error gives the remedy") {
   Quorum quorum(2, [](std::size_t) {
     return Quorum::Options{.arguments = {"--repl-diskless-sync-delay", "0"}};
   });
@@ -166,7 +167,7 @@ TEST_CASE("a replica does not vote, and the line says so and what to do") {
   CHECK(wait_until([&replica] { return only_records_left(replica); }));
 }
 
-TEST_CASE("fresh servers do not vote: 69, and the line says which and why") {
+TEST_CASE("if all servers are below --min-uptime, the run exits 69 and reports the cause") {
   Quorum quorum(3);
   quorum.young_servers_do_not_vote();
   const Ending ending = redlock(quorum, {"job", "true"}).run();
@@ -176,14 +177,14 @@ TEST_CASE("fresh servers do not vote: 69, and the line says which and why") {
   CHECK(quorum.only_records_left());
 }
 
-TEST_CASE("a minority of fresh servers costs a waiter nothing, and a majority is ridden out") {
+TEST_CASE("a majority below --min-uptime delays a waiter, and a minority does not") {
   Quorum quorum(3);
   const std::vector<std::string> options{"--min-uptime", "2s", "-w", "60s", "job", "true"};
   quorum.young_servers_do_not_vote();
   const Stopwatch watch;
   CHECK_ENDING(redlock(quorum, options).run(), exit_with(0));
   CHECK(watch.elapsed() >= milliseconds(1'000));
-  // Two were old enough; the third may be of the next second.
+  // Two servers have reached the minimum uptime; the third may be one second behind.
   quorum.each(1, 3, [](RedisServer& server) {
     CHECK(wait_until(
         [&server] { return std::stoll(server.info("server", "uptime_in_seconds")) >= 3; }));
@@ -195,10 +196,10 @@ TEST_CASE("a minority of fresh servers costs a waiter nothing, and a majority is
   CHECK(quorum[0].info("server", "uptime_in_seconds").size() == 1);
 }
 
-TEST_CASE("a server that restarts empty does not help a rival to the lock of a dead holder") {
+TEST_CASE("a server restarted empty does not let a contender acquire a crashed holder's lock") {
   Quorum quorum(3);
   quorum.young_servers_do_not_vote();
-  // The key of a holder that died is left on two; one of them forgets it.
+  // A crashed holder's key remains on two servers, and one of them loses it.
   quorum.each(0, 2, [](RedisServer& server) { server.set_px(kJobKey, "dead", 60'000); });
   quorum[0].kill9();
   quorum[0].restart();

@@ -1,4 +1,4 @@
-// A lock on several servers: taken, exclusive, given back; and why it was not to be had.
+// Locks on several servers: acquisition, exclusion, release, and the errors for a failed quorum.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -14,8 +14,7 @@ TEST_SUITE_BEGIN("quorum");
 namespace redlock::test {
 namespace {
 
-/// Runs and checks that COMMAND was not started, that the status is `code`, and that there is
-/// something to read.
+/// Checks that a run exits with `code` and a one-line message without starting COMMAND.
 Ending refused(const Quorum& quorum, const std::vector<std::string>& options, int code) {
   const TempDir dir;
   const Ending ending = probe_job(quorum, options, {"touch", dir.file("ran")}).run();
@@ -26,7 +25,7 @@ Ending refused(const Quorum& quorum, const std::vector<std::string>& options, in
   return ending;
 }
 
-void check_taken_and_given_back(std::size_t servers) {
+void check_acquire_and_release(std::size_t servers) {
   QuorumJob job(servers);
   Run holder = job.start({});
   const std::string token = job.token();
@@ -43,15 +42,15 @@ void check_taken_and_given_back(std::size_t servers) {
   CHECK_ENDING(redlock(job.quorum, {"job", "true"}).run(), exit_with(0));
 }
 
-TEST_CASE("3 servers carry the same token and number, exclude a rival, and are free again") {
-  check_taken_and_given_back(3);
+TEST_CASE("a lock on 3 servers has the same tokens on each, is exclusive and is released") {
+  check_acquire_and_release(3);
 }
 
-TEST_CASE("5 servers carry the same token and number, exclude a rival, and are free again") {
-  check_taken_and_given_back(5);
+TEST_CASE("a lock on 5 servers has the same tokens on each, is exclusive and is released") {
+  check_acquire_and_release(5);
 }
 
-TEST_CASE("12 that wait on 3 servers all run, one after the other, with growing numbers") {
+TEST_CASE("12 waiters on 3 servers all run without overlap, with increasing fencing tokens") {
   Quorum quorum(3);
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -69,7 +68,7 @@ TEST_CASE("12 that wait on 3 servers all run, one after the other, with growing 
   CHECK(quorum.only_records_left());
 }
 
-TEST_CASE("a dead majority is 69 in bounded time, and the line names each server with its reason") {
+TEST_CASE("if a majority is down, the run exits 69 in bounded time and lists each server's error") {
   Quorum quorum(5);
   quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });
   quorum[2].pause();
@@ -83,7 +82,7 @@ TEST_CASE("a dead majority is 69 in bounded time, and the line names each server
   quorum.each(2, 5, [](RedisServer& server) { CHECK(only_records_left(server)); });
 }
 
-TEST_CASE("a silent majority is 69 in bounded time and gets no key when it wakes up") {
+TEST_CASE("if a majority hangs, the run exits 69 in bounded time and leaves no lock on it") {
   Quorum quorum(5);
   quorum.each(0, 3, [](RedisServer& server) { server.pause(); });
   CHECK(refused(quorum, {"--ttl", "3s", "--connect-timeout", "1s"}, 69).elapsed <
@@ -95,7 +94,7 @@ TEST_CASE("a silent majority is 69 in bounded time and gets no key when it wakes
   CHECK(quorum.only_records_left());
 }
 
-TEST_CASE("a waiter rides out a dead majority and gets in when it is back") {
+TEST_CASE("a waiter retries while a majority is down and acquires the lock after it recovers") {
   Quorum quorum(3);
   quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });
   Run waiter = redlock(quorum, {"-w", "60s", "job", "true"}).start();
@@ -105,7 +104,7 @@ TEST_CASE("a waiter rides out a dead majority and gets in when it is back") {
   CHECK(quorum.only_records_left());
 }
 
-TEST_CASE("a majority held by one other is 75, and its keys are left alone") {
+TEST_CASE("if another client holds a majority, the run exits 75 and preserves its keys") {
   Quorum quorum(5);
   quorum.each(0, 3, [](RedisServer& server) { server.set_px(kJobKey, "other", 60'000); });
   const Ending ending = refused(quorum, {}, 75);
@@ -114,7 +113,7 @@ TEST_CASE("a majority held by one other is 75, and its keys are left alone") {
   CHECK(quorum.count(kJobKey) == 3);
 }
 
-TEST_CASE("a vote that nobody wins is an error even with -q -E 0, and other keys are left alone") {
+TEST_CASE("a split vote is an error even with -q -E 0, and other clients' keys are preserved") {
   Quorum quorum(3);
   quorum[0].set_px(kJobKey, "one", 60'000);
   quorum[1].set_px(kJobKey, "two", 60'000);
@@ -127,7 +126,7 @@ TEST_CASE("a vote that nobody wins is an error even with -q -E 0, and other keys
   CHECK(!quorum[2].exists(kJobKey));
 }
 
-TEST_CASE("a dead minority does not keep anybody from the lock, and is one warning") {
+TEST_CASE("the lock is acquired with one warning if a minority is down") {
   Quorum quorum(5);
   quorum.each(1, 3, [](RedisServer& server) { server.kill9(); });
   const Ending ending = redlock(quorum, {"job", "true"}).run();
@@ -137,21 +136,21 @@ TEST_CASE("a dead minority does not keep anybody from the lock, and is one warni
   CHECK(contains(ending.err, quorum[2].name()));
 }
 
-/// Milliseconds that `true` takes under the lock, with status 0.
+/// The duration of a successful run of `true` under the lock.
 milliseconds time_of(const Quorum& quorum) {
   const Ending ending = redlock(quorum, {"--ttl", "20s", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(0));
   return ending.elapsed;
 }
 
-/// Neither acquiring nor releasing may wait for those that do not answer: it takes clearly less
-/// than the 1 s of --node-timeout longer, and the usual run not even twice as long.
-void check_costs_no_time(const Quorum& healthy, const Quorum& ill) {
+/// Neither acquire nor release may wait for unresponsive servers: the median run takes at most
+/// about twice as long as on healthy servers, far less than the --node-timeout of 1 s.
+void check_no_added_latency(const Quorum& healthy, const Quorum& degraded) {
   std::vector<milliseconds> with;
   std::vector<milliseconds> without;
   for (int round = 0; round < 9; ++round) {
     without.push_back(time_of(healthy));
-    with.push_back(time_of(ill));
+    with.push_back(time_of(degraded));
   }
   const auto median = [](std::vector<milliseconds>& times) {
     std::nth_element(times.begin(), times.begin() + 4, times.end());
@@ -162,31 +161,31 @@ void check_costs_no_time(const Quorum& healthy, const Quorum& ill) {
   CHECK(median(with) <= 2 * median(without) + 5);
 }
 
-TEST_CASE("a silent minority costs neither acquisition nor release any time") {
+TEST_CASE("an unresponsive minority delays neither acquisition nor release") {
   Quorum healthy(5);
-  Quorum ill(5);
-  ill.each(0, 2, [](RedisServer& server) { server.pause(); });
-  check_costs_no_time(healthy, ill);
-  ill.each(0, 2, [](RedisServer& server) { server.resume(); });
-  ill.each(0, 2, [](RedisServer& server) {
+  Quorum degraded(5);
+  degraded.each(0, 2, [](RedisServer& server) { server.pause(); });
+  check_no_added_latency(healthy, degraded);
+  degraded.each(0, 2, [](RedisServer& server) { server.resume(); });
+  degraded.each(0, 2, [](RedisServer& server) {
     CHECK(wait_until([&server] { return server.other_clients() == 0; }));
   });
-  CHECK(ill.only_records_left());
+  CHECK(degraded.only_records_left());
 }
 
-TEST_CASE("a black-holed minority costs neither acquisition nor release any time") {
+TEST_CASE("a black-holed minority delays neither acquisition nor release") {
   Quorum healthy(5);
-  Quorum ill(5);
-  Proxy first(ill[0].port());
-  Proxy last(ill[4].port());
-  ill.set_url(0, first.url());
-  ill.set_url(4, last.url());
+  Quorum degraded(5);
+  Proxy first(degraded[0].port());
+  Proxy last(degraded[4].port());
+  degraded.set_url(0, first.url());
+  degraded.set_url(4, last.url());
   first.swallow();
   last.freeze();
-  check_costs_no_time(healthy, ill);
+  check_no_added_latency(healthy, degraded);
   last.pass();
-  CHECK(wait_until([&ill] { return ill[4].other_clients() == 0; }));
-  CHECK(ill.only_records_left());
+  CHECK(wait_until([&degraded] { return degraded[4].other_clients() == 0; }));
+  CHECK(degraded.only_records_left());
 }
 
 }  // namespace

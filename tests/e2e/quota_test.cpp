@@ -1,4 +1,4 @@
-// Where CPU time and rights are short: the job is still dead before its lease can expire.
+// The job is killed before its lease expires even with little CPU time and no privileges.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -18,12 +18,12 @@ TEST_SUITE_BEGIN("quota");
 namespace redlock::test {
 namespace {
 
-/// A job with a process of every shape that escapes somebody. Its server is its own.
+/// A job with six kinds of child process, on its own server.
 class Workload {
  public:
   Workload(const Unprivileged& user, std::string name) : user_(user), name_(std::move(name)) {}
 
-  /// `burners` busy loops join once all others are there. `under`: words before the command line.
+  /// The job starts `burners` busy loops when burn() is called. `under` is a command prefix.
   void start(bool as_root, const std::vector<std::string>& options, int burners,
              const std::vector<std::string>& under) {
     std::vector<std::string> actions{"enter", log_, name_};
@@ -74,15 +74,15 @@ class Workload {
   std::int64_t expires_ = 0;
 };
 
-/// Two jobs at once, one of them root's, both with their share of the busy loops.
+/// Runs a root job and an unprivileged job concurrently, each with half of the busy loops.
 void check_fenced_in_time(const std::vector<std::string>& options,
                           const std::vector<std::string>& under) {
   const Unprivileged user;
-  Workload roots(user, "root");
-  Workload theirs(user, "user");
-  roots.start(true, options, 32, under);
-  theirs.start(false, options, 32, under);
-  const std::array both{&roots, &theirs};
+  Workload root_job(user, "root");
+  Workload user_job(user, "user");
+  root_job.start(true, options, 32, under);
+  user_job.start(false, options, 32, under);
+  const std::array both{&root_job, &user_job};
   for (Workload* const holder : both) holder->await_all();
   for (Workload* const holder : both) holder->burn();
   for (Workload* const holder : both) holder->await_renewal();
@@ -90,25 +90,25 @@ void check_fenced_in_time(const std::vector<std::string>& options,
   for (Workload* const holder : both) holder->check_dead_in_time();
 }
 
-TEST_CASE("beside 64 busy loops the job is dead before its lease can expire, root or not") {
+TEST_CASE("with 64 busy loops, root and unprivileged jobs are killed before the lease expires") {
   check_fenced_in_time({"--ttl", "7s", "-k", "500ms", "--kill-margin", "2s"}, {});
 }
 
-/// Says why a test cannot be made.
-std::optional<TestCgroup> group_with(int percent) {
+/// A cgroup limited to `percent` of one CPU; if unsupported, logs why the test is skipped.
+std::optional<TestCgroup> cgroup_with_quota(int percent) {
   std::optional<TestCgroup> group = TestCgroup::with_cpu(percent);
-  if (!group) MESSAGE("not tested: this machine lets nobody limit the CPU time of a group");
+  if (!group) MESSAGE("not tested: cgroup CPU quotas are unavailable on this machine");
   return group;
 }
 
-TEST_CASE("with a fifth of a CPU for it and 64 busy loops the job is dead before its lease ends") {
-  const std::optional<TestCgroup> group = group_with(20);
+TEST_CASE("with a 20% CPU quota and 64 busy loops, the job is killed before the lease expires") {
+  const std::optional<TestCgroup> group = cgroup_with_quota(20);
   if (!group) return;
   check_fenced_in_time({"--ttl", "12s", "-k", "500ms", "--kill-margin", "4s"}, group->inside());
 }
 
-TEST_CASE("a fifth of a CPU or less is one warning that says what to raise") {
-  const std::optional<TestCgroup> group = group_with(20);
+TEST_CASE("a CPU quota of 20% causes one warning that names the options to increase") {
+  const std::optional<TestCgroup> group = cgroup_with_quota(20);
   if (!group) return;
   RedisServer server;
   const TempDir dir;
@@ -123,10 +123,10 @@ TEST_CASE("a fifth of a CPU or less is one warning that says what to raise") {
   CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
 }
 
-TEST_CASE("enough of a CPU, a margin that fits, or -q: no warning") {
-  const std::optional<TestCgroup> little = group_with(20);
-  const std::optional<TestCgroup> enough = group_with(50);
-  if (!little || !enough) return;
+TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin, or with -q") {
+  const std::optional<TestCgroup> low = cgroup_with_quota(20);
+  const std::optional<TestCgroup> enough = cgroup_with_quota(50);
+  if (!low || !enough) return;
   RedisServer server;
   const TempDir dir;
   const std::vector<std::string> job{"beat", dir.file("log"), "first", "800"};
@@ -137,8 +137,8 @@ TEST_CASE("enough of a CPU, a margin that fits, or -q: no warning") {
     runs.push_back(probe_job(server, all, job).under(group.inside()).start());
   };
   start(*enough, {});
-  start(*little, {"--kill-margin", "2s"});
-  start(*little, {"-q"});
+  start(*low, {"--kill-margin", "2s"});
+  start(*low, {"-q"});
   for (Run& run : runs) {
     const Ending& ending = run.wait();
     CHECK_ENDING(ending, exit_with(0));
@@ -146,10 +146,10 @@ TEST_CASE("enough of a CPU, a margin that fits, or -q: no warning") {
   }
 }
 
-/// Starts a program that may not lock any memory.
+/// A command prefix that sets RLIMIT_MEMLOCK to 0.
 const std::vector<std::string> kNoLockedMemory{"sh", "-c", "ulimit -l 0 && exec \"$@\"", "sh"};
 
-TEST_CASE("without rights and without memory to lock the job runs, and is dead in time") {
+TEST_CASE("without privileges or lockable memory, the job runs and is killed in time") {
   const Unprivileged user;
   RedisServer server;
   const std::string go = user.file("go");
