@@ -1,7 +1,7 @@
 // node npm-lock.cjs PORT[,PORT]... NAME COMMAND [ARG]...
-// COMMAND under a lock of the npm package redlock, in the way its documentation shows; 75 when it is not
-// to be had. With RETRIES in the environment it waits that many times 200 ms; with UNTIL=FILE it takes the
-// lock again and again, at short intervals, until FILE exists.
+// Runs COMMAND under a lock from the npm package redlock, used as documented. Exits 75 if the lock is
+// not acquired. RETRIES=N in the environment retries N times, 200 ms apart; UNTIL=FILE repeats the
+// run at short intervals until FILE exists.
 'use strict';
 
 const { spawn } = require('node:child_process');
@@ -9,7 +9,7 @@ const { existsSync } = require('node:fs');
 const { createRequire } = require('node:module');
 const { setTimeout: sleep } = require('node:timers/promises');
 
-// Where scripts/clients puts them.
+// Installed by scripts/clients.
 const load = createRequire(`${__dirname}/../../build/deps/clients/`);
 const Redis = load('ioredis');
 const Redlock = load('redlock');
@@ -34,7 +34,7 @@ async function runLocked(redlock) {
     throw error;
   }
   const status = await run();
-  await lock.unlock(); // fails when most servers have somebody else's key, or none
+  await lock.unlock(); // throws unless a majority of the servers still has this token
   return status;
 }
 

@@ -139,7 +139,7 @@ TEST_CASE("a failed test is retried only if it was starved of CPU time") {
   CHECK(retry_outcome("passes") == exit_with(0) + ": passes\n");
   CHECK(retry_outcome("fails whenever*") == exit_with(1) + ": always\nalways\nalways\n");
   CHECK(retry_outcome("fails once*") == exit_with(0) + ": once\nonce\n");
-  CHECK(has_outcome_when_idle("fails on a calm machine", exit_with(1) + ": calm\n"));
+  CHECK(has_outcome_when_idle("fails on an idle machine", exit_with(1) + ": calm\n"));
   CHECK(has_outcome_when_idle("fails o*", exit_with(1) + ": calm\nonce\n"));
 }
 

@@ -1,5 +1,4 @@
-// The crontabs of the man pages, run by Debian's cron. Only the minute comes sooner than it
-// would.
+// Runs the documented crontabs under Debian's cron, with a preloaded clock that skips the wait.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -18,7 +17,7 @@ namespace {
 
 constexpr long kHalfPastTwo = 1'797'474'600;  // 2026-12-17 02:30 UTC
 
-/// $1 is the crontab, $2 the time, $3 the library that makes the next minute come.
+/// $1 is the crontab, $2 the start time, $3 the path of the next_minute library.
 constexpr const char* kCron = R"(
 set -e
 mount -t tmpfs tmpfs /run
@@ -29,9 +28,9 @@ printf %s "$1" | crontab -
 exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
 )";
 
-/// A host of its own, on which `minute` begins.
+/// Starts cron on a simulated host whose clock immediately reaches `minute` (Unix time).
 Run start_cron(const Sandbox& sandbox, const std::string& crontab, long minute) {
-  const std::string library = "/srv/next_minute.so";  // the build may be hidden in there
+  const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
   if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
   return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", crontab,
                  std::to_string(minute - 30), library})
@@ -39,16 +38,16 @@ Run start_cron(const Sandbox& sandbox, const std::string& crontab, long minute) 
       .start();
 }
 
-/// Waits until cron has started `jobs` jobs, by their requests, and all have ended.
-void wait_for_jobs(Sandbox& sandbox, Run& cron, long long jobs) {
-  const bool over = wait_until([&] {
+/// Waits until the server has received `requests` requests and all cron jobs have exited.
+void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
+  const bool finished = wait_until([&] {
     return cron.ended() ||
-           (sandbox.server().script_calls() >= jobs && children_of(cron.pid()).empty());
+           (sandbox.server().script_calls() >= requests && children_of(cron.pid()).empty());
   });
-  REQUIRE_MESSAGE((over && !cron.ended()), "cron: " << cron.err());
+  REQUIRE_MESSAGE((finished && !cron.ended()), "cron: " << cron.err());
 }
 
-TEST_CASE("crontab: each job runs on one of two hosts, which mail nothing") {
+TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent") {
   Sandbox sandbox;
   sandbox.stand_in("/usr/local/bin/fetch-orders");
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
@@ -62,7 +61,7 @@ TEST_CASE("crontab: each job runs on one of two hosts, which mail nothing") {
   const std::string dump = "/srv/" + today.substr(0, 10) + ".sql";
   CHECK(sandbox.read(dump) == "by dump\n");
 
-  // Its clock is late.
+  // The second host's clock is behind.
   sandbox.server().reset_counters();
   sandbox.write(dump, "");
   Run second = start_cron(sandbox, crontab, kHalfPastTwo);
@@ -72,7 +71,7 @@ TEST_CASE("crontab: each job runs on one of two hosts, which mail nothing") {
   CHECK(sandbox.mail() == "");
 }
 
-TEST_CASE("the crontab of the man page runs its job on one of two hosts") {
+TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
   Sandbox sandbox;
   sandbox.stand_in("/usr/local/bin/report");
   const std::vector<std::string> examples = man_examples();
@@ -89,7 +88,7 @@ TEST_CASE("the crontab of the man page runs its job on one of two hosts") {
   CHECK(sandbox.mail() == "");
 }
 
-TEST_CASE("the README leads from a server with a password to the job of the second night") {
+TEST_CASE("the README's setup with a password runs the job once on each of two days") {
   Sandbox sandbox;
   sandbox.stand_in("/srv/report");
   const std::string line = readme_block("requirepass ");
@@ -99,15 +98,15 @@ TEST_CASE("the README leads from a server with a password to the job of the seco
   sandbox.write("/etc/redlock-run.conf", readme_block("redis = "), 0600);
   const std::string crontab = readme_block(" * * * ");
   constexpr long kDay = 24L * 3600;
-  for (const long night : {0L, 1L}) {
+  for (const long day : {0L, 1L}) {
     for (const long long requests : {2, 1}) {
       sandbox.server().reset_counters();
-      Run cron = start_cron(sandbox, crontab, kHalfPastTwo + night * kDay);
+      Run cron = start_cron(sandbox, crontab, kHalfPastTwo + day * kDay);
       wait_for_jobs(sandbox, cron, requests);
     }
     const std::string once = "nightly: report\n";
-    CHECK(sandbox.ran() == (night == 0 ? once : once + once));
-    sandbox.server().del("lock:nightly");  // as when the period has passed
+    CHECK(sandbox.ran() == (day == 0 ? once : once + once));
+    sandbox.server().del("lock:nightly");  // simulates the end of the period
   }
   CHECK(sandbox.mail() == "");
 }

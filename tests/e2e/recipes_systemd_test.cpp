@@ -1,4 +1,4 @@
-// The units of the recipes and of the installation, run by systemd on two hosts.
+// Runs the documented and the installed systemd units on two simulated hosts.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -13,18 +13,18 @@ TEST_SUITE_BEGIN("recipes");
 namespace redlock::test {
 namespace {
 
-/// Writes the files of a block of the recipes where their comments say.
+/// Writes each file in a recipe's code block to the path given in its comment.
 void write_files(const Sandbox& sandbox, const std::string& block) {
   for (const auto& [path, content] : files_in(block)) sandbox.write(path, content);
 }
 
-/// What systemd has to say about a unit's files; nothing when all is well.
-std::string complaints(const SystemdHost& host, const std::string& unit) {
+/// The output of systemd-analyze verify; empty if the unit is valid.
+std::string unit_diagnostics(const SystemdHost& host, const std::string& unit) {
   const Ending ending = host.shell("systemd-analyze verify --man=no " + unit).run();
   return ending.out + ending.err + (ending.how == exit_with(0) ? "" : ending.how);
 }
 
-TEST_CASE("systemd timer: the job runs on one of two hosts, and the other has not failed") {
+TEST_CASE("systemd timer: the job runs on one of two hosts, and the unit succeeds on both") {
   Sandbox sandbox;
   sandbox.stand_in("/etc/redlock-run/report");
   const auto blocks = recipe("A systemd timer");
@@ -32,8 +32,8 @@ TEST_CASE("systemd timer: the job runs on one of two hosts, and the other has no
   write_files(sandbox, blocks[0]);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
-  CHECK(complaints(first, "redlock-run@report.service") == "");
-  CHECK(complaints(first, "redlock-run@report.timer") == "");
+  CHECK(unit_diagnostics(first, "redlock-run@report.service") == "");
+  CHECK(unit_diagnostics(first, "redlock-run@report.timer") == "");
   for (const SystemdHost* host : {&first, &second}) {
     CHECK_ENDING(host->shell(blocks[1]).run(), exit_with(0));
     CHECK(contains(host->property("redlock-run@report.timer", "NextElapseUSecRealtime"),
@@ -41,7 +41,7 @@ TEST_CASE("systemd timer: the job runs on one of two hosts, and the other has no
   }
   CHECK(sandbox.ran() == "");
 
-  // Half past two is now.
+  // Trigger the timer now instead of at 02:30.
   sandbox.write("/etc/systemd/system/redlock-run@report.timer.d/now.conf",
                 "[Timer]\nOnActiveSec=0\n");
   const std::string service = "redlock-run@report.service";
@@ -58,7 +58,7 @@ TEST_CASE("systemd timer: the job runs on one of two hosts, and the other has no
   CHECK(sandbox.ran() == "report: report\n");
 }
 
-TEST_CASE("systemd timer: without a server the unit fails, and so does a job of status 75") {
+TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is down") {
   Sandbox sandbox;
   write_files(sandbox, recipe("A systemd timer")[0]);
   sandbox.write("/etc/redlock-run/report", "#!/bin/sh\nexit 75\n", 0755);
@@ -71,22 +71,22 @@ TEST_CASE("systemd timer: without a server the unit fails, and so does a job of 
   CHECK(host.property(unit, "ExecMainStatus") == "69");
 }
 
-TEST_CASE("systemd timer: a setting that systemd does not read runs the job on no host") {
+TEST_CASE("systemd timer: the job does not run if the server setting is malformed or missing") {
   Sandbox sandbox;
   sandbox.stand_in("/etc/redlock-run/report");
   const SystemdHost host(sandbox);
   const std::string unit = "redlock-run@report.service";
-  for (const char* lost :
+  for (const char* setting :
        {"export REDLOCK_RUN_REDIS=redis://lock-server", "redis = redis://x", ""}) {
-    CAPTURE(std::string(lost));
-    sandbox.write("/etc/default/redlock-run", std::string(lost) + "\n");
+    CAPTURE(std::string(setting));
+    sandbox.write("/etc/default/redlock-run", std::string(setting) + "\n");
     CHECK(host.shell("systemctl start " + unit).run().how == exit_with(1));
     CHECK(host.property(unit, "ExecMainStatus") == "64");
   }
   CHECK(sandbox.ran() == "");
 }
 
-TEST_CASE("ExecCondition: a unit that is not ours runs on one of two hosts; the other skips it") {
+TEST_CASE("ExecCondition: a third-party unit runs on one host and is skipped on the other") {
   Sandbox sandbox;
   sandbox.stand_in("/usr/local/bin/cleanup");
   sandbox.write("/usr/local/lib/systemd/system/app-cleanup.service",
@@ -95,7 +95,7 @@ TEST_CASE("ExecCondition: a unit that is not ours runs on one of two hosts; the 
   write_files(sandbox, recipe("A unit that came with a package")[0]);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
-  CHECK(complaints(first, "app-cleanup.service") == "");
+  CHECK(unit_diagnostics(first, "app-cleanup.service") == "");
   first.systemctl("start app-cleanup");
   CHECK(sandbox.ran() == "no lock: cleanup\n");
   CHECK(sandbox.server().pttl("lock:app-cleanup") > 53 * 60'000);
@@ -107,7 +107,7 @@ TEST_CASE("ExecCondition: a unit that is not ours runs on one of two hosts; the 
   CHECK(sandbox.ran() == "no lock: cleanup\n");
 }
 
-TEST_CASE("leader: one of two hosts leads, the other follows it, and the former leader waits") {
+TEST_CASE("leader election: the standby takes over, and the former leader becomes the standby") {
   Sandbox sandbox;
   write_files(sandbox, recipe("A systemd timer")[0]);
   write_files(sandbox, recipe("One leader")[0]);
@@ -115,7 +115,7 @@ TEST_CASE("leader: one of two hosts leads, the other follows it, and the former 
                 "#!/bin/sh\necho \"$REDLOCK_NAME\" >> /srv/ran\nexec sleep 60\n", 0755);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
-  CHECK(complaints(first, "scheduler.service") == "");
+  CHECK(unit_diagnostics(first, "scheduler.service") == "");
   // Neither call waits for the lock.
   first.systemctl("enable --now scheduler");
   first.waits_for("scheduler", "StatusText", "holds the lock scheduler");

@@ -1,5 +1,4 @@
-// The recipes that a shell, a CI runner or a container runs, the lines instead of other wrappers,
-// and the examples of redlock-run(1): all as they stand there.
+// Runs the shell, CI, container and migration recipes and the examples in redlock-run(1) verbatim.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -20,7 +19,7 @@ TEST_SUITE_BEGIN("recipes");
 namespace redlock::test {
 namespace {
 
-/// What stands behind `key` in a line of `text`, whose indentation does not matter.
+/// The rest of the first line in `text` that starts with `key`, ignoring indentation.
 std::string after(const std::string& text, const std::string& key) {
   std::istringstream stream(text);
   for (std::string line; std::getline(stream, line);) {
@@ -33,13 +32,13 @@ std::string after(const std::string& text, const std::string& key) {
   return {};
 }
 
-TEST_CASE("CI: two pipelines deploy one after the other, and both succeed") {
+TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") {
   Sandbox sandbox;
   sandbox.write("/srv/deploy.sh",
                 "#!/bin/sh\necho \"begin $1\" >> /srv/ran; sleep 0.3; echo end >> /srv/ran\n",
                 0755);
   const std::string job = recipe("One deployment at a time").at(0);
-  // A runner's shell: the variables are exported, and the first line that fails ends the job.
+  // Like a CI runner: variables are exported, and the first failing command aborts the job.
   const Launch runner = sandbox.launch({"bash", "-eo", "pipefail", "-c", after(job, "- ")})
                             .env("REDLOCK_RUN_REDIS", after(job, "REDLOCK_RUN_REDIS: "));
   Run first = runner.start();
@@ -49,7 +48,7 @@ TEST_CASE("CI: two pipelines deploy one after the other, and both succeed") {
   CHECK(sandbox.ran() == "begin production\nend\nbegin production\nend\n");
 }
 
-TEST_CASE("script: it has its lock and its arguments, whether run by path, by PATH or by sh") {
+TEST_CASE("a self-locking script locks and keeps its arguments when run by path, PATH or sh") {
   Sandbox sandbox;
   sandbox.stand_in("/usr/local/bin/import-orders");
   sandbox.write("/srv/nightly-import", recipe("A script that takes its own lock").at(0), 0755);
@@ -66,25 +65,25 @@ TEST_CASE("script: it has its lock and its arguments, whether run by path, by PA
   }
 }
 
-/// The words of a JSON array of strings.
+/// Parses a JSON array of strings without escapes.
 std::vector<std::string> strings_of(const std::string& array) {
-  std::vector<std::string> words;
+  std::vector<std::string> strings;
   std::istringstream pieces(array);
   std::string piece;
   for (bool quoted = false; std::getline(pieces, piece, '"'); quoted = !quoted) {
-    if (quoted) words.push_back(piece);
+    if (quoted) strings.push_back(piece);
   }
-  return words;
+  return strings;
 }
 
-TEST_CASE("container: one of two replicas works, and when it is stopped the other does") {
+TEST_CASE("container: one of two replicas runs, and the other takes over when it is stopped") {
   Sandbox sandbox;
   sandbox.write("/usr/local/bin/consume",
                 "#!/bin/sh\necho \"$REDLOCK_NAME: $#: $2\" >> /srv/ran\nexec sleep 60\n", 0755);
   const std::string file = recipe("A container").at(0);
   const std::string setting = after(file, "ENV ");
   const std::size_t equals = setting.find('=');
-  // As its first process, ENTRYPOINT and CMD without a shell.
+  // Run ENTRYPOINT and CMD as PID 1, without a shell.
   const Launch container =
       Launch(strings_of(after(file, "ENTRYPOINT ")))
           .args(strings_of(after(file, "CMD ")))
@@ -103,10 +102,10 @@ TEST_CASE("container: one of two replicas works, and when it is stopped the othe
       [&] { return sandbox.ran() == "consumer: 2: new orders\nconsumer: 2: new orders\n"; }));
 }
 
-/// Has a lock, by the words of `wrapper`, until it is told to go; `name` is of this one alone.
-class Wrapped {
+/// Holds a lock with the command prefix `wrapper` until release() is called. `name` must be unique.
+class WrapperLockHolder {
  public:
-  Wrapped(const Sandbox& sandbox, const std::string& wrapper, const std::string& name)
+  WrapperLockHolder(const Sandbox& sandbox, const std::string& wrapper, const std::string& name)
       : sandbox_(sandbox), go_("/srv/" + name + ".go") {
     const std::string in = "/srv/" + name + ".in";
     run_ = std::make_unique<Run>(sandbox
@@ -116,7 +115,7 @@ class Wrapped {
                                      .start());
     REQUIRE(wait_until([&] { return !sandbox.read(in).empty(); }));
   }
-  void go() {
+  void release() {
     sandbox_.write(go_, "");
     CHECK_ENDING(run_->wait(), exit_with(0));
   }
@@ -127,55 +126,55 @@ class Wrapped {
   std::unique_ptr<Run> run_;
 };
 
-void check_same_ending(const Ending& before, const Ending& now) {
+void check_same_status_and_output(const Ending& before, const Ending& now) {
   INFO("stderr: ", now.err);
   CHECK(now.how == before.how);
   CHECK(now.out == before.out);
 }
 
-TEST_CASE("instead of flock: the same status and output with the lock free, held and given back") {
+TEST_CASE("flock equivalents match its status and output for a free, held and released lock") {
   Sandbox sandbox;
   sandbox.write("/usr/local/bin/report", "#!/bin/sh\necho \"in $PWD\"\nexit 3\n", 0755);
   int compared = 0;
-  for (const auto& [theirs, ours] : replacements()) {
-    CAPTURE(theirs);
-    if (!theirs.starts_with("flock ")) continue;
+  for (const auto& [original, equivalent] : replacements()) {
+    CAPTURE(original);
+    if (!original.starts_with("flock ")) continue;
     ++compared;
-    const Launch before = sandbox.shell(theirs);
-    const Launch now = sandbox.shell(ours).env("REDLOCK_RUN_REDIS", "redis://lock-server");
+    const Launch before = sandbox.shell(original);
+    const Launch now = sandbox.shell(equivalent).env("REDLOCK_RUN_REDIS", "redis://lock-server");
     const Ending free = before.run();
     CHECK(free.how == exit_with(3));
-    check_same_ending(free, now.run());
+    check_same_status_and_output(free, now.run());
 
     const std::string number = std::to_string(compared);
-    Wrapped old_holder(sandbox, "flock /run/lock/report", "flock" + number);
-    Wrapped new_holder(sandbox, "redlock-run report", "redlock" + number);
+    WrapperLockHolder old_holder(sandbox, "flock /run/lock/report", "flock" + number);
+    WrapperLockHolder new_holder(sandbox, "redlock-run report", "redlock" + number);
     Run old_run = before.start();
     Run new_run = now.start();
-    const bool for_ever = !contains(theirs, " -n ") && !contains(theirs, " -w ");
-    if (for_ever) {
+    const bool blocks = !contains(original, " -n ") && !contains(original, " -w ");
+    if (blocks) {
       CHECK(holds_for(milliseconds(300), [&] { return !old_run.ended() && !new_run.ended(); }));
     } else {
-      check_same_ending(old_run.wait(), new_run.wait());
+      check_same_status_and_output(old_run.wait(), new_run.wait());
     }
-    old_holder.go();
-    new_holder.go();
-    check_same_ending(old_run.wait(), new_run.wait());
+    old_holder.release();
+    new_holder.release();
+    check_same_status_and_output(old_run.wait(), new_run.wait());
   }
   CHECK(compared == 4);
 }
 
-TEST_CASE("instead of cronlock and consul: the lines run, and keep the lock as long as they say") {
+TEST_CASE("cronlock and consul equivalents run, and keep the lock for the documented time") {
   Sandbox sandbox;
   sandbox.stand_in("/usr/local/bin/report");
   std::string expected;
-  for (const auto& [theirs, ours] : replacements()) {
-    if (theirs.starts_with("flock ")) continue;
-    CAPTURE(ours);
-    const Launch line = sandbox.shell(ours).env("REDLOCK_RUN_REDIS", "redis://lock-server");
+  for (const auto& [original, equivalent] : replacements()) {
+    if (original.starts_with("flock ")) continue;
+    CAPTURE(equivalent);
+    const Launch line = sandbox.shell(equivalent).env("REDLOCK_RUN_REDIS", "redis://lock-server");
     CHECK_ENDING(line.run(), exit_with(0));
     CHECK(sandbox.ran() == (expected += "report: report\n"));
-    if (!contains(theirs, "cronlock")) continue;
+    if (!contains(original, "cronlock")) continue;
     CHECK(sandbox.server().pttl("lock:report") > 30'000);
     const Ending held = line.run();
     CHECK(held.how == exit_with(200));
@@ -184,8 +183,7 @@ TEST_CASE("instead of cronlock and consul: the lines run, and keep the lock as l
   }
 }
 
-TEST_CASE(
-    "warning: cron has something to mail, and Prometheus an age, if a job has not succeeded") {
+TEST_CASE("the monitoring recipe reports a job without a recent success to cron and Prometheus") {
   Sandbox sandbox;
   const auto run = [&sandbox](const std::string& script) {
     return sandbox.shell(script).env("REDLOCK_RUN_REDIS", "redis://lock-server").run();
@@ -202,9 +200,9 @@ TEST_CASE(
   const std::string series = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} ";
   CHECK(sandbox.read("/srv/jobs.prom") == series + "0\n");
   run("redlock-run dump true");
-  const Ending well = run(check);
-  CHECK_ENDING(well, exit_with(0));
-  CHECK(well.out + well.err == "");
+  const Ending healthy = run(check);
+  CHECK_ENDING(healthy, exit_with(0));
+  CHECK(healthy.out + healthy.err == "");
   CHECK_ENDING(run(script), exit_with(0));
   CHECK(sandbox.read("/srv/jobs.prom").starts_with(series + "1"));
 }
@@ -223,13 +221,13 @@ TEST_CASE("every recipe has a test") {
   CHECK(recipe_titles() == tested);
 }
 
-/// Those that are recipes, too, are tested with them, and crontabs by cron.
+/// Examples that are also recipes or crontabs have their own tests.
 bool is_run_elsewhere(const std::string& example) {
   return contains(example, " * * * ") || example == recipe("A systemd timer").at(1) ||
          example == recipe("A script that takes its own lock").at(0);
 }
 
-TEST_CASE("the examples of the man page do what they are for") {
+TEST_CASE("the man page's examples work as documented") {
   Sandbox sandbox;
   RedisServer one(sandbox.server_at("127.0.0.2"));
   RedisServer two(sandbox.server_at("127.0.0.3"));
@@ -258,7 +256,7 @@ TEST_CASE("the examples of the man page do what they are for") {
         "deploy: deploy.sh [production]\nnightly: report\nbackup: backup.sh\nimport: import.sh\n");
   CHECK(sandbox.exists("/srv/spool/new"));
   CHECK(!sandbox.exists("/srv/spool/old.tmp"));
-  // The majority has granted the lock; a run that is over by then does not wait for the third.
+  // A short run can finish before the third server grants the lock.
   const std::array servers{&one, &two, &three};
   CHECK(std::count_if(servers.begin(), servers.end(), [](RedisServer* server) {
           return server->exists("{lock:nightly}:fence");

@@ -1,5 +1,4 @@
-// What a real redis-server says of itself on acquiring: which one it is, and for how long it has
-// been up; and what a heal does.
+// Server identity, minimum uptime and heal requests, against a real redis-server.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -16,26 +15,26 @@ using core::Answer;
 using core::Outcome;
 using core::RequestKind;
 
-NodeDriver::Options several() {
+NodeDriver::Options multi_server_options() {
   NodeDriver::Options options;
   options.several = true;
   return options;
 }
 
-NodeDriver::Options only_older_than(Duration min_uptime) {
+NodeDriver::Options min_uptime_options(Duration min_uptime) {
   NodeDriver::Options options;
   options.min_uptime = min_uptime;
   return options;
 }
 
-TEST_CASE("a server tells itself from others, whether it grants or is held, and after a restart") {
+TEST_CASE("granted and held replies include the server's run_id, which a restart changes") {
   RedisServer one;
   RedisServer two;
-  NodeDriver::Options rival = several();
-  rival.run_id = kOtherRun;
-  NodeDriver first(one.url(), several());
-  NodeDriver second(two.url(), several());
-  NodeDriver late(one.url(), rival);
+  NodeDriver::Options contender = multi_server_options();
+  contender.run_id = kOtherRun;
+  NodeDriver first(one.url(), multi_server_options());
+  NodeDriver second(two.url(), multi_server_options());
+  NodeDriver late(one.url(), contender);
   const Outcome granted = first.outcome(first.acquire());
   const Outcome held = late.outcome(late.acquire());
   CHECK(granted.answer == Answer::granted);
@@ -45,13 +44,13 @@ TEST_CASE("a server tells itself from others, whether it grants or is held, and 
   CHECK(second.outcome(second.acquire()).server == two.info("server", "run_id"));
   one.kill9();
   one.restart();
-  NodeDriver again(one.url(), several());
+  NodeDriver again(one.url(), multi_server_options());
   const Outcome after = again.outcome(again.acquire());
   CHECK(!after.server.empty());
   CHECK(after.server != granted.server);
 }
 
-TEST_CASE("nobody asks a single server which one it is") {
+TEST_CASE("the server's identity is not queried when there is only one server") {
   RedisServer server;
   server.reset_counters();
   NodeDriver driver(server.url());
@@ -59,19 +58,19 @@ TEST_CASE("nobody asks a single server which one it is") {
   CHECK(server.calls("info") == 0);
 }
 
-TEST_CASE("a server that started too recently grants nothing and stores nothing") {
+TEST_CASE("a server below the minimum uptime does not grant the lock or write any key") {
   RedisServer server;
-  NodeDriver driver(server.url(), only_older_than(Duration::seconds(3600)));
+  NodeDriver driver(server.url(), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::young);
   CHECK(outcome.reason.find("--min-uptime") != std::string::npos);
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a server grants as soon as it is old enough, a second late at most") {
+TEST_CASE("a server grants the lock once it has certainly reached the minimum uptime") {
   RedisServer server;
-  NodeDriver driver(server.url(), only_older_than(Duration::milliseconds(1)));
-  // Its uptime is in whole seconds, rounded up: below two it may be less than the millisecond.
+  NodeDriver driver(server.url(), min_uptime_options(Duration::milliseconds(1)));
+  // Uptime is rounded up to whole seconds, so a value of 1 may mean less than 1 ms.
   Outcome outcome;
   const Stopwatch watch;
   do {
@@ -81,12 +80,12 @@ TEST_CASE("a server grants as soon as it is old enough, a second late at most") 
   CHECK(std::stoll(server.info("server", "uptime_in_seconds")) >= 2);
 }
 
-TEST_CASE("a young server says held, and takes its key back from the holder") {
+TEST_CASE("a server below the minimum uptime accepts a heal and then reports the lock as held") {
   RedisServer server;
-  NodeDriver::Options rival = only_older_than(Duration::seconds(3600));
-  rival.run_id = kOtherRun;
-  NodeDriver holder(server.url(), only_older_than(Duration::seconds(3600)));
-  NodeDriver late(server.url(), rival);
+  NodeDriver::Options contender = min_uptime_options(Duration::seconds(3600));
+  contender.run_id = kOtherRun;
+  NodeDriver holder(server.url(), min_uptime_options(Duration::seconds(3600)));
+  NodeDriver late(server.url(), contender);
   const Outcome healed = holder.outcome(holder.send(RequestKind::heal, 1, 5'000));
   CHECK(healed.answer == Answer::granted);
   CHECK(healed.fence == FencingToken(5'000));
@@ -95,10 +94,10 @@ TEST_CASE("a young server says held, and takes its key back from the holder") {
   CHECK(late.outcome(late.acquire()).answer == Answer::held);
 }
 
-TEST_CASE("a heal never takes somebody else's key and never lowers the counter") {
+TEST_CASE("a heal never overwrites another client's key or lowers the fencing counter") {
   RedisServer server;
   server.set_px(kJobKey, "other", 60'000);
-  NodeDriver driver(server.url(), several());
+  NodeDriver driver(server.url(), multi_server_options());
   const Outcome held = driver.outcome(driver.send(RequestKind::heal, 1, 5'000));
   CHECK(held.answer == Answer::held);
   CHECK(held.holder == "other");
@@ -108,24 +107,24 @@ TEST_CASE("a heal never takes somebody else's key and never lowers the counter")
   CHECK(driver.outcome(driver.send(RequestKind::heal, 1, 5'000)).fence == FencingToken(7'001));
 }
 
-TEST_CASE("where INFO is forbidden a server votes, and is said to hide its uptime") {
+TEST_CASE("a server that denies INFO grants the lock, and its uptime is reported as unknown") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~lock:*", "~{lock:*", "+eval", "+get",
                   "+set", "+pttl", "+pexpire", "+del", "+role"});
-  NodeDriver driver(server.url("app:pw"), only_older_than(Duration::seconds(3600)));
+  NodeDriver driver(server.url("app:pw"), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::granted);
   CHECK(outcome.server.empty());
   CHECK(outcome.uptime_hidden);
 }
 
-TEST_CASE("a server that wants a password says so whatever is asked of it") {
+TEST_CASE("every request kind reports NOAUTH if the server requires a password") {
   RedisServer::Options options;
   options.password = "secret";
   RedisServer server(options);
   for (const RequestKind kind :
        {RequestKind::acquire, RequestKind::heal, RequestKind::renew, RequestKind::release}) {
-    NodeDriver driver(server.url(), several());
+    NodeDriver driver(server.url(), multi_server_options());
     const Outcome outcome = driver.outcome(driver.send(kind));
     CHECK(outcome.answer == Answer::refused);
     CHECK(outcome.reason.starts_with("NOAUTH"));

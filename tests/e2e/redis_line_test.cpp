@@ -1,5 +1,4 @@
-// The waiting line on a real redis-server: places, calls, those who do not hear, and what is
-// missing where rights or memory are.
+// The wait queue on a real redis-server: ordering, notifications, dead waiters, ACL and OOM errors.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -8,7 +7,7 @@
 #include "support/lock_run.h"
 #include "support/node_driver.h"
 
-TEST_SUITE_BEGIN("redis.line");
+TEST_SUITE_BEGIN("redis.queue");
 
 namespace redlock::test {
 namespace {
@@ -16,12 +15,12 @@ namespace {
 using core::Answer;
 using core::Outcome;
 
-const std::string kLine = "{lock:job}:waiters";
-using Calls = std::vector<std::string>;
+const std::string kJobWaitQueueKey = "{lock:job}:waiters";
+using QueueNotifications = std::vector<std::string>;
 
-/// A client of its own, number `i`.
-struct Client : NodeDriver {
-  explicit Client(const std::string& url, int i) : NodeDriver(url, options_of(i)) {}
+/// A client with a distinct run ID derived from `i`.
+struct QueueClient : NodeDriver {
+  explicit QueueClient(const std::string& url, int i) : NodeDriver(url, options_of(i)) {}
 
   static std::string run_id(int i) { return std::string(31, 'a') + std::to_string(i); }
   static Options options_of(int i) {
@@ -31,24 +30,24 @@ struct Client : NodeDriver {
   }
 };
 
-std::vector<std::string> line_of(RedisServer& server) {
-  std::vector<std::string> line;
-  for (const Reply& run : server.command({"ZRANGE", kLine, "0", "-1"}).elements) {
-    line.push_back(run.text);
+std::vector<std::string> queued_run_ids(RedisServer& server) {
+  std::vector<std::string> run_ids;
+  for (const Reply& run : server.command({"ZRANGE", kJobWaitQueueKey, "0", "-1"}).elements) {
+    run_ids.push_back(run.text);
   }
-  return line;
+  return run_ids;
 }
 
-TEST_CASE("places are given in the order of arrival, and kept by whoever comes again") {
+TEST_CASE("waiters are queued in arrival order and keep their position when they rejoin") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client first(server.url(), 1);
-  Client second(server.url(), 2);
+  QueueClient holder(server.url(), 0);
+  QueueClient first(server.url(), 1);
+  QueueClient second(server.url(), 2);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   const Outcome one = first.outcome(first.queue());
   const Outcome two = second.outcome(second.queue());
   CHECK(one.answer == Answer::held);
-  CHECK(one.holder == token_text(1, Client::run_id(0)));
+  CHECK(one.holder == token_text(1, QueueClient::run_id(0)));
   CHECK(one.calls_next);
   CHECK(one.remaining > Duration::seconds(29));
   CHECK(one.standing.listening);
@@ -56,64 +55,65 @@ TEST_CASE("places are given in the order of arrival, and kept by whoever comes a
   CHECK(one.standing.ahead == 0);
   CHECK(two.standing.place == one.standing.place + 1);
   CHECK(two.standing.ahead == 1);
-  CHECK(line_of(server) == std::vector{Client::run_id(1), Client::run_id(2)});
-  server.command({"ZREM", kLine, Client::run_id(1)});
+  CHECK(queued_run_ids(server) == std::vector{QueueClient::run_id(1), QueueClient::run_id(2)});
+  server.command({"ZREM", kJobWaitQueueKey, QueueClient::run_id(1)});
   CHECK(first.outcome(first.queue(one.standing.place)).standing.ahead == 0);
-  CHECK(server.pttl(kLine) > 60'000);
+  CHECK(server.pttl(kJobWaitQueueKey) > 60'000);
 }
 
-TEST_CASE("the end of a lease calls the first in line, and the second one stands by") {
+TEST_CASE("a handoff notifies the first waiter and puts the second on standby") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client first(server.url(), 1);
-  Client second(server.url(), 2);
-  Client third(server.url(), 3);
+  QueueClient holder(server.url(), 0);
+  QueueClient first(server.url(), 1);
+  QueueClient second(server.url(), 2);
+  QueueClient third(server.url(), 3);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
-  for (Client* client : {&first, &second, &third}) {
+  for (QueueClient* client : {&first, &second, &third}) {
     REQUIRE(client->outcome(client->queue()).standing.listening);
   }
   CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
-  CHECK(first.turn_until([&first] { return first.calls == Calls{"go"}; }));
-  CHECK(second.turn_until([&second] { return second.calls == Calls{"stand by 1"}; }));
-  CHECK(line_of(server) == std::vector{Client::run_id(2), Client::run_id(3)});
-  // Whoever listens can do anything else at once, and then does not listen any more.
+  CHECK(first.turn_until([&first] { return first.calls == QueueNotifications{"go"}; }));
+  CHECK(second.turn_until([&second] { return second.calls == QueueNotifications{"stand by 1"}; }));
+  CHECK(queued_run_ids(server) == std::vector{QueueClient::run_id(2), QueueClient::run_id(3)});
+  // A subscribed client can send any other request immediately, which unsubscribes it.
   CHECK(first.outcome(first.acquire()).answer == Answer::granted);
   CHECK(first.outcome(first.renew()).answer == Answer::granted);
   CHECK(first.outcome(first.hand_over()).answer == Answer::granted);
   CHECK(second.turn_until([&second] { return second.calls.size() == 2; }));
   CHECK(second.calls.back() == "go");
-  CHECK(third.turn_until([&third] { return third.calls == Calls{"stand by 2", "stand by 1"}; }));
+  CHECK(third.turn_until(
+      [&third] { return third.calls == QueueNotifications{"stand by 2", "stand by 1"}; }));
 }
 
-TEST_CASE("the one that lives is called, however many dead ones stand before it") {
+TEST_CASE("a live waiter is notified even if thousands of dead waiters precede it") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client living(server.url(), 1);
+  QueueClient holder(server.url(), 0);
+  QueueClient live(server.url(), 1);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
-  REQUIRE(living.outcome(living.queue()).standing.listening);
-  server.command(
-      {"EVAL", "for i = 1, 3000 do redis.call('ZADD', KEYS[1], 0, 'dead' .. i) end", "1", kLine});
+  REQUIRE(live.outcome(live.queue()).standing.listening);
+  server.command({"EVAL", "for i = 1, 3000 do redis.call('ZADD', KEYS[1], 0, 'dead' .. i) end", "1",
+                  kJobWaitQueueKey});
   CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
-  CHECK(living.turn_until([&living] { return living.calls == Calls{"go"}; }));
+  CHECK(live.turn_until([&live] { return live.calls == QueueNotifications{"go"}; }));
 }
 
-/// The text under the lock's key that keeps it for client `i`.
-std::string kept_for(int i) {
-  return Client::run_id(i) + ".0";
+/// The lock value that reserves the lock for client `i`.
+std::string reservation_for(int i) {
+  return QueueClient::run_id(i) + ".0";
 }
 
-TEST_CASE("the lock is kept for the one that is called, and for a moment only") {
+TEST_CASE("the lock is briefly reserved for the notified waiter") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client called(server.url(), 1);
-  Client newcomer(server.url(), 2);
+  QueueClient holder(server.url(), 0);
+  QueueClient notified(server.url(), 1);
+  QueueClient newcomer(server.url(), 2);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
-  REQUIRE(called.outcome(called.queue()).standing.listening);
-  // A machine that stands still in between has seen nothing.
+  REQUIRE(notified.outcome(notified.queue()).standing.listening);
+  // Retry if the machine stalled, because the reservation may then have expired.
   Outcome refused;
   do {
     holder.outcome(holder.acquire());
-    called.outcome(called.queue());
+    notified.outcome(notified.queue());
     const Stopwatch watch;
     CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
     refused = newcomer.outcome(newcomer.acquire());
@@ -121,104 +121,104 @@ TEST_CASE("the lock is kept for the one that is called, and for a moment only") 
     newcomer.outcome(newcomer.release());
   } while (true);
   CHECK(refused.answer == Answer::held);
-  CHECK(refused.holder == kept_for(1));
+  CHECK(refused.holder == reservation_for(1));
   CHECK(refused.calls_next);
   CHECK(refused.remaining <= Duration::milliseconds(200));
-  SUBCASE("it comes") {
-    CHECK(called.outcome(called.queue()).answer == Answer::gone);
-    CHECK(called.outcome(called.acquire()).answer == Answer::granted);
-    CHECK(server.get("lock:job") == token_text(1, Client::run_id(1)));
+  SUBCASE("the waiter acquires the lock") {
+    CHECK(notified.outcome(notified.queue()).answer == Answer::gone);
+    CHECK(notified.outcome(notified.acquire()).answer == Answer::granted);
+    CHECK(server.get("lock:job") == token_text(1, QueueClient::run_id(1)));
   }
-  SUBCASE("it does not come") {
+  SUBCASE("an unused reservation expires") {
     CHECK(wait_until([&server] { return !server.exists("lock:job"); }));
   }
 }
 
-TEST_CASE("whoever is called and leaves hands on what was kept for it") {
+TEST_CASE("a notified waiter that leaves passes its reservation to the next waiter") {
   RedisServer server;
-  Client called(server.url(), 1);
-  Client next(server.url(), 2);
-  REQUIRE(called.outcome(called.queue()).standing.listening);
+  QueueClient notified(server.url(), 1);
+  QueueClient next(server.url(), 2);
+  REQUIRE(notified.outcome(notified.queue()).standing.listening);
   REQUIRE(next.outcome(next.queue()).standing.listening);
-  server.set_px("lock:job", kept_for(1), 60'000);
-  CHECK(called.outcome(called.hand_over()).answer == Answer::gone);
-  CHECK(next.turn_until([&next] { return next.calls == Calls{"go"}; }));
+  server.set_px("lock:job", reservation_for(1), 60'000);
+  CHECK(notified.outcome(notified.hand_over()).answer == Answer::gone);
+  CHECK(next.turn_until([&next] { return next.calls == QueueNotifications{"go"}; }));
 }
 
-TEST_CASE("a server that is young does not grant what it keeps either") {
+TEST_CASE("a server below the minimum uptime does not grant a reserved lock") {
   RedisServer server;
-  NodeDriver::Options options = Client::options_of(1);
+  NodeDriver::Options options = QueueClient::options_of(1);
   options.min_uptime = Duration::seconds(3'000);
-  NodeDriver called(server.url(), options);
-  server.set_px("lock:job", kept_for(1), 60'000);
-  CHECK(called.outcome(called.acquire()).answer == Answer::young);
+  NodeDriver notified(server.url(), options);
+  server.set_px("lock:job", reservation_for(1), 60'000);
+  CHECK(notified.outcome(notified.acquire()).answer == Answer::young);
 }
 
-TEST_CASE("whoever leaves hears who holds the lock") {
+TEST_CASE("the reply to leaving the queue identifies the holder") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client leaver(server.url(), 1);
+  QueueClient holder(server.url(), 0);
+  QueueClient leaving(server.url(), 1);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
-  REQUIRE(leaver.outcome(leaver.queue()).standing.listening);
-  const Outcome left = leaver.outcome(leaver.hand_over());
+  REQUIRE(leaving.outcome(leaving.queue()).standing.listening);
+  const Outcome left = leaving.outcome(leaving.hand_over());
   CHECK(left.answer == Answer::foreign);
-  CHECK(left.holder == token_text(1, Client::run_id(0)));
+  CHECK(left.holder == token_text(1, QueueClient::run_id(0)));
   CHECK(left.remaining > Duration::seconds(20));
 }
 
-TEST_CASE("whoever has gone is passed over; whoever leaves a held lock calls nobody") {
+TEST_CASE("disconnected waiters are skipped; leaving while the lock is held notifies no waiter") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client leaver(server.url(), 3);
-  Client last(server.url(), 4);
+  QueueClient holder(server.url(), 0);
+  QueueClient leaving(server.url(), 3);
+  QueueClient last(server.url(), 4);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   for (const int i : {1, 2}) {
-    Client gone(server.url(), i);
+    QueueClient gone(server.url(), i);
     REQUIRE(gone.outcome(gone.queue()).standing.listening);
   }
-  REQUIRE(leaver.outcome(leaver.queue()).standing.ahead == 2);
+  REQUIRE(leaving.outcome(leaving.queue()).standing.ahead == 2);
   REQUIRE(last.outcome(last.queue()).standing.ahead == 3);
   REQUIRE(wait_until([&server] { return server.other_clients() == 3; }));
-  CHECK(leaver.outcome(leaver.hand_over()).answer == Answer::foreign);
-  CHECK(line_of(server).size() == 3);
+  CHECK(leaving.outcome(leaving.hand_over()).answer == Answer::foreign);
+  CHECK(queued_run_ids(server).size() == 3);
   CHECK(last.calls.empty());
   CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
   CHECK(last.turn_until([&last] { return !last.calls.empty() && last.calls.back() == "go"; }));
-  CHECK(leaver.calls.empty());
-  CHECK(!server.exists(kLine));
+  CHECK(leaving.calls.empty());
+  CHECK(!server.exists(kJobWaitQueueKey));
 }
 
-TEST_CASE("whoever leaves a free lock calls the next one") {
+TEST_CASE("a waiter that leaves while the lock is free notifies the next waiter") {
   RedisServer server;
-  Client called(server.url(), 1);
-  Client next(server.url(), 2);
-  CHECK(called.outcome(called.queue()).answer == Answer::gone);
+  QueueClient notified(server.url(), 1);
+  QueueClient next(server.url(), 2);
+  CHECK(notified.outcome(notified.queue()).answer == Answer::gone);
   REQUIRE(next.outcome(next.queue()).standing.ahead == 1);
-  CHECK(called.outcome(called.hand_over()).answer == Answer::gone);
-  CHECK(next.turn_until([&next] { return next.calls == Calls{"go"}; }));
+  CHECK(notified.outcome(notified.hand_over()).answer == Answer::gone);
+  CHECK(next.turn_until([&next] { return next.calls == QueueNotifications{"go"}; }));
 }
 
-TEST_CASE("a release that does not hand over leaves the line alone") {
+TEST_CASE("a release without handoff does not modify the wait queue") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client waiter(server.url(), 1);
+  QueueClient holder(server.url(), 0);
+  QueueClient waiter(server.url(), 1);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   REQUIRE(waiter.outcome(waiter.queue()).standing.listening);
   CHECK(holder.outcome(holder.release()).answer == Answer::granted);
-  CHECK(line_of(server).size() == 1);
+  CHECK(queued_run_ids(server).size() == 1);
 }
 
-TEST_CASE("without the rights there is no place, or nobody hears, and the reason is told") {
+TEST_CASE("a waiter without queue or Pub/Sub permissions is not subscribed and reports why") {
   RedisServer server;
-  Client holder(server.url(), 0);
+  QueueClient holder(server.url(), 0);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   const auto queue_with = [&server](const std::vector<std::string>& rules) {
     std::vector<std::string> command = {"ACL", "SETUSER", "ann", "reset", "on", ">pw"};
     command.insert(command.end(), rules.begin(), rules.end());
     REQUIRE(server.command(command).text == "OK");
-    Client client(server.url("ann:pw"), 1);
+    QueueClient client(server.url("ann:pw"), 1);
     Outcome outcome = client.outcome(client.queue());
-    // What it was refused does not stand in the way of anything else.
+    // The denied command does not affect later requests.
     CHECK(client.outcome(client.acquire()).answer == Answer::held);
     CHECK(client.outcome(client.hand_over()).answer == Answer::foreign);
     return outcome;
@@ -240,11 +240,11 @@ TEST_CASE("without the rights there is no place, or nobody hears, and the reason
   }
 }
 
-TEST_CASE("out of memory there is no place, but whoever has one is called") {
+TEST_CASE("an out-of-memory server rejects new waiters but still notifies queued ones") {
   RedisServer server;
-  Client holder(server.url(), 0);
-  Client waiter(server.url(), 1);
-  Client late(server.url(), 2);
+  QueueClient holder(server.url(), 0);
+  QueueClient waiter(server.url(), 1);
+  QueueClient late(server.url(), 2);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   REQUIRE(waiter.outcome(waiter.queue()).standing.listening);
   server.command({"CONFIG", "SET", "maxmemory", "1"});
@@ -253,25 +253,25 @@ TEST_CASE("out of memory there is no place, but whoever has one is called") {
   CHECK_FALSE(refused.standing.listening);
   CHECK(refused.reason.find("OOM") != std::string::npos);
   CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
-  CHECK(waiter.turn_until([&waiter] { return waiter.calls == Calls{"go"}; }));
+  CHECK(waiter.turn_until([&waiter] { return waiter.calls == QueueNotifications{"go"}; }));
 }
 
-TEST_CASE("a line that is none of ours is not touched, and lock and release work") {
+TEST_CASE("a queue key of the wrong type is not modified, and acquire and release still work") {
   RedisServer server;
-  server.set(kLine, "something else");
-  Client holder(server.url(), 0);
-  Client waiter(server.url(), 1);
+  server.set(kJobWaitQueueKey, "something else");
+  QueueClient holder(server.url(), 0);
+  QueueClient waiter(server.url(), 1);
   REQUIRE(holder.outcome(holder.acquire()).answer == Answer::granted);
   const Outcome outcome = waiter.outcome(waiter.queue());
   CHECK(outcome.answer == Answer::held);
   CHECK_FALSE(outcome.standing.listening);
   CHECK(holder.outcome(holder.hand_over()).answer == Answer::granted);
-  CHECK(server.get(kLine) == "something else");
+  CHECK(server.get(kJobWaitQueueKey) == "something else");
 }
 
-TEST_CASE("a connection that breaks ends the place of a queue request that is under way, once") {
+TEST_CASE("a connection error completes an in-flight queue request once, as unknown") {
   RedisServer server;
-  Client waiter(server.url(), 1);
+  QueueClient waiter(server.url(), 1);
   REQUIRE(waiter.outcome(waiter.acquire()).answer == Answer::granted);
   server.pause();
   const core::RequestId queue = waiter.queue();

@@ -1,5 +1,4 @@
-// One node against a real redis-server: what the scripts do, and what becomes of requests when the
-// server stops, restarts or hangs up.
+// Node against a real redis-server: the lock scripts, and server pauses, restarts and disconnects.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -23,14 +22,14 @@ NodeDriver::Options other_run() {
   return options;
 }
 
-// --- the scripts ---------------------------------------------------------------------------------
+// --- lock scripts --------------------------------------------------------------------------------
 
-TEST_CASE("acquire, renew, release") {
+TEST_CASE("acquire sets the key, renew extends it and release deletes it") {
   RedisServer server;
   NodeDriver driver(server.url());
   const Outcome acquired = driver.outcome(driver.acquire());
   CHECK(acquired.answer == Answer::granted);
-  CHECK(acquired.fence == FencingToken(1'000));  // the wall clock of the test
+  CHECK(acquired.fence == FencingToken(1'000));  // the driver's fake wall clock
   CHECK(server.get(kJobKey) == token_text(1));
   CHECK(server.pttl(kJobKey) > 29'000);
   CHECK(server.pttl(kJobKey) <= 30'000);
@@ -50,15 +49,15 @@ TEST_CASE("acquire, renew, release") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a late release of an attempt that came to nothing leaves the note of a later one") {
+TEST_CASE("a late release of a failed attempt preserves the history entry of a later attempt") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire(1));
   driver.outcome(driver.acquire(2));
   driver.outcome(driver.release(1));
-  const std::string noted = *server.get(kJobHistory);
-  CHECK(contains(noted, ".2 "));
-  CHECK(contains(noted, " - running "));
+  const std::string history = *server.get(kJobHistory);
+  CHECK(contains(history, ".2 "));
+  CHECK(contains(history, " - running "));
   driver.outcome(driver.release(2));
   CHECK(!contains(*server.get(kJobHistory), "running"));
 }
@@ -75,12 +74,12 @@ TEST_CASE("the fencing counter grows with each acquisition and never falls below
   NodeDriver other(server.url(), later);
   CHECK(other.outcome(other.acquire()).fence == FencingToken(1'700'000'000'123));
   CHECK(server.get(kJobFence) == "1700000000123");
-  // Somebody else's acquisition does not move while the lock is held.
+  // A failed acquisition does not change the counter.
   CHECK(driver.outcome(driver.acquire()).answer == Answer::held);
   CHECK(server.get(kJobFence) == "1700000000123");
 }
 
-TEST_CASE("a renewal raises the counter, never lowers it") {
+TEST_CASE("a renewal can raise the fencing counter but never lowers it") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
@@ -94,41 +93,41 @@ TEST_CASE("a renewal raises the counter, never lowers it") {
   CHECK(server.pttl(kJobFence) == -1);
 }
 
-TEST_CASE("a counter that is none: no new lock, but a held one is kept") {
+TEST_CASE("an invalid fencing counter prevents acquisition but not renewal") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
-  std::vector<std::string> spoil;
+  std::vector<std::string> corrupt;
   bool can_raise = false;
   SUBCASE("a list") {
-    spoil = {"RPUSH", kJobFence, "x"};
+    corrupt = {"RPUSH", kJobFence, "x"};
   }
-  SUBCASE("a word") {
-    spoil = {"SET", kJobFence, "word"};
+  SUBCASE("not a number") {
+    corrupt = {"SET", kJobFence, "word"};
   }
   SUBCASE("too large for exact arithmetic") {
-    spoil = {"SET", kJobFence, "9007199254740992"};
+    corrupt = {"SET", kJobFence, "9007199254740992"};
     can_raise = true;
   }
   SUBCASE("negative") {
-    spoil = {"SET", kJobFence, "-1"};
+    corrupt = {"SET", kJobFence, "-1"};
     can_raise = true;
   }
   server.del(kJobFence);
-  server.command(spoil);
+  server.command(corrupt);
   const Outcome renewed = driver.outcome(driver.renew(1, 1'000));
   CHECK(renewed.answer == Answer::granted);
   CHECK(renewed.raised == can_raise);
   server.del(kJobKey);
   server.del(kJobFence);
-  server.command(spoil);
+  server.command(corrupt);
   const Outcome acquired = driver.outcome(driver.acquire());
   CHECK(acquired.answer == Answer::misconfigured);
   CHECK(contains(acquired.reason, ":fence"));
   CHECK(!server.exists(kJobKey));
 }
 
-TEST_CASE("held by another run: who and for how long") {
+TEST_CASE("a lock held by another run is reported with its holder and remaining TTL") {
   RedisServer server;
   NodeDriver holder(server.url(), other_run());
   NodeDriver driver(server.url());
@@ -143,7 +142,7 @@ TEST_CASE("held by another run: who and for how long") {
   CHECK(server.get(kJobKey) == token_text(1, kOtherRun));
 }
 
-TEST_CASE("keys of others: without ttl, of another type, empty, huge") {
+TEST_CASE("a foreign key of any type, size or TTL counts as held and is not modified") {
   RedisServer server;
   NodeDriver driver(server.url());
   std::string holder;
@@ -180,7 +179,7 @@ TEST_CASE("keys of others: without ttl, of another type, empty, huge") {
   CHECK(server.keys() == std::vector<std::string>{kJobKey});
 }
 
-TEST_CASE("attempts of one run: a newer one takes over, an older one changes nothing") {
+TEST_CASE("within a run, a newer attempt replaces the key and an older one has no effect") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire(9));
@@ -195,7 +194,7 @@ TEST_CASE("attempts of one run: a newer one takes over, an older one changes not
   CHECK(server.pttl(kJobKey) <= 5'000);
 }
 
-TEST_CASE("a lock that stays taken is not taken again by a request that comes late") {
+TEST_CASE("a delayed request does not reacquire a lock that is kept after the run") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire(3));
@@ -207,7 +206,7 @@ TEST_CASE("a lock that stays taken is not taken again by a request that comes la
   CHECK(server.pttl(kJobKey) > 30'000);
 }
 
-TEST_CASE("any bytes make a key") {
+TEST_CASE("lock keys are binary-safe") {
   using namespace std::string_literals;
   for (const std::string& key : {" "s, "a b%{}*?[0-9]\\"s, "a\0b\r\n"s, "\xff\xfe"s, "{"s, "}"s,
                                  "{}a"s, "a{b"s, "lock:{tag}x"s, std::string(1'024, 'n')}) {
@@ -224,9 +223,9 @@ TEST_CASE("any bytes make a key") {
   }
 }
 
-// --- a server that stops, restarts or closes -----------------------------------------------------
+// --- server pauses, restarts and disconnects -----------------------------------------------------
 
-TEST_CASE("a release behind a late acquire leaves no key, whether or not its answer is awaited") {
+TEST_CASE("a release pipelined after a delayed acquire deletes the key, even if not awaited") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
@@ -243,13 +242,13 @@ TEST_CASE("a release behind a late acquire leaves no key, whether or not its ans
   SUBCASE("not awaited") {
     driver.destroy_node();
     server.resume();
-    // The counter tells that the late acquire was executed.
+    // The counter shows that the delayed acquire was executed.
     REQUIRE(wait_until([&server] { return server.get(kJobFence) == "1001"; }));
   }
   CHECK(wait_until([&server] { return !server.exists(kJobKey); }));
 }
 
-TEST_CASE("a late acquire of an old attempt, behind a newer one, does not overwrite it") {
+TEST_CASE("a delayed acquire of an old attempt does not overwrite a newer attempt") {
   RedisServer server;
   NodeDriver old_connection(server.url());
   NodeDriver new_connection(server.url());
@@ -263,7 +262,7 @@ TEST_CASE("a late acquire of an old attempt, behind a newer one, does not overwr
   CHECK(server.get(kJobKey) == token_text(3));
 }
 
-TEST_CASE("a stopped server is dropped after the silence limit and works again afterwards") {
+TEST_CASE("a request to a paused server times out, and requests succeed after it resumes") {
   RedisServer server;
   NodeDriver::Options options;
   options.limits = {Duration::seconds(20), Duration::milliseconds(300)};
@@ -277,7 +276,7 @@ TEST_CASE("a stopped server is dropped after the silence limit and works again a
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
 }
 
-TEST_CASE("a killed server ends requests as unknown; restarted, it is used again") {
+TEST_CASE("requests to a killed server complete as unknown, and succeed after a restart") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
@@ -293,7 +292,7 @@ TEST_CASE("a killed server ends requests as unknown; restarted, it is used again
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
 }
 
-TEST_CASE("an idle connection that the server cut is replaced without anybody noticing") {
+TEST_CASE("an idle connection closed by the server is reopened transparently") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
@@ -302,7 +301,7 @@ TEST_CASE("an idle connection that the server cut is replaced without anybody no
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
 }
 
-TEST_CASE("a server that appears later is found") {
+TEST_CASE("a node connects to a server that starts after the first attempt") {
   ReservedPort port;
   NodeDriver driver("redis://127.0.0.1:" + std::to_string(port.number()));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);

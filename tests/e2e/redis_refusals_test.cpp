@@ -1,5 +1,4 @@
-// One node against a real redis-server that refuses, in its own words: states that pass, missing
-// rights, wrong databases; and the sockets that lead to it.
+// Node against a real redis-server: transient errors, permissions, databases and sockets.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -16,7 +15,7 @@
 #include "support/node_driver.h"
 #include "support/temp_dir.h"
 
-TEST_SUITE_BEGIN("redis.refusals");
+TEST_SUITE_BEGIN("redis.errors");
 
 namespace redlock::test {
 namespace {
@@ -25,9 +24,9 @@ using core::Answer;
 using core::Outcome;
 using core::RequestId;
 
-// --- a server that cannot, by its own words ------------------------------------------------------
+// --- transient server errors ---------------------------------------------------------------------
 
-TEST_CASE("out of memory: no new lock, but renewing and releasing work") {
+TEST_CASE("an out-of-memory server rejects acquire but allows renew and release") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
@@ -43,18 +42,18 @@ TEST_CASE("out of memory: no new lock, but renewing and releasing work") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a replica refuses, and its idea of foreign and gone does not count") {
+TEST_CASE("a replica rejects requests, and a token mismatch on it does not count as a lost lock") {
   RedisServer server;
-  const ReservedPort nobody;
+  const ReservedPort closed_port;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
-  server.command({"REPLICAOF", "127.0.0.1", std::to_string(nobody.number())});
+  server.command({"REPLICAOF", "127.0.0.1", std::to_string(closed_port.number())});
   const Outcome renewed = driver.outcome(driver.renew());
   CHECK(renewed.answer == Answer::failed);
   CHECK_MESSAGE(renewed.reason.starts_with("READONLY"), renewed.reason);
   CHECK(driver.outcome(driver.release()).reason.starts_with("READONLY"));
   for (const auto kind : {core::RequestKind::renew, core::RequestKind::release}) {
-    const Outcome outcome = driver.outcome(driver.send(kind, 7));  // not what is stored
+    const Outcome outcome = driver.outcome(driver.send(kind, 7));  // a different token
     CHECK(outcome.answer == Answer::failed);
     CHECK_MESSAGE(contains(outcome.reason, "replica"), outcome.reason);
   }
@@ -64,24 +63,24 @@ TEST_CASE("a replica refuses, and its idea of foreign and gone does not count") 
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
 }
 
-TEST_CASE("states of a server that pass") {
+TEST_CASE("a transient server error fails the request and is reported as the reason") {
   RedisServer::Options options;
   options.arguments = {"--enable-protected-configs", "yes"};  // for CONFIG SET dir
   RedisServer server(options);
-  const ReservedPort nobody;
+  const ReservedPort closed_port;
   const TempDir directory;
   NodeDriver driver(server.url());
   std::string code;
   SUBCASE("a replica without its master") {
     server.command({"CONFIG", "SET", "replica-serve-stale-data", "no"});
-    server.command({"REPLICAOF", "127.0.0.1", std::to_string(nobody.number())});
+    server.command({"REPLICAOF", "127.0.0.1", std::to_string(closed_port.number())});
     code = "MASTERDOWN";
   }
   SUBCASE("too few replicas") {
     server.command({"CONFIG", "SET", "min-replicas-to-write", "1"});
     code = "NOREPLICAS";
   }
-  SUBCASE("the disk fails") {
+  SUBCASE("a failed snapshot") {
     const std::string gone = directory.file("gone");
     std::filesystem::create_directory(gone);
     server.command({"CONFIG", "SET", "dir", gone});
@@ -102,7 +101,7 @@ TEST_CASE("states of a server that pass") {
   CHECK(!server.exists(kJobKey));
 }
 
-TEST_CASE("a cluster without its slots") {
+TEST_CASE("a cluster node without slots reports CLUSTERDOWN and rejects a database number") {
   RedisServer::Options options;
   options.arguments = {"--cluster-enabled", "yes"};
   RedisServer server(options);
@@ -114,9 +113,9 @@ TEST_CASE("a cluster without its slots") {
   CHECK(with_db.outcome(with_db.acquire()).answer == Answer::misconfigured);
 }
 
-// --- rights and databases ------------------------------------------------------------------------
+// --- permissions and databases -------------------------------------------------------------------
 
-TEST_CASE("passwords") {
+TEST_CASE("valid credentials are accepted, and invalid ones are rejected without being printed") {
   RedisServer::Options options;
   options.password = "s3cr:t@/+ %";
   RedisServer server(options);
@@ -142,7 +141,7 @@ TEST_CASE("passwords") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a password that nobody asked for is an error, not a lock") {
+TEST_CASE("sending a password to a server that has none is an error and acquires no lock") {
   RedisServer server;
   NodeDriver driver(server.url(":s3cret"));
   const Outcome outcome = driver.outcome(driver.acquire());
@@ -158,7 +157,7 @@ void add_user(RedisServer& server, const std::vector<std::string>& rules) {
   REQUIRE(server.command(command).text == "OK");
 }
 
-TEST_CASE("the least rights: five commands and EVAL, ROLE not needed") {
+TEST_CASE("the minimum permissions are EVAL and five commands; ROLE is not required") {
   RedisServer server;
   add_user(server, {"~lock:*", "~{lock:*", "+eval", "+get", "+set", "+pttl", "+pexpire", "+del"});
   NodeDriver driver(server.url("ann:pw"));
@@ -171,7 +170,7 @@ TEST_CASE("the least rights: five commands and EVAL, ROLE not needed") {
   CHECK(driver.outcome(driver.acquire()).answer == Answer::held);
 }
 
-TEST_CASE("a renewal that may not raise the counter still renews") {
+TEST_CASE("a renewal succeeds without permission to raise the fencing counter") {
   RedisServer server;
   NodeDriver owner(server.url());
   owner.outcome(owner.acquire());
@@ -185,7 +184,7 @@ TEST_CASE("a renewal that may not raise the counter still renews") {
   CHECK(server.get(kJobFence) == "1000");
 }
 
-TEST_CASE("missing rights are refusals, inside the scripts too") {
+TEST_CASE("a missing permission is reported as refused, including inside a script") {
   RedisServer server;
   SUBCASE("EVAL itself") {
     add_user(server, {"~*", "+@all", "-eval"});
@@ -210,7 +209,7 @@ TEST_CASE("missing rights are refusals, inside the scripts too") {
   CHECK(!server.exists(kJobKey));
 }
 
-TEST_CASE("a server whose EVAL was taken away") {
+TEST_CASE("a server with EVAL disabled is reported as refused, with a rename-command hint") {
   RedisServer::Options options;
   options.arguments = {"--rename-command", "EVAL", ""};
   RedisServer server(options);
@@ -221,7 +220,7 @@ TEST_CASE("a server whose EVAL was taken away") {
   CHECK(!contains(outcome.reason, kRunId));
 }
 
-TEST_CASE("databases") {
+TEST_CASE("databases have separate locks, and an invalid index is a configuration error") {
   RedisServer server;
   NodeDriver third(server.url("", "/3"));
   NodeDriver first(server.url());
@@ -236,7 +235,7 @@ TEST_CASE("databases") {
 
 // --- sockets -------------------------------------------------------------------------------------
 
-TEST_CASE("a unix socket") {
+TEST_CASE("a Unix socket URL supports percent-encoding and a database number") {
   const TempDir directory;
   const std::string path = directory.file("redis socket");
   RedisServer server;
@@ -257,7 +256,7 @@ std::set<int> open_descriptors() {
   return result;
 }
 
-TEST_CASE("every descriptor is close-on-exec, sends at once, and is closed in the end") {
+TEST_CASE("sockets have FD_CLOEXEC and TCP_NODELAY set, and no descriptor is leaked") {
   RedisServer server;
   server.command({"PING"});
   const std::set<int> before = open_descriptors();
@@ -276,7 +275,7 @@ TEST_CASE("every descriptor is close-on-exec, sends at once, and is closed in th
         ++sockets;
       }
     };
-    check();  // while it connects
+    check();  // while connecting
     driver.outcome(request);
     check();
     CHECK(sockets == 2);
@@ -284,14 +283,14 @@ TEST_CASE("every descriptor is close-on-exec, sends at once, and is closed in th
   CHECK(open_descriptors() == before);
 }
 
-TEST_CASE("a renewal costs two turns of the loop: sending it and hearing the answer") {
+TEST_CASE("a renewal takes two event loop iterations: one to send and one to receive") {
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
   server.reset_counters();
   const RequestId renew = driver.renew();
   const std::size_t before = driver.turns;
-  server.command({"PING"});  // by now the server has answered
+  server.command({"PING"});  // ensures that the server has replied to the renewal
   driver.turn();
   CHECK(driver.answered(renew));
   CHECK(driver.turns == before + 1);

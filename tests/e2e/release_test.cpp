@@ -1,4 +1,4 @@
-// The end of a run reaches the current master, and --min-hold outlives a killed holder.
+// The release reaches the current master, and --min-hold outlives a killed holder.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -30,14 +30,14 @@ void check_success_is_recorded(const RedisServer& server) {
   CHECK_ENDING(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 }
 
-TEST_CASE("the release is retried through a restart, until a second signal") {
+TEST_CASE("the release is retried across a server restart, until a second signal") {
   RedisServer server({.keeps_data = true});
   RunningJob job(redlock(server, {"--ttl", "5m"}));
   server.stop();
   job.finish();
   job.run.reach([&] { return contains(job.run.err(), "retrying the release"); });
   job.run.signal(SIGTERM);
-  SUBCASE("the server returns") {
+  SUBCASE("the server restarts") {
     server.restart();
     CHECK_ENDING(job.run.wait(), exit_with(0));
     CHECK(only_records_left(server));
@@ -71,8 +71,8 @@ TEST_CASE("the release reaches the new master of a manual failover") {
     return group.sentinel(2).command({"SENTINEL", "FAILOVER", SentinelGroup::kName}).text == "OK";
   }));
   REQUIRE(wait_until([&] { return promoted.info("replication", "role") == "master"; }));
-  SUBCASE("before the Sentinels name it") {}
-  SUBCASE("afterwards") {
+  SUBCASE("before the Sentinels report the new master") {}
+  SUBCASE("after the Sentinels report the new master") {
     group.agree_on(promoted);
   }
   job.finish();

@@ -1,5 +1,5 @@
-// Beside the released versions (scripts/released): hosts are upgraded one by one, so both share
-// locks, lines of waiters and kept locks.
+// Compatibility with the released versions (scripts/released). During a rolling upgrade, different
+// versions share locks, wait queues and kept locks.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -18,9 +18,9 @@ TEST_SUITE_BEGIN("released");
 namespace redlock::test {
 namespace {
 
-using Words = std::vector<std::string>;
+using ReleasedArgs = std::vector<std::string>;
 
-const std::string kFolder = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
+const std::string kReleasedDirectory = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
 
 enum class Version { format1, format2, current };
 /// Each released version with the current one, in both orders.
@@ -29,35 +29,38 @@ constexpr std::pair<Version, Version> kPairs[] = {{Version::format1, Version::cu
                                                   {Version::format2, Version::current},
                                                   {Version::current, Version::format2}};
 
-std::string folder_of(Version version) {
-  return kFolder + (version == Version::format1 ? "2669b63/" : "e4b2983/");
+std::string released_directory(Version version) {
+  return kReleasedDirectory + (version == Version::format1 ? "2669b63/" : "e4b2983/");
 }
 
 std::string program_of(Version version) {
-  return version == Version::current ? binary() : folder_of(version) + "redlock-run";
+  return version == Version::current ? binary() : released_directory(version) + "redlock-run";
 }
 
-/// False where git does not have them.
+/// Returns false if the released commits are missing from the git history.
 bool has_released() {
   for (const Version version : {Version::format1, Version::format2}) {
     if (exists(program_of(version))) continue;
-    REQUIRE_MESSAGE(exists(folder_of(version) + "missing"), "run scripts/released");
-    MESSAGE("without the released versions: ", read_file(folder_of(version) + "missing"));
+    REQUIRE_MESSAGE(exists(released_directory(version) + "missing"), "run scripts/released");
+    MESSAGE("skipped, released versions unavailable: ",
+            read_file(released_directory(version) + "missing"));
     return false;
   }
   return true;
 }
 
-/// The probe as COMMAND under the lock "job", by either version.
-Launch job(Version version, const Quorum& quorum, const Words& options, const Words& actions) {
-  Words words{program_of(version)};
-  for (const Words& more : {quorum.arguments(), options, Words{"job", probe()}, actions}) {
-    words.insert(words.end(), more.begin(), more.end());
+/// Runs the probe under the lock "job" with the given version of redlock-run.
+Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
+           const ReleasedArgs& actions) {
+  ReleasedArgs argv{program_of(version)};
+  for (const ReleasedArgs& more :
+       {quorum.arguments(), options, ReleasedArgs{"job", probe()}, actions}) {
+    argv.insert(argv.end(), more.begin(), more.end());
   }
-  return Launch(words);
+  return Launch(argv);
 }
 
-TEST_CASE("each version keeps the other out, and knows who has the lock") {
+TEST_CASE("different versions exclude each other and identify the holder") {
   if (!has_released()) return;
   for (const std::size_t servers : {1U, 3U}) {
     for (const auto& pair : kPairs) {
@@ -79,7 +82,7 @@ TEST_CASE("each version keeps the other out, and knows who has the lock") {
   }
 }
 
-TEST_CASE("waiters of both versions stand in one line, and get their turns in it") {
+TEST_CASE("waiters of different versions share one wait queue and run in arrival order") {
   if (!has_released()) return;
   for (const auto& pair : kPairs) {
     const Version first = pair.first;
@@ -107,8 +110,7 @@ TEST_CASE("waiters of both versions stand in one line, and get their turns in it
   }
 }
 
-TEST_CASE(
-    "an hour of cron on hosts of both versions: one run each minute, and all are accounted for") {
+TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --history shows") {
   if (!has_released()) return;
   Quorum quorum(1);
   const TempDir dir;
@@ -132,12 +134,12 @@ TEST_CASE(
       }
     }
     CHECK(ran == 1);
-    // The lock of a run that was the last one of its version in the history.
+    // --history must show the latest run, whichever version performed it.
     const std::string last = read_log(log).back().run;
-    const Ending asked = redlock(quorum, {"--history", "job", "--within", "1s", "--json"}).run();
-    const bool known = contains(asked.out, last == "current" ? "\"success\"" : "\"unrecorded\"");
-    CHECK_MESSAGE(known, asked.out);
-    quorum[0].del(kJobKey);  // the minute is over
+    const Ending history = redlock(quorum, {"--history", "job", "--within", "1s", "--json"}).run();
+    const bool known = contains(history.out, last == "current" ? "\"success\"" : "\"unrecorded\"");
+    CHECK_MESSAGE(known, history.out);
+    quorum[0].del(kJobKey);  // simulates the end of the period
   }
   const JobLog runs = read_log(log);
   CHECK(runs.size() == 60);
@@ -146,7 +148,7 @@ TEST_CASE(
   CHECK(count(runs, "enter", "current") > 0);
 }
 
-TEST_CASE("a run of the released version leaves its time at least, and a monitor no false alarm") {
+TEST_CASE("a format 1 run is listed as not recorded, and --within raises no false alarm") {
   if (!has_released()) return;
   Quorum quorum(1);
   CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));

@@ -1,4 +1,4 @@
-// What a run writes down for programs: --result-file, --metrics-file, --json.
+// Machine-readable output: --result-file, --metrics-file and --json.
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -26,7 +26,7 @@ Json parsed(const std::string& text) {
   return json;
 }
 
-TEST_CASE("a key that somebody else has at the end is a loss, said with -q and written down") {
+TEST_CASE("a foreign key at release is logged despite -q and recorded as a lost lock") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.file("result");
@@ -43,15 +43,15 @@ TEST_CASE("a key that somebody else has at the end is a loss, said with -q and w
   CHECK(server.get(kJobKey) == "somebody");
 }
 
-TEST_CASE("the result file says how it went: success, failure, held, no server, lost") {
+TEST_CASE("the result file records success, failure, held, lost and unavailable outcomes") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.file("result");
   const auto result_of = [&](const Launch& launch) {
     const Ending ending = launch.run();
-    const Json result = parsed(read_file(file));
-    CHECK(exit_with(result["exit_status"]) == ending.how);
-    return result;
+    const Json json = parsed(read_file(file));
+    CHECK(exit_with(json["exit_status"]) == ending.how);
+    return json;
   };
   const std::vector<std::string> option{"--result-file", file, "--ttl", "1s"};
   const Json good = result_of(probe_job(server, option, {"beat", dir.file("log"), "x", "900"}));
@@ -81,7 +81,7 @@ TEST_CASE("the result file says how it went: success, failure, held, no server, 
   CHECK(result_of(probe_job(server, option, {"exit", "5"}))["outcome"] == "unavailable");
 }
 
-/// `metric{name="job"...} VALUE`; -1 when there is none.
+/// The value of `series`, such as `metric{name="job"}`; -1 if it is absent.
 double value(const std::string& metrics, const std::string& series) {
   std::istringstream lines(metrics);
   for (std::string line; std::getline(lines, line);) {
@@ -90,8 +90,7 @@ double value(const std::string& metrics, const std::string& series) {
   return -1;
 }
 
-TEST_CASE(
-    "the metrics count runs, and what a success has said stays when the next run is skipped") {
+TEST_CASE("metrics count runs, and a skipped run preserves the last success timestamp") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.file("locks.prom");
@@ -108,11 +107,11 @@ TEST_CASE(
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"success\"}") == 2);
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"held\"}") == 1);
   CHECK(value(metrics, success) == when);
-  // A host that has never had the lock says nothing of successes.
+  // A host that has never held the lock exports no success timestamp.
   const std::string other = dir.file("other.prom");
   CHECK_ENDING(probe_job(server, {"--metrics-file", other}, {}).run(), exit_with(75));
   CHECK(value(read_file(other), success) == -1);
-  // An alert for what does not succeed needs a number for what never has.
+  // A job that has only failed exports 0, so that an alert can fire.
   CHECK(value(metrics, "redlock_run_last_success_timestamp_seconds{name=\"a \\\"b\\\"\\\\x0a\"}") ==
         0);
   CHECK(value(metrics, "redlock_run_last_exit_status{name=\"a \\\"b\\\"\\\\x0a\"}") == 1);
@@ -121,7 +120,7 @@ TEST_CASE(
   CHECK(lint.err + lint.out == "");
 }
 
-TEST_CASE("runs that end at once lose nothing of each other in a file that they share") {
+TEST_CASE("concurrent runs lose no updates in a shared metrics file") {
   RedisServer server;
   const TempDir dir;
   std::vector<Run> runs;
@@ -138,7 +137,7 @@ TEST_CASE("runs that end at once lose nothing of each other in a file that they 
   }
 }
 
-TEST_CASE("metrics of other programs stay in the file, and every outcome begins with 0") {
+TEST_CASE("other programs' metrics are preserved, and every outcome counter starts at 0") {
   RedisServer server;
   const TempDir dir;
   const std::string others =
@@ -155,7 +154,7 @@ TEST_CASE("metrics of other programs stay in the file, and every outcome begins 
   }
 }
 
-TEST_CASE("everybody may read the metrics, whatever the umask of the job") {
+TEST_CASE("the metrics file is world-readable regardless of the umask") {
   RedisServer server;
   const TempDir dir;
   CHECK_ENDING(probe_job(server, {"--metrics-file", dir.file("m")}, {}).umask(077).run(),
@@ -165,7 +164,7 @@ TEST_CASE("everybody may read the metrics, whatever the umask of the job") {
   CHECK((metrics.st_mode & 0777) == 0644);
 }
 
-TEST_CASE("alerts: the first lease that a host loses ever, and a job that succeeds on no host") {
+TEST_CASE("alerts fire for a host's first lost lease and for a job that succeeds on no host") {
   const TempDir dir;
   const std::string rules = std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.rules.yml";
   const std::string test = dir.write("test.yml", "rule_files: [" + rules + R"(]
@@ -204,7 +203,7 @@ tests:
   CHECK_ENDING(ending, exit_with(0));
 }
 
-TEST_CASE("the example alerts are rules that Prometheus takes, about metrics that there are") {
+TEST_CASE("the example alerts are valid Prometheus rules and use only existing metrics") {
   const std::string rules = std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.rules.yml";
   CHECK_ENDING(Launch({"promtool", "check", "rules", rules}).run(), exit_with(0));
   RedisServer server;
@@ -221,7 +220,7 @@ TEST_CASE("the example alerts are rules that Prometheus takes, about metrics tha
   CHECK(names == 6);
 }
 
-TEST_CASE("a file that cannot be written changes nothing but one line") {
+TEST_CASE("an unwritable result file is logged and does not affect the status or the release") {
   RedisServer server;
   const Ending ending =
       probe_job(server, {"--result-file", "/nowhere/result"}, {"exit", "3"}).run();
@@ -230,7 +229,7 @@ TEST_CASE("a file that cannot be written changes nothing but one line") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a disk that hangs keeps a run from ending for two seconds, and from nothing else") {
+TEST_CASE("writing to a hung file system times out without affecting the status or the release") {
   RedisServer server;
   const HungMount hung;
   const Ending ending =
@@ -240,7 +239,7 @@ TEST_CASE("a disk that hangs keeps a run from ending for two seconds, and from n
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a file that is mounted by itself, as into a container, is written to") {
+TEST_CASE("a bind-mounted result file is written in place") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.write("result", "old");
@@ -253,7 +252,7 @@ TEST_CASE("a file that is mounted by itself, as into a container, is written to"
   CHECK(parsed(read_file(file))["outcome"] == "success");
 }
 
-TEST_CASE("a file is replaced as a whole, through a link, and a pipe is written to") {
+TEST_CASE("output files may be symlinks or FIFOs, but not /dev/stdout") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.write("old", "x");
@@ -269,11 +268,11 @@ TEST_CASE("a file is replaced as a whole, through a link, and a pipe is written 
   CHECK_ENDING(probe_job(server, {"--result-file", dir.file("pipe")}, {}).run(), exit_with(0));
   REQUIRE(wait_until([&] { return reader.out().ends_with("}\n"); }));
   CHECK(parsed(reader.out())["outcome"] == "success");
-  const Ending ours = probe_job(server, {"--result-file", "/dev/stdout"}, {}).run();
-  CHECK_ENDING(ours, exit_with(64));
+  const Ending to_stdout = probe_job(server, {"--result-file", "/dev/stdout"}, {}).run();
+  CHECK_ENDING(to_stdout, exit_with(64));
 }
 
-TEST_CASE("--json: every line on stderr is an object, whatever the name and the message") {
+TEST_CASE("with --json, every stderr line is a JSON object, even for a name with invalid UTF-8") {
   RedisServer server;
   const std::string name = "a\"b\xff";
   server.set_px("lock:" + name, "somebody", 60'000);

@@ -1,4 +1,4 @@
-// Passwords: where they may come from, that new ones are fetched, and where none is to be seen.
+// Password sources, password rotation and protection against leaks.
 #include <doctest/doctest.h>
 #include <sys/stat.h>
 
@@ -15,7 +15,7 @@ TEST_SUITE_BEGIN("secrets");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("whoever may not read the settings of the host is told what to do") {
+TEST_CASE("an unreadable configuration file exits 78 and suggests a remedy") {
   const Unprivileged user;
   RedisServer server;
   const TempDir dir;
@@ -26,7 +26,7 @@ TEST_CASE("whoever may not read the settings of the host is told what to do") {
   CHECK(contains(ending.err, "Permission denied; let this user read it"));
 }
 
-TEST_CASE("a user and a password file for URLs that name none") {
+TEST_CASE("--user and --password-file apply to URLs without credentials") {
   RedisServer server({.password = "admin"});
   REQUIRE(server.command({"ACL", "SETUSER", "cron", "on", ">p w#1", "~*", "&*", "+@all"}).text ==
           "OK");
@@ -58,7 +58,7 @@ std::string percent_encoded(const std::string& text) {
   return encoded;
 }
 
-TEST_CASE("every character can be in a user, a password and a name") {
+TEST_CASE("user names, passwords and lock names may contain special characters") {
   RedisServer server({.password = "admin"});
   const TempDir dir;
   const std::vector<std::string> secrets{"a@b:/?#%+ ={}[]",           "%41", "p\xC3\xA4ss\t\"'\\",
@@ -80,14 +80,14 @@ TEST_CASE("every character can be in a user, a password and a name") {
                      .run(),
                  exit_with(0));
   }
-  // As Azure's keys are often pasted: nothing in them has a meaning in a URL but '/'.
+  // Azure keys are often pasted unencoded; only '/' in them is special in a URL.
   REQUIRE(server.command({"ACL", "SETUSER", "c:r@n", "reset", "on", ">k+y=", "~*", "&*", "+@all"})
               .text == "OK");
   CHECK_ENDING(redlock({"-r", server.url("c%3Ar%40n:k+y="), "job", "true"}).run(), exit_with(0));
 }
 
-/// A job that keeps its lease although the password is changed and all connections are cut.
-void check_follows(const std::vector<std::string>& options, const std::string& file) {
+/// Checks that a job keeps its lease when the password changes and all connections are closed.
+void check_password_rotation(const std::vector<std::string>& options, const std::string& file) {
   RedisServer server({.password = "admin"});
   const auto change = [&](const std::string& password) {
     REQUIRE(
@@ -116,16 +116,16 @@ void check_follows(const std::vector<std::string>& options, const std::string& f
   CHECK(ending.err == "");
 }
 
-TEST_CASE("each new connection uses the password as it is then, from a file or a command") {
+TEST_CASE("each new connection reloads the password from the file or command") {
   const TempDir dir;
   const std::string file = dir.write("password", "first\n");
-  check_follows({"--password-file", file}, file);
+  check_password_rotation({"--password-file", file}, file);
   dir.write("password", "first\n");
-  // What it leaves behind keeps its stdout open.
-  check_follows({"--password-command", "cat '" + file + "'; sleep 60 &"}, file);
+  // The background process keeps the command's stdout open.
+  check_password_rotation({"--password-command", "cat '" + file + "'; sleep 60 &"}, file);
 }
 
-TEST_CASE("passwords are found from where we were started, and leave COMMAND its stdin") {
+TEST_CASE("password sources use the initial working directory and do not consume stdin") {
   RedisServer server({.password = "pw"});
   const TempDir dir;
   dir.write("relative", "pw\n");
@@ -143,14 +143,14 @@ TEST_CASE("passwords are found from where we were started, and leave COMMAND its
     touch(go);
     CHECK_ENDING(run.wait(), exit_with(0));
     std::filesystem::remove(go);
-    std::vector<std::string> words = source;
-    words.insert(words.end(), {"job", "cat"});
-    const Ending ending = redlock(server, words).cwd(dir.path()).stdin_text("all of it").run();
+    std::vector<std::string> args = source;
+    args.insert(args.end(), {"job", "cat"});
+    const Ending ending = redlock(server, args).cwd(dir.path()).stdin_text("all of it").run();
     CHECK(ending.out == "all of it");
   }
 }
 
-TEST_CASE("a password comes through a pipe as well, and is not waited for without end") {
+TEST_CASE("a password can be read from a FIFO, and a FIFO without a writer times out") {
   RedisServer server({.password = "pw"});
   const TempDir dir;
   const std::string pipe = dir.file("pipe");
@@ -160,17 +160,17 @@ TEST_CASE("a password comes through a pipe as well, and is not waited for withou
                    .under({"sh", "-c", write, "sh"})
                    .run(),
                exit_with(0));
-  const Ending nobody = redlock(server, {"--password-file", pipe, "job", "true"}).run();
-  CHECK_ENDING(nobody, exit_with(78));
-  CHECK(contains(nobody.err, "nobody writes to it"));
+  const Ending no_writer = redlock(server, {"--password-file", pipe, "job", "true"}).run();
+  CHECK_ENDING(no_writer, exit_with(78));
+  CHECK(contains(no_writer.err, "nobody writes to it"));
 }
 
-TEST_CASE("a password command that fails, hangs or says nothing") {
+TEST_CASE("a password command that fails, hangs or prints nothing causes exit status 77") {
   RedisServer server;
   struct Row {
     std::string command;
     int code;
-    std::string words;
+    std::string message;
   };
   const std::vector<Row> rows = {
       {"echo s3cret; exit 3", 77, "--password-command ended with status 3"},
@@ -185,13 +185,13 @@ TEST_CASE("a password command that fails, hangs or says nothing") {
                                            row.command, "job", "true"})
                               .run();
     CHECK_ENDING(ending, exit_with(row.code));
-    CHECK_MESSAGE(contains(ending.err, row.words), ending.err);
+    CHECK_MESSAGE(contains(ending.err, row.message), ending.err);
     CHECK(!contains(ending.err, "s3cret"));
     CHECK(ending.elapsed < milliseconds(5'000));
   }
 }
 
-TEST_CASE("no password is in the arguments, the environment or a core file of ours") {
+TEST_CASE("the runner and the guard expose no password in argv, the environment or a core file") {
   RedisServer server({.password = "hunter2"});
   const TempDir dir;
   const std::string go = dir.file("go");
@@ -211,7 +211,7 @@ TEST_CASE("no password is in the arguments, the environment or a core file of ou
       CHECK(!contains(proc_file(pid, name), "hunter2"));
     }
   }
-  // COMMAND has the one that is not ours alone.
+  // COMMAND inherits REDISCLI_AUTH, because other programs use it too.
   const std::string environment = proc_file(job.command(), "environ");
   CHECK(contains(environment, "REDISCLI_AUTH=hunter2"));
   CHECK(!contains(environment, "REDLOCK_RUN_PASSWORD"));

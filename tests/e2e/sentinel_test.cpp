@@ -1,4 +1,4 @@
-// A master behind Sentinels: found, followed through failovers, and asked for its replicas.
+// Sentinel: master discovery, failover and --wait-replicas.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -21,24 +21,23 @@ Launch job(const std::string& url, std::vector<std::string> options,
   return redlock(options);
 }
 
-/// Milliseconds since 1970; later with each renewal.
+/// The lock's expiry as Unix time in milliseconds; increases with each renewal.
 long long expiry(RedisServer& server) {
   return server.command({"PEXPIRETIME", kJobKey}).integer;
 }
 
-TEST_CASE("the lock is taken on the master while a majority of the Sentinels says who that is") {
+TEST_CASE("the lock is acquired only while a majority of the Sentinels reports the master") {
   SentinelGroup group;
   CHECK_ENDING(job(group.url(), {}, {"exit", "7"}).run(), exit_with(7));
   group.sentinel(0).pause();
   CHECK_ENDING(job(group.url(), {}, {"exit", "8"}).run(), exit_with(8));
   group.sentinel(0).kill9();
   CHECK_ENDING(job(group.url(), {}, {"exit", "9"}).run(), exit_with(9));
-  // The last one may be in the smaller part of a split network, with a master that is none any
-  // more.
+  // A single Sentinel may be in a minority partition and report a stale master.
   group.sentinel(1).kill9();
-  const Ending few = job(group.url(), {}, {}).run();
-  CHECK_ENDING(few, exit_with(69));
-  CHECK(contains(few.err, "majority of the Sentinels"));
+  const Ending no_majority = job(group.url(), {}, {}).run();
+  CHECK_ENDING(no_majority, exit_with(69));
+  CHECK(contains(no_majority.err, "majority of the Sentinels"));
   CHECK(only_records_left(group.server(0)));
   group.sentinel(2).kill9();
   const Ending ending = job(group.url(), {}, {}).run();
@@ -48,7 +47,7 @@ TEST_CASE("the lock is taken on the master while a majority of the Sentinels say
   }
 }
 
-TEST_CASE("a failover under a job keeps the lease, and nobody else gets it meanwhile") {
+TEST_CASE("a running job keeps its lease across a failover, and contenders are excluded") {
   SentinelGroup group;
   const TempDir dir;
   const std::string go = dir.file("go");
@@ -61,7 +60,7 @@ TEST_CASE("a failover under a job keeps the lease, and nobody else gets it meanw
   RedisServer& next = group.next_master(old);
   const long long expires = expiry(next);
   CHECK_ENDING(job(group.url(), {}, {}).run(), exit_with(75));
-  REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // the holder has followed
+  REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // renewed on the new master
   group.agree_on(next);
   old.restart();
   touch(go);
@@ -70,33 +69,33 @@ TEST_CASE("a failover under a job keeps the lease, and nobody else gets it meanw
   CHECK(!next.exists(kJobKey));
 }
 
-TEST_CASE("a former master that comes back gives the lock to nobody who waited there") {
+TEST_CASE("a waiter does not acquire the lock on a former master that resumes") {
   SentinelGroup group({.replicas = 1});
-  const std::string line = "{lock:job}:waiters";
+  const std::string queue_key = "{lock:job}:waiters";
   Run holder = job(group.url(), {"--ttl", "12s"}, {"beat-forever", "/dev/null", "job"}).start();
   RedisServer& old = group.master();
   REQUIRE(wait_until([&] { return group.server(1).exists(kJobKey); }));
   holder.command();
   Run waiter = job(group.url(), {"--ttl", "12s", "-w", "1m"}, {"exit", "3"}).start();
-  REQUIRE(wait_until([&] { return old.exists(line); }));
-  const std::string who = old.command({"ZRANGE", line, "0", "0"}).elements.at(0).text;
+  REQUIRE(wait_until([&] { return old.exists(queue_key); }));
+  const std::string run_id = old.command({"ZRANGE", queue_key, "0", "0"}).elements.at(0).text;
   old.pause();
   RedisServer& next = group.next_master(old);
   const long long expires = expiry(next);
-  REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // the holder has followed
-  next.del(line);
+  REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // renewed on the new master
+  next.del(queue_key);
   group.agree_on(next);
   old.resume();
-  // As if the lease had run out there, and if the waiter still listens, it is called.
+  // Simulate expiry on the former master, and notify the waiter in case it is still subscribed.
   old.del(kJobKey);
-  old.command({"PUBLISH", "{lock:job}:wake:" + who, "0"});
-  CHECK(wait_until([&] { return next.exists(line); }));
+  old.command({"PUBLISH", "{lock:job}:wake:" + run_id, "0"});
+  CHECK(wait_until([&] { return next.exists(queue_key); }));
   CHECK(!waiter.ended());
   holder.signal(SIGTERM);
   CHECK_ENDING(waiter.wait(), exit_with(3));
 }
 
-TEST_CASE("a new master that has not got the lock ends the job before its lease does") {
+TEST_CASE("the job is stopped before its lease expires if the new master lacks the lock") {
   SentinelGroup group({.replicas = 1});
   RedisServer& old = group.master();
   Run run = job(group.url(), {"--ttl", "12s", "-k", "500ms"}, {"beat-forever", "/dev/null", "job"})
@@ -104,21 +103,21 @@ TEST_CASE("a new master that has not got the lock ends the job before its lease 
   run.command();
   const std::int64_t expires = boottime_ns() + old.pttl(kJobKey) * 1'000'000;
   old.kill9();
-  // As if the replica had not heard of it in time.
+  // Simulate a write that was not replicated before the failover.
   group.next_master(old).del(kJobKey);
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(122));
   CHECK(boottime_ns() < expires);
 }
 
-TEST_CASE("a run that starts while a failover is under way waits for the new master") {
+TEST_CASE("a run that starts during a failover waits for the new master") {
   SentinelGroup group;
   group.allow_failover();
   group.master().kill9();
   CHECK_ENDING(job(group.url(), {"-w", "15s"}, {"exit", "9"}).run(), exit_with(9));
 }
 
-TEST_CASE("the master and the Sentinels have passwords of their own, or share one") {
+TEST_CASE("the master and the Sentinels can use different passwords or the same one") {
   SentinelGroup group({.replicas = 0, .password = "m4ster", .sentinel_password = "w4tch"});
   const std::string url = group.url(":m4ster");
   CHECK_ENDING(job(url, {}, {}).env("REDLOCK_RUN_SENTINEL_PASSWORD", "w4tch").run(), exit_with(0));
@@ -134,7 +133,7 @@ TEST_CASE("the master and the Sentinels have passwords of their own, or share on
   CHECK(contains(check.out, ": Sentinel\n  OK    master"));
 }
 
-TEST_CASE("a wrong name, a wrong port: said with the remedy") {
+TEST_CASE("a wrong master name or server type exits 78 with a specific message") {
   SentinelGroup group({.replicas = 0});
   const std::string url = group.url();
   const Ending name = job(url.substr(0, url.rfind('/')) + "/other", {}, {}).run();
@@ -148,7 +147,7 @@ TEST_CASE("a wrong name, a wrong port: said with the remedy") {
   CHECK(contains(sentinel.err, "redis+sentinel://"));
 }
 
-TEST_CASE("--wait-replicas: enough of them have the lock, or it is given back") {
+TEST_CASE("--wait-replicas releases the lock unless enough replicas acknowledge it") {
   SentinelGroup group;
   for (const std::string& url : {group.url(), group.server(0).url()}) {
     CHECK_ENDING(job(url, {"--wait-replicas", "2"}, {"exit", "4"}).run(), exit_with(4));
@@ -162,8 +161,7 @@ TEST_CASE("--wait-replicas: enough of them have the lock, or it is given back") 
   CHECK(contains(replica.err, "give the address of its master"));
 }
 
-TEST_CASE(
-    "a renewal that no replica has heard of is none: the job is dead before they may forget it") {
+TEST_CASE("without acknowledged renewals, the job is killed before the replica's key expires") {
   SentinelGroup group({.replicas = 1});
   Run run = job(group.url(), {"--wait-replicas", "1", "--ttl", "6s", "-k", "300ms"},
                 {"beat-forever", "/dev/null", "job"})
@@ -178,24 +176,24 @@ TEST_CASE(
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("whatever ends a run that waits for replicas, no key is left") {
+TEST_CASE("--wait-replicas leaves no lock key after a permission error, a timeout or a signal") {
   RedisServer server({.password = "admin"});
   const auto run = [&](const std::vector<std::string>& options) {
     std::vector<std::string> all{"--wait-replicas", "1"};
     all.insert(all.end(), options.begin(), options.end());
     return job(server.url("cron:pw"), all, {});
   };
-  const std::vector<std::string> rights{"ACL", "SETUSER", "cron", "reset", "on",
-                                        ">pw", "~*",      "&*",   "+@all"};
-  std::vector<std::string> fewer = rights;
-  fewer.push_back("-wait");
-  REQUIRE(server.command(fewer).text == "OK");
+  const std::vector<std::string> permissions{"ACL", "SETUSER", "cron", "reset", "on",
+                                             ">pw", "~*",      "&*",   "+@all"};
+  std::vector<std::string> without_wait = permissions;
+  without_wait.push_back("-wait");
+  REQUIRE(server.command(without_wait).text == "OK");
   const Ending refused = run({}).run();
   CHECK_ENDING(refused, exit_with(77));
   CHECK(contains(refused.err, "--wait-replicas needs WAIT"));
   CHECK(only_records_left(server));
 
-  REQUIRE(server.command(rights).text == "OK");
+  REQUIRE(server.command(permissions).text == "OK");
   const Ending late = run({"-w", "2s"}).run();
   CHECK_ENDING(late, exit_with(69));
   CHECK(wait_until([&] { return only_records_left(server); }, milliseconds(1'000)));
@@ -206,7 +204,7 @@ TEST_CASE("whatever ends a run that waits for replicas, no key is left") {
   CHECK(wait_until([&] { return only_records_left(server); }, milliseconds(1'000)));
 }
 
-TEST_CASE("--check names the ttl that outlasts the Sentinels' failover") {
+TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   SentinelGroup group({.replicas = 1});
   for (std::size_t i = 0; i < 3; ++i) {
     group.sentinel(i).command(

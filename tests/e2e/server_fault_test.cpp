@@ -1,5 +1,4 @@
-// A server that cannot or will not grant the lock: the right status, a line with the way out, and
-// nothing left behind.
+// Exit status, error message and cleanup when a server fails or rejects the request.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -14,7 +13,7 @@ std::string address(std::uint16_t port) {
   return "127.0.0.1:" + std::to_string(port);
 }
 
-/// COMMAND must not have run: the marker it would have written is missing.
+/// Runs `launch` and checks that it exits with `code` without running COMMAND.
 struct Refused {
   TempDir dir;
   Ending ending;
@@ -28,7 +27,7 @@ struct Refused {
   }
 };
 
-TEST_CASE("a port where nobody listens is 69 within seconds, with the address and the reason") {
+TEST_CASE("a refused connection exits 69 promptly and reports the address and the reason") {
   const ReservedPort port;
   const Refused refused(redlock({"-r", "redis://" + address(port.number())}), 69);
   CHECK(contains(refused.ending.err, address(port.number())));
@@ -36,31 +35,31 @@ TEST_CASE("a port where nobody listens is 69 within seconds, with the address an
   CHECK(refused.ending.elapsed < milliseconds(3'000));
 }
 
-TEST_CASE("a host name that does not exist is 69 and named") {
+TEST_CASE("an unresolvable host name exits 69 and is reported") {
   const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"}),
                         69);
   CHECK(contains(refused.ending.err, "no-such-host.invalid"));
 }
 
-TEST_CASE("a silent server is 69 within the limits, and gets no key when it wakes up") {
+TEST_CASE("an unresponsive server times out with 69 and has no lock key after it resumes") {
   RedisServer server;
   server.pause();
   const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
   CHECK(contains(refused.ending.err, address(server.port())));
   CHECK(refused.ending.elapsed < milliseconds(5'000));
   server.resume();
-  // When only our own connection is left, all that the others had sent has been executed.
+  // Once all other clients have disconnected, all their requests have been executed.
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a server that falls silent while we wait gets no key when it wakes up") {
+TEST_CASE("a server that hangs during the wait has no lock key after it resumes") {
   RedisServer server;
   server.set_px(kJobKey, "holder", 2'000);
   server.reset_counters();
   Run waiter = redlock(server, {"--ttl", "60s", "-w", "3s", "job", "true"}).start();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
-  server.pause();  // the holder's lease ends while its server sleeps
+  server.pause();  // the holder's lease expires during the pause
   CHECK(waiter.wait().how != exit_with(0));
   server.resume();
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
@@ -68,7 +67,7 @@ TEST_CASE("a server that falls silent while we wait gets no key when it wakes up
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a signal while a server is silent ends us within a second or so, without a key") {
+TEST_CASE("a signal terminates the runner promptly while the server hangs, leaving no lock key") {
   RedisServer server;
   server.pause();
   Run run = redlock(server, {"--ttl", "60s", "-w", "60s", "job", "true"}).start();
@@ -82,7 +81,7 @@ TEST_CASE("a signal while a server is silent ends us within a second or so, with
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a server that hangs at the release is named, with what becomes of the lock") {
+TEST_CASE("a release timeout reports the server and when the lock will expire") {
   RedisServer server;
   const Ending ending = redlock(server, {"--ttl", "5s", "job", "sh", "-c",
                                          "kill -STOP " + std::to_string(server.pid()) + "; exit 4"})
@@ -92,26 +91,26 @@ TEST_CASE("a server that hangs at the release is named, with what becomes of the
   CHECK(contains(ending.err, "the lock expires by itself within 5"));
 }
 
-TEST_CASE("a wrong password is 77 and is not printed") {
+TEST_CASE("a wrong password exits 77 and is not printed") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock({"-r", server.url(":wr0ng")}), 77);
   CHECK(contains(refused.ending.err, address(server.port())));
   CHECK(!contains(refused.ending.err, "wr0ng"));
 }
 
-TEST_CASE("a wrong password is 77 at once even when waiting is allowed") {
+TEST_CASE("a wrong password exits 77 immediately, even with -w") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock({"-r", server.url(":wr0ng"), "-w", "60s"}), 77);
   CHECK(refused.ending.elapsed < milliseconds(5'000));
 }
 
-TEST_CASE("a missing password is 77") {
+TEST_CASE("a missing password exits 77") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock(server, {}), 77);
   CHECK(contains(refused.ending.err, "password"));
 }
 
-TEST_CASE("a missing password is 77 at once for several slots, too, and nothing is asked again") {
+TEST_CASE("a missing password with --slots exits 77 without retrying") {
   RedisServer server({{}, "s3cret", 0});
   const std::string url = "redis://" + server.name();
   server.reset_counters();
@@ -121,38 +120,37 @@ TEST_CASE("a missing password is 77 at once for several slots, too, and nothing 
   CHECK(std::stoi(server.info("stats", "total_connections_received")) < 10);
 }
 
-TEST_CASE(
-    "a server that has too many clients is 69 with its words, before a password is sent, too") {
+TEST_CASE("a maxclients error received before authentication exits 69 and is reported") {
   RedisServer server({.arguments = {"--maxclients", "1"}, .password = "s3cret"});
   const TempDir dir;
   const std::string file = dir.write("password", "s3cret");
   const std::string url = "redis://" + server.name();
-  // The fixture is that client.
+  // The fixture uses the only allowed connection.
   REQUIRE(server.keys().empty());
   const Refused refused(redlock({"-r", url, "--password-file", file, "--connect-timeout", "1s"}),
                         69);
   CHECK(contains(refused.ending.err, "max number of clients"));
 }
 
-TEST_CASE("a user that does not exist is 77") {
+TEST_CASE("an unknown user exits 77") {
   RedisServer server;
   const Refused refused(redlock({"-r", server.url("nobody:pw")}), 77);
 }
 
-TEST_CASE("a user without the right to run scripts is 77, and the missing right is named") {
+TEST_CASE("a missing scripting permission exits 77 and is reported") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@scripting"});
   const Refused refused(redlock({"-r", server.url("app:pw")}), 77);
   CHECK(contains(refused.ending.err, "eval"));
 }
 
-TEST_CASE("a user without the right to the key is 77") {
+TEST_CASE("a missing key permission exits 77") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~other:*", "+@all"});
   const Refused refused(redlock({"-r", server.url("app:pw")}), 77);
 }
 
-TEST_CASE("a user with only the documented rights can acquire, renew and release") {
+TEST_CASE("a user with only the documented permissions can acquire, renew and release") {
   RedisServer server;
   const TempDir dir;
   const Reply reply =
@@ -170,20 +168,20 @@ TEST_CASE("a user with only the documented rights can acquire, renew and release
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a database the server does not have is 78") {
+TEST_CASE("an out-of-range database number exits 78") {
   RedisServer server;
   const Refused refused(redlock({"-r", server.url("", "/99")}), 78);
   CHECK(contains(refused.ending.err, "database number"));
 }
 
-TEST_CASE("a server that is out of memory is 69 and the reason is named") {
+TEST_CASE("an out-of-memory error exits 69 and is reported") {
   RedisServer server({{"--maxmemory", "1"}, "", 0});
   const Refused refused(redlock(server, {}), 69);
   CHECK(contains(refused.ending.err, "memory"));
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a read-only replica is 69 and the reason is named") {
+TEST_CASE("a read-only replica error exits 69 and is reported") {
   RedisServer master({{"--repl-diskless-sync-delay", "0"}});
   RedisServer replica({{"--replicaof", "127.0.0.1 " + std::to_string(master.port())}, "", 0});
   REQUIRE(
@@ -193,13 +191,13 @@ TEST_CASE("a read-only replica is 69 and the reason is named") {
   CHECK(master.keys().empty());
 }
 
-TEST_CASE("a server without enough replicas for a write is 69 and the reason is named") {
+TEST_CASE("a NOREPLICAS error exits 69 and is reported") {
   RedisServer server({{"--min-replicas-to-write", "1"}, "", 0});
   const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
   CHECK(contains(refused.ending.err, "NOREPLICAS"));
 }
 
-TEST_CASE("a Sentinel given as a server is 78 and said so") {
+TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") {
   RedisServer master;
   const TempDir dir;
   const std::string config = dir.write(
@@ -218,7 +216,7 @@ TEST_CASE("a Sentinel given as a server is 78 and said so") {
   CHECK(contains(refused.ending.err, "entinel"));
 }
 
-TEST_CASE("something that is not Redis is not taken for a server, and named") {
+TEST_CASE("a server that does not use the Redis protocol is rejected and its address reported") {
   const TempDir dir;
   Launch http({"python3", "-c",
                "import socket,sys\n"

@@ -1,4 +1,4 @@
-// As a service: what systemd is told and by whom, what its journal gets, what CI runners do.
+// Running as a service: systemd notifications, journal output and cancellation by CI runners.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -21,17 +21,16 @@ TEST_SUITE_BEGIN("service");
 namespace redlock::test {
 namespace {
 
-/// What each notice begins with, in order: READY, STOPPING…
-std::string order_of(NotifyStub& manager) {
+/// The first variable name of each notification, in order, such as "READY STOPPING ".
+std::string notification_sequence(NotifyStub& manager) {
   std::string order;
-  for (const Notice& notice : manager.notices()) {
-    order += notice.text.substr(0, notice.text.find('=')) + " ";
+  for (const Notice& notification : manager.notices()) {
+    order += notification.text.substr(0, notification.text.find('=')) + " ";
   }
   return order;
 }
 
-TEST_CASE(
-    "READY when COMMAND runs, STOPPING when it left something to wait for, all by one process") {
+TEST_CASE("the runner sends READY when COMMAND starts, and no STOPPING on a normal exit") {
   RedisServer server;
   for (const auto kind : {NotifyStub::Kind::path, NotifyStub::Kind::abstract}) {
     NotifyStub manager(kind);
@@ -46,12 +45,12 @@ TEST_CASE(
     CHECK(!contains(proc_file(run.command(), "environ"), "NOTIFY_SOCKET"));
     touch(dir.file("go"));
     CHECK_ENDING(run.wait(), exit_with(3));
-    CHECK(order_of(manager) == "READY ");
-    for (const Notice& notice : manager.notices()) CHECK(notice.sender == run.pid());
+    CHECK(notification_sequence(manager) == "READY ");
+    for (const Notice& notification : manager.notices()) CHECK(notification.sender == run.pid());
   }
 }
 
-TEST_CASE("a waiter says for whom it waits and asks for time, and is ready only with the lock") {
+TEST_CASE("a waiter sends STATUS and EXTEND_TIMEOUT_USEC, and READY only after acquiring") {
   RedisServer server;
   const TempDir dir;
   Run holder = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
@@ -68,7 +67,7 @@ TEST_CASE("a waiter says for whom it waits and asks for time, and is ready only 
   CHECK(manager.count("READY=1") == 1);
 }
 
-TEST_CASE("who does not get the lock is never ready, and says so") {
+TEST_CASE("a run that does not acquire the lock sends STATUS but not READY") {
   RedisServer server;
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   NotifyStub manager;
@@ -78,7 +77,7 @@ TEST_CASE("who does not get the lock is never ready, and says so") {
   CHECK(manager.count("READY") == 0);
 }
 
-TEST_CASE("TERM to us is not the end while COMMAND cleans up") {
+TEST_CASE("a forwarded TERM does not send STOPPING while COMMAND cleans up") {
   RedisServer server;
   const TempDir dir;
   NotifyStub manager;
@@ -97,7 +96,7 @@ TEST_CASE("TERM to us is not the end while COMMAND cleans up") {
   CHECK(manager.count("STOPPING=1") == 0);
 }
 
-TEST_CASE("a lost lease is STOPPING with time for the grace, and a status that fails a unit") {
+TEST_CASE("a lost lease sends STOPPING, extends the stop timeout and exits 122") {
   RedisServer server;
   NotifyStub manager;
   Run run = probe_job(server, {"--ttl", "2s"}, {"ignore", "15", "await", "/never"})
@@ -108,11 +107,11 @@ TEST_CASE("a lost lease is STOPPING with time for the grace, and a status that f
   REQUIRE(manager.hears("STOPPING=1"));
   CHECK(manager.count("STATUS=lease lost") == 1);
   CHECK(manager.count("EXTEND_TIMEOUT_USEC=") == 1);
-  // An exit status, and not SIGTERM, which systemd takes for a clean end.
+  // Must be an exit status: systemd treats termination by SIGTERM as success.
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("the watchdog is answered in time, whatever becomes of server and lease") {
+TEST_CASE("watchdog pings stay on time while the server hangs and the lease is lost") {
   RedisServer server;
   NotifyStub manager;
   Run run = probe_job(server, {"--ttl", "3s", "-k", "1s"}, {"ignore", "15", "await", "/never"})
@@ -121,7 +120,7 @@ TEST_CASE("the watchdog is answered in time, whatever becomes of server and leas
                 .start();
   REQUIRE(manager.hears("READY=1"));
   server.pause();
-  // Read often: the time of a notice is when it was read.
+  // Read frequently, because notifications are timestamped when they are read.
   REQUIRE(wait_until([&] {
     manager.notices();
     return run.ended();
@@ -131,17 +130,17 @@ TEST_CASE("the watchdog is answered in time, whatever becomes of server and leas
   CHECK(manager.count("STOPPING=1") == 1);
   std::int64_t last = 0;
   std::int64_t longest = 0;
-  for (const Notice& notice : manager.notices()) {
-    if (notice.text != "WATCHDOG=1") continue;
-    if (last != 0) longest = std::max(longest, notice.at - last);
-    last = notice.at;
+  for (const Notice& notification : manager.notices()) {
+    if (notification.text != "WATCHDOG=1") continue;
+    if (last != 0) longest = std::max(longest, notification.at - last);
+    last = notification.at;
   }
-  // Two seconds without a server, answered at least every half; twice that is systemd's limit.
+  // The outage lasts 2 s, with a ping at least every 0.5 s; the watchdog timeout is 1 s.
   CHECK(manager.count("WATCHDOG=1") >= 3);
   CHECK(longest < 1'000'000'000);
 }
 
-TEST_CASE("a watchdog that is another process's is not answered") {
+TEST_CASE("no watchdog pings are sent if WATCHDOG_PID is another process") {
   RedisServer server;
   NotifyStub manager;
   CHECK_ENDING(probe_job(server, {}, {"beat", "/dev/null", "a", "300"})
@@ -154,7 +153,7 @@ TEST_CASE("a watchdog that is another process's is not answered") {
   CHECK(manager.count("WATCHDOG") == 0);
 }
 
-TEST_CASE("a manager that does not read, or is not there, costs no time and no status") {
+TEST_CASE("a full or closed notification socket does not delay the run or change its status") {
   RedisServer server;
   NotifyStub manager;
   const UniqueFd filler(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
@@ -179,12 +178,12 @@ TEST_CASE("a manager that does not read, or is not there, costs no time and no s
   CHECK(gone.err == "");
 }
 
-TEST_CASE("with --notify child we say nothing and COMMAND can; with off nobody does") {
+TEST_CASE("--notify child and off send no notifications; only child passes on NOTIFY_SOCKET") {
   RedisServer server;
   NotifyStub manager;
   const std::string script = "test -n \"$NOTIFY_SOCKET\"";
-  const auto run = [&](const std::string& whom) {
-    return redlock(server, {"--notify", whom, "job", "sh", "-c", script})
+  const auto run = [&](const std::string& mode) {
+    return redlock(server, {"--notify", mode, "job", "sh", "-c", script})
         .env("NOTIFY_SOCKET", manager.address())
         .env("WATCHDOG_USEC", "10000")
         .run();
@@ -194,10 +193,10 @@ TEST_CASE("with --notify child we say nothing and COMMAND can; with off nobody d
   CHECK(manager.notices().empty());
 }
 
-TEST_CASE("a socket that systemd listens on is COMMAND's: descriptor 3, LISTEN_FDS, LISTEN_PID") {
+TEST_CASE("socket activation passes descriptor 3, LISTEN_FDS and LISTEN_PID to COMMAND") {
   RedisServer server;
   const UniqueFd listener(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  const std::vector<std::string> become{
+  const std::vector<std::string> prefix{
       "sh", "-c", "export LISTEN_FDS=1 LISTEN_FDNAMES=web LISTEN_PID=$$; exec \"$@\"", "sh"};
   const std::string script =
       "test \"$LISTEN_PID/$LISTEN_FDS/$LISTEN_FDNAMES\" = $$/1/web && "
@@ -206,33 +205,33 @@ TEST_CASE("a socket that systemd listens on is COMMAND's: descriptor 3, LISTEN_F
   CHECK_ENDING(redlock(server, {"job", "sh", "-c", script})
                    .env("NOTIFY_SOCKET", manager.address())
                    .descriptor(3, listener.get())
-                   .under(become)
+                   .under(prefix)
                    .run(),
                exit_with(0));
   CHECK(manager.count("READY=1") == 1);
 }
 
-TEST_CASE("in the journal our lines have priorities, from the first on, and COMMAND's stay as is") {
+TEST_CASE("all journal messages have a priority prefix, and COMMAND's output is unchanged") {
   RedisServer server;
-  const std::vector<std::string> become{
+  const std::vector<std::string> prefix{
       "sh", "-c", "export JOURNAL_STREAM=$(stat -L -c %d:%i /proc/self/fd/2); exec \"$@\"", "sh"};
-  const Ending usage = redlock({"--no-such-option"}).under(become).run();
+  const Ending usage = redlock({"--no-such-option"}).under(prefix).run();
   CHECK(usage.how == exit_with(64));
   CHECK(usage.err.starts_with("<3>"));
   CHECK(!contains(usage.err, "redlock-run: "));
   server.command({"SET", kJobKey, "another", "PX", "60000"});
-  const Ending held = redlock(server, {"job", "true"}).under(become).run();
+  const Ending held = redlock(server, {"job", "true"}).under(prefix).run();
   CHECK(held.err.starts_with("<4>job: held by "));
   server.del(kJobKey);
   const Ending ran =
-      redlock(server, {"-v", "job", "sh", "-c", "echo its own >&2"}).under(become).run();
+      redlock(server, {"-v", "job", "sh", "-c", "echo its own >&2"}).under(prefix).run();
   CHECK(contains(ran.err, "<6>job: COMMAND started\n"));
   CHECK(contains(ran.err, "\nits own\n"));
   const Ending piped = redlock(server, {"-v", "job", "true"}).env("JOURNAL_STREAM", "8:1").run();
   CHECK(piped.err.starts_with("redlock-run: job: "));
 }
 
-TEST_CASE("a CI runner's INT, TERM and kill of the tree: each signal once, and the key soon free") {
+TEST_CASE("CI cancellation (INT, TERM, KILL) delivers each signal once and frees the lock") {
   RedisServer server;
   const TempDir dir;
   const std::string counts = dir.file("signals");
@@ -250,7 +249,7 @@ TEST_CASE("a CI runner's INT, TERM and kill of the tree: each signal once, and t
   CHECK_ENDING(run.wait(), killed_by(SIGKILL));
   CHECK_ENDING(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
 
-  // And where INT ends COMMAND the key is free long before the runner loses patience.
+  // If INT terminates COMMAND, the lock is released well before the CI runner escalates.
   Run quick = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   const Stopwatch watch;

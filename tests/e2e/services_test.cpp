@@ -1,5 +1,5 @@
-// Services and proxies that do not pass on everything, as redlock-run-servers(7) tells of them: a
-// real server behind a gateway that refuses what their documentation says they refuse.
+// The managed services and proxies in redlock-run-servers(7), emulated by a gateway that enforces
+// their documented restrictions in front of a real server.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -22,12 +22,12 @@ using Command = Gateway::Command;
 struct Service {
   std::string name;
   Gateway::Rule rule;
-  /// What does not work through it.
-  Command lacks{};
+  /// Options that are expected to fail with this service.
+  Command unsupported{};
 };
 
-bool is_one_of(const std::string& word, const Command& words) {
-  return std::find(words.begin(), words.end(), word) != words.end();
+bool is_one_of(const std::string& arg, const Command& values) {
+  return std::find(values.begin(), values.end(), arg) != values.end();
 }
 
 Gateway::Rule without(const Command& commands) {
@@ -37,23 +37,23 @@ Gateway::Rule without(const Command& commands) {
   };
 }
 
-/// Whether all keys in the calls of a script are written as KEYS and a number.
-bool names_its_keys(const std::string& script) {
+/// Whether every Redis call in `script` specifies its key literally as KEYS[n].
+bool uses_literal_keys(const std::string& script) {
   const std::string call = "call('";
   for (std::size_t at = 0; (at = script.find(call, at)) != std::string::npos;) {
     at = script.find("', ", at + call.size());
     if (at == std::string::npos) return false;
     const std::string key = script.substr(at + 3, 6);
     const bool named = key.starts_with("KEYS[") && std::isdigit(key[5]) != 0;
-    if (!named && key != "'serve") return false;  // INFO 'server' has none
+    if (!named && key != "'serve") return false;  // INFO 'server' takes no key
   }
   return true;
 }
 
-/// A cluster of Tair in proxy mode reads scripts before they run.
-std::optional<Command> pass_by_tair(const Command& command, bool more) {
+/// A Tair cluster in proxy mode validates scripts before running them.
+std::optional<Command> tair_rule(const Command& command, bool more) {
   const bool script = command.front() == "EVAL";
-  if (script && (contains(command[1], "PUBLISH") || !names_its_keys(command[1]))) {
+  if (script && (contains(command[1], "PUBLISH") || !uses_literal_keys(command[1]))) {
     return Gateway::refusal(
         "ERR bad lua script for redis cluster, all the keys that the script uses should be passed "
         "using the KEYS array");
@@ -61,18 +61,18 @@ std::optional<Command> pass_by_tair(const Command& command, bool more) {
   return without({"WAIT"})(command, more);
 }
 
-std::optional<Command> pass_by_envoy(const Command& command, bool) {
+std::optional<Command> envoy_rule(const Command& command, bool) {
   if (is_one_of(command.front(), {"EVAL", "AUTH", "PING"})) return command;
   return Gateway::refusal("unsupported command '" + command.front() + "'");
 }
 
-std::optional<Command> pass_by_twemproxy(const Command& command, bool) {
+std::optional<Command> twemproxy_rule(const Command& command, bool) {
   if (is_one_of(command.front(), {"EVAL", "AUTH", "PING"})) return command;
   return std::nullopt;
 }
 
-/// It does not answer what stands behind a long SCAN.
-std::optional<Command> pass_by_keydb(const Command& command, bool more) {
+/// KeyDB does not reply to commands pipelined after a long SCAN.
+std::optional<Command> keydb_rule(const Command& command, bool more) {
   if (command.front() == "SCAN" && more) return std::nullopt;
   return command;
 }
@@ -83,22 +83,22 @@ std::vector<Service> services() {
       {"Redis Enterprise", without({"ROLE", "ASKING", "READWRITE", "CONFIG"})},
       {"Redis Enterprise, sharded", Gateway::hash_last_braces},
       {"Upstash", without({"ROLE", "ASKING", "READWRITE", "CLUSTER"})},
-      {"Tair", pass_by_tair},
-      {"KeyDB", pass_by_keydb},
-      {"Envoy", pass_by_envoy, {"--list"}},
-      {"twemproxy", pass_by_twemproxy, {"--check", "--list"}},
+      {"Tair", tair_rule},
+      {"KeyDB", keydb_rule},
+      {"Envoy", envoy_rule, {"--list"}},
+      {"twemproxy", twemproxy_rule, {"--check", "--list"}},
   };
 }
 
-/// A job behind a service that goes on until it is told, and one that waits for it.
-class Turns {
+/// A holder that runs until end(), and a waiter, both connected through an emulated service.
+class ServiceHandoff {
  public:
-  explicit Turns(const Service& service) : gateway_(server_.port(), service.rule) {
+  explicit ServiceHandoff(const Service& service) : gateway_(server_.port(), service.rule) {
     first_ = std::make_unique<Run>(
         job({}, {probe(), "touch", dir_.file("ready"), "await", dir_.file("go")}).start());
   }
 
-  void let_another_wait() {
+  void start_waiter() {
     REQUIRE(wait_until([this] { return exists(dir_.file("ready")); }));
     CHECK_ENDING(job({"-n"}, {"true"}).run(), exit_with(75));
     second_ = std::make_unique<Run>(job({"-w", "20s"}, {"test", "-e", dir_.file("go")}).start());
@@ -115,7 +115,9 @@ class Turns {
     CHECK(only_records_left(server_));
   }
 
-  Ending look(const std::string& how) const { return redlock({"-r", gateway_.url(), how}).run(); }
+  Ending query(const std::string& option) const {
+    return redlock({"-r", gateway_.url(), option}).run();
+  }
 
  private:
   Launch job(const Command& options, const Command& command) const {
@@ -133,24 +135,24 @@ class Turns {
   std::unique_ptr<Run> second_;
 };
 
-TEST_CASE("a lock holds behind every service: it is renewed, waited for and given back") {
+TEST_CASE("acquiring, renewing, waiting and releasing work with every emulated service") {
   const std::vector<Service> all = services();
-  std::vector<std::unique_ptr<Turns>> turns;
-  for (const Service& service : all) turns.push_back(std::make_unique<Turns>(service));
-  for (const auto& one : turns) one->let_another_wait();
+  std::vector<std::unique_ptr<ServiceHandoff>> handoffs;
+  for (const Service& service : all) handoffs.push_back(std::make_unique<ServiceHandoff>(service));
+  for (const auto& one : handoffs) one->start_waiter();
   pace(milliseconds(5'000));  // longer than the ttl
   for (std::size_t i = 0; i < all.size(); ++i) {
     CAPTURE(all[i].name);
-    turns[i]->end();
-    for (const char* how : {"--check", "--list"}) {
-      const Ending look = turns[i]->look(how);
-      CHECK_MESSAGE((look.how == exit_with(0)) != is_one_of(how, all[i].lacks),
-                    look.out << look.err);
+    handoffs[i]->end();
+    for (const char* option : {"--check", "--list"}) {
+      const Ending query = handoffs[i]->query(option);
+      CHECK_MESSAGE((query.how == exit_with(0)) != is_one_of(option, all[i].unsupported),
+                    query.out << query.err);
     }
   }
 }
 
-TEST_CASE("runs are recorded on a server that hashes the last braces of a key") {
+TEST_CASE("runs are recorded on a server that uses the last hash tag of a key") {
   for (const std::string name : {"job", "{a}job", "{a}job{b}"}) {
     CAPTURE(name);
     RedisServer server;
@@ -176,7 +178,7 @@ TEST_CASE("--check tests the keys that a run uses") {
   CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "{job}", "true"}).run(), exit_with(0));
 
   const Gateway custom(server.port(), [](const Command& command, bool) {
-    const auto is_history = [](const std::string& word) { return contains(word, ":history{"); };
+    const auto is_history = [](const std::string& arg) { return contains(arg, ":history{"); };
     return std::ranges::any_of(command, is_history) ? Gateway::refusal("CROSSSLOT no") : command;
   });
   CHECK_ENDING(redlock({"-r", custom.url(), "job", "true"}).run(), exit_with(0));

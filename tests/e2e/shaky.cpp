@@ -1,5 +1,5 @@
-// Test cases that fail, for the test of the runner that judges them (harness_test.cpp).
-// RR_SHAKY_LOG is where each says that it ran.
+// Deliberately failing test cases for the test runner's retry logic. harness_test.cpp selects them
+// by name and reads the file RR_SHAKY_LOG to see which ones ran.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -11,8 +11,8 @@
 
 namespace {
 
-/// How many lines there are like this one.
-int note(const std::string& line) {
+/// Appends `line` to the log and returns how often it occurs there.
+int log_run(const std::string& line) {
   const char* const log = std::getenv("RR_SHAKY_LOG");
   REQUIRE(log != nullptr);
   std::ofstream(log, std::ios::app) << line << std::endl;
@@ -22,34 +22,34 @@ int note(const std::string& line) {
   return count;
 }
 
-/// As on a machine that has no time for us: everything of this process stands still for a while.
-void stand_still() {
-  const pid_t ours = ::getpid();
+/// Simulates CPU starvation by stopping all threads of this process briefly.
+void stall() {
+  const pid_t self = ::getpid();
   const pid_t helper = ::fork();
   if (helper == 0) {
-    ::kill(ours, SIGSTOP);
+    ::kill(self, SIGSTOP);
     ::usleep(200'000);
-    ::kill(ours, SIGCONT);
+    ::kill(self, SIGCONT);
     ::_exit(0);
   }
-  // The helper itself may be late: only its end says that we stood still.
+  // The helper may be delayed too; only its exit proves that the stall has happened.
   ::waitpid(helper, nullptr, 0);
 }
 
-TEST_CASE("fails on a calm machine") {
-  note("calm");
+TEST_CASE("fails on an idle machine") {
+  log_run("calm");
   CHECK(false);
 }
 
-TEST_CASE("fails once, when it is kept waiting, \\ and not again") {
-  const bool first = note("once") == 1;
-  if (first) stand_still();
+TEST_CASE("fails once, under CPU starvation, \\ and then passes") {
+  const bool first = log_run("once") == 1;
+  if (first) stall();
   CHECK(!first);
 }
 
-TEST_CASE("fails whenever it is kept waiting") {
-  note("always");
-  stand_still();
+TEST_CASE("fails whenever it is starved of CPU") {
+  log_run("always");
+  stall();
   CHECK(false);
 }
 
@@ -63,7 +63,7 @@ TEST_CASE("crashes while its failure is printed") {
 }
 
 TEST_CASE("passes") {
-  note("passes");
+  log_run("passes");
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Signals meant for the job reach it exactly once, and it may take its time to answer.
+// Signals are forwarded to the job exactly once, and the job has time to handle them.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -13,8 +13,8 @@ TEST_SUITE_BEGIN("signal");
 namespace redlock::test {
 namespace {
 
-/// A job that counts TERM, INT, HUP, QUIT, USR1 and USR2, and exits 7 when told to go.
-struct Counting {
+/// A job that logs TERM, INT, HUP, QUIT, USR1 and USR2, and exits 7 once the file `go` exists.
+struct SignalLoggingJob {
   RedisServer server;
   TempDir dir;
   std::string signals = dir.file("signals");
@@ -32,26 +32,26 @@ struct Counting {
     return run;
   }
 
-  std::string seen() const { return read_file(signals); }
+  std::string received() const { return read_file(signals); }
 };
 
 TEST_CASE("TERM, INT, HUP, QUIT, USR1 and USR2 reach COMMAND once, and the status is COMMAND's") {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2}) {
     CAPTURE(number);
-    Counting job;
+    SignalLoggingJob job;
     Run run = job.start(job.launch());
     run.signal(number);
     const std::string once = std::to_string(number) + "\n";
-    CHECK(wait_until([&] { return !job.seen().empty(); }));
-    CHECK(holds_for(milliseconds(100), [&] { return job.seen() == once; }));
+    CHECK(wait_until([&] { return !job.received().empty(); }));
+    CHECK(holds_for(milliseconds(100), [&] { return job.received() == once; }));
     touch(job.go);
     CHECK_ENDING(run.wait(), exit_with(7));
-    CHECK(job.seen() == once);
+    CHECK(job.received() == once);
     CHECK(only_records_left(job.server));
   }
 }
 
-TEST_CASE("signals that the kernel sends for its own reasons reach COMMAND from a person, too") {
+TEST_CASE("PIPE, TSTP, TTIN, TTOU and URG are forwarded when another process sends them") {
   for (const int number : {SIGPIPE, SIGTSTP, SIGTTIN, SIGTTOU, SIGURG}) {
     CAPTURE(number);
     RedisServer server;
@@ -70,21 +70,21 @@ TEST_CASE("signals that the kernel sends for its own reasons reach COMMAND from 
   }
 }
 
-TEST_CASE("every repeated signal is passed on again, and repetition does not escalate") {
-  Counting job;
+TEST_CASE("a repeated signal is forwarded each time and does not escalate") {
+  SignalLoggingJob job;
   Run run = job.start(job.launch());
   std::string expected;
   for (int round = 0; round < 3; ++round) {
     run.signal(SIGINT);
     expected += "2\n";
-    CHECK(wait_until([&] { return job.seen() == expected; }));
+    CHECK(wait_until([&] { return job.received() == expected; }));
   }
   CHECK(!run.ended());
   touch(job.go);
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("a COMMAND without handlers dies of the signal, and so do we, with the lock free") {
+TEST_CASE("if a signal kills COMMAND, the runner releases the lock and re-raises the signal") {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT}) {
     CAPTURE(number);
     RedisServer server;
@@ -98,11 +98,11 @@ TEST_CASE("a COMMAND without handlers dies of the signal, and so do we, with the
   }
 }
 
-TEST_CASE("the job's cleanup after TERM may take longer than the lease, which is renewed") {
-  Counting job;
+TEST_CASE("the lease is renewed while the job's cleanup after TERM outlasts the TTL") {
+  SignalLoggingJob job;
   Run run = job.start(job.launch({"--ttl", "1s"}));
   run.signal(SIGTERM);
-  REQUIRE(wait_until([&] { return job.seen() == "15\n"; }));
+  REQUIRE(wait_until([&] { return job.received() == "15\n"; }));
   CHECK(holds_for(milliseconds(3'000), [&] { return job.server.exists(kJobKey) && !run.ended(); }));
   CHECK_ENDING(redlock(job.server, {"-n", "job", "true"}).run(), exit_with(75));
   touch(job.go);
@@ -110,16 +110,16 @@ TEST_CASE("the job's cleanup after TERM may take longer than the lease, which is
   CHECK(only_records_left(job.server));
 }
 
-TEST_CASE("an explicit -k follows a passed-on TERM with KILL") {
-  Counting job;
+TEST_CASE("with an explicit -k, a forwarded TERM is followed by KILL") {
+  SignalLoggingJob job;
   Run run = job.start(job.launch({"-k", "300ms"}));
   run.signal(SIGTERM);
   CHECK_ENDING(run.wait(), killed_by(SIGKILL));
-  CHECK(job.seen() == "15\n");
+  CHECK(job.received() == "15\n");
   CHECK(only_records_left(job.server));
 }
 
-TEST_CASE("signals reach the other processes of the job too, except HUP and USR1") {
+TEST_CASE("TERM is forwarded to the whole job, but HUP and USR1 only to COMMAND") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -144,7 +144,7 @@ TEST_CASE("signals reach the other processes of the job too, except HUP and USR1
   }
 }
 
-TEST_CASE("a stopped job is continued so that it can act on TERM") {
+TEST_CASE("a stopped job is resumed so that it can handle TERM") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
@@ -159,19 +159,19 @@ TEST_CASE("a stopped job is continued so that it can act on TERM") {
 TEST_CASE("a signal that the caller ignores stays ignored") {
   for (const int number : {SIGHUP, SIGINT, SIGTERM}) {
     CAPTURE(number);
-    Counting job;
+    SignalLoggingJob job;
     Run run = job.start(
         probe_job(job.server, {}, {"touch", job.dir.file("in"), "await", job.go, "exit", "7"})
             .ignoring(number));
     run.signal(number);
-    run.signal(SIGWINCH);  // something harmless behind it
+    run.signal(SIGWINCH);  // follow it with a harmless signal
     CHECK(holds_for(milliseconds(200), [&run] { return !run.ended(); }));
     touch(job.go);
     CHECK_ENDING(run.wait(), exit_with(7));
   }
 }
 
-TEST_CASE("the job itself cannot stop us by a signal to the runner") {
+TEST_CASE("a signal that the job sends to the runner is ignored") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {},
@@ -185,7 +185,7 @@ TEST_CASE("the job itself cannot stop us by a signal to the runner") {
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("a script that starts us in the background can end us with kill $!") {
+TEST_CASE("a script can terminate a background run with kill $!") {
   RedisServer server;
   const TempDir dir;
   const std::string script = "\"$@\" & until [ -e " + dir.file("in") +
@@ -197,8 +197,8 @@ TEST_CASE("a script that starts us in the background can end us with kill $!") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("the guard is not hit by what is sent to our name, and ignores all but KILL and STOP") {
-  Counting job;
+TEST_CASE("the guard ignores catchable signals and does not forward them") {
+  SignalLoggingJob job;
   Run run = job.start(job.launch());
   const pid_t guard = run.guard();
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGPIPE, SIGTSTP}) {
@@ -206,12 +206,12 @@ TEST_CASE("the guard is not hit by what is sent to our name, and ignores all but
   }
   CHECK(holds_for(milliseconds(200), [&] { return !run.ended() && is_running(guard); }));
   CHECK(process_stat(guard)->state != 'T');
-  CHECK(job.seen() == "");
+  CHECK(job.received() == "");
   touch(job.go);
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("--max-run stops the job with the whole tree and exits 124") {
+TEST_CASE("--max-run kills the whole process tree and exits 124") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");

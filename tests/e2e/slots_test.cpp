@@ -1,4 +1,4 @@
-// --slots: up to N runs have the lock at a time, on one server, on several, and in a cluster.
+// --slots: up to N concurrent holders, on one server, on a quorum and in a cluster.
 #include <doctest/doctest.h>
 
 #include <functional>
@@ -19,8 +19,8 @@ using Options = std::vector<std::string>;
 /// redlock-run with options, the lock "job" and the probe's actions.
 using StartJob = std::function<Launch(const Options& options, const Options& actions)>;
 
-/// More runs than slots, all at once: all slots are taken, never more, and each run has its turn.
-void check_crowd(const StartJob& start, std::size_t slots) {
+/// Starts more runs than slots. Checks that all complete and that concurrency peaks at `slots`.
+void check_slot_concurrency(const StartJob& start, std::size_t slots) {
   constexpr std::size_t kRuns = 12;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -40,8 +40,8 @@ void check_crowd(const StartJob& start, std::size_t slots) {
   CHECK(most_at_once(read_log(log)) == slots);
 }
 
-/// As many as there are slots run, each told its own; the next one is refused until one ends.
-void check_full(const StartJob& start) {
+/// Checks that a run is rejected while all slots are held, and succeeds after they are released.
+void check_all_slots_held(const StartJob& start) {
   const TempDir dir;
   std::vector<Run> runs;
   for (const char* name : {"a", "b"}) {
@@ -57,28 +57,28 @@ void check_full(const StartJob& start) {
   CHECK_ENDING(start({"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));
 }
 
-TEST_CASE("never more than N on one server, and nobody waits while a slot is free") {
+TEST_CASE("--slots N allows exactly N concurrent holders on one server") {
   RedisServer server;
   const StartJob start = [&server](const Options& options, const Options& actions) {
     return probe_job(server, options, actions);
   };
-  check_full(start);
-  check_crowd(start, 3);
+  check_all_slots_held(start);
+  check_slot_concurrency(start, 3);
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("never more than N on five servers, of which two are down") {
+TEST_CASE("--slots N allows exactly N concurrent holders on five servers, even with two down") {
   Quorum quorum(5);
   const StartJob start = [&quorum](const Options& options, const Options& actions) {
     return probe_job(quorum, options, actions);
   };
-  check_crowd(start, 2);
+  check_slot_concurrency(start, 2);
   quorum[0].stop();
   quorum[3].stop();
-  check_crowd(start, 2);
+  check_slot_concurrency(start, 2);
 }
 
-TEST_CASE("never more than N in a Redis Cluster, whose nodes share the keys out") {
+TEST_CASE("--slots N allows exactly N concurrent holders across the nodes of a Redis Cluster") {
   const Cluster cluster(3);
   const StartJob start = [&cluster](const Options& options, const Options& actions) {
     Options args{"-r", cluster.url()};
@@ -87,11 +87,11 @@ TEST_CASE("never more than N in a Redis Cluster, whose nodes share the keys out"
     args.insert(args.end(), actions.begin(), actions.end());
     return redlock(args);
   };
-  check_full(start);
-  check_crowd(start, 3);
+  check_all_slots_held(start);
+  check_slot_concurrency(start, 3);
 }
 
-TEST_CASE("each slot is a lock that can be taken by its own name, and COMMAND knows its number") {
+TEST_CASE("a slot can be locked by its own name, and COMMAND receives REDLOCK_SLOT") {
   RedisServer server;
   const TempDir dir;
   Run second =
@@ -108,7 +108,7 @@ TEST_CASE("each slot is a lock that can be taken by its own name, and COMMAND kn
   CHECK_ENDING(second.wait(), exit_with(0));
 }
 
-TEST_CASE("a refusal costs one request, however many slots there are") {
+TEST_CASE("finding all slots held takes one request, regardless of the number of slots") {
   RedisServer server;
   for (int slot = 1; slot <= 20; ++slot) {
     server.set_px("lock:job#" + std::to_string(slot), "somebody", 60'000);

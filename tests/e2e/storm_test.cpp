@@ -1,4 +1,4 @@
-// Many signals and many ends at once, and every signal against every shape of a job.
+// Stress tests: signal floods, concurrent exits, and signals to various process trees.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -13,34 +13,34 @@ TEST_SUITE_BEGIN("storm");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("in dozens of runs with orphans that end all around it the status is COMMAND's") {
+TEST_CASE("COMMAND's status is preserved when orphans exit at the same time") {
   constexpr int kRuns = 60;
-  constexpr int kAtOnce = 6;
+  constexpr int kBatchSize = 6;
   RedisServer server;
-  for (int first = 0; first < kRuns; first += kAtOnce) {
+  for (int first = 0; first < kRuns; first += kBatchSize) {
     std::vector<Run> runs;
-    for (int i = first; i < first + kAtOnce; ++i) {
+    for (int i = first; i < first + kBatchSize; ++i) {
       runs.push_back(redlock(server, {"-w", "20s", "job" + std::to_string(i), probe(), "orphans",
                                       "8", "exit", std::to_string(i)})
                          .start());
     }
-    for (int i = first; i < first + kAtOnce; ++i) {
+    for (int i = first; i < first + kBatchSize; ++i) {
       CHECK_ENDING(runs[static_cast<std::size_t>(i - first)].wait(), exit_with(i));
     }
   }
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a storm of TERM around the end of a COMMAND that ignores it changes no status") {
+TEST_CASE("a flood of ignored TERM signals around COMMAND's exit does not change the status") {
   RedisServer server;
   const TempDir dir;
   for (int round = 0; round < 12; ++round) {
     const std::string in = dir.file("in" + std::to_string(round));
     const std::string go = dir.file("go" + std::to_string(round));
-    // The second signal during the release gives that up, so each round has a key of its own.
+    // A second signal aborts the release, so each round uses a different key.
     Run run = redlock(server, {"job" + std::to_string(round), probe(), "ignore", "15", "touch", in,
                                "await", go, "exit", "7"})
-                  // A leak checker stops its process to look at it, which no CONT may come between.
+                  // LeakSanitizer stops the process to scan it; a CONT would interfere.
                   .env("LSAN_OPTIONS", "detect_leaks=0")
                   .start();
     REQUIRE(wait_until([&in] { return exists(in); }));
@@ -50,7 +50,7 @@ TEST_CASE("a storm of TERM around the end of a COMMAND that ignores it changes n
   }
 }
 
-TEST_CASE("a flood of signals that never ends does not keep us from our other duties") {
+TEST_CASE("a continuous flood of signals does not prevent --max-run from being enforced") {
   RedisServer server;
   const TempDir dir;
   const std::string in = dir.file("in");
@@ -69,10 +69,9 @@ TEST_CASE("a flood of signals that never ends does not keep us from our other du
   CHECK(ending.elapsed < milliseconds(15'000));
 }
 
-/// COMMANDs that are, or have, a process that beats; each is a script for sh, with the beating
-/// process as "$@".
+/// Shell scripts that run the heartbeat process, "$@", in different process trees.
 const std::array<std::string, 6> kTrees{
-    "exec \"$@\"",                  // alone
+    "exec \"$@\"",                  // a single process
     "\"$@\"; exit",                 // a shell that waits for its child
     "\"$@\" & wait",                // in the background, where INT and QUIT are ignored
     "\"$@\" | cat",                 // a pipeline
@@ -80,7 +79,7 @@ const std::array<std::string, 6> kTrees{
     "sh -c '\"$@\"; exit' sh \"$@\"; exit",
 };
 
-/// Sends `number` to a job of each shape; all of it must be dead when we are.
+/// Sends signal `number` to one run per tree, and checks that no process outlives its runner.
 void check_all_trees_end(int number) {
   CAPTURE(number);
   RedisServer server;
@@ -106,11 +105,11 @@ void check_all_trees_end(int number) {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("TERM, INT and QUIT with -k end a job of any shape, and the status is COMMAND's") {
+TEST_CASE("with -k, TERM, INT and QUIT terminate any process tree, with COMMAND's status") {
   for (const int number : {SIGTERM, SIGINT, SIGQUIT}) check_all_trees_end(number);
 }
 
-TEST_CASE("TERM to us with -k: KILL reaches a leader and children that ignore it") {
+TEST_CASE("with -k, KILL reaches a COMMAND and children that ignore the forwarded TERM") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -125,7 +124,7 @@ TEST_CASE("TERM to us with -k: KILL reaches a leader and children that ignore it
   CHECK(only_records_left(server));
 }
 
-/// A signal for COMMAND alone kills the shell; who it leaves behind still has the lock.
+/// Checks that the signal kills only the shell, and that the lock is held until its child exits.
 void check_kept_for_the_child(int number) {
   CAPTURE(number);
   RedisServer server;
@@ -146,7 +145,7 @@ void check_kept_for_the_child(int number) {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("HUP, USR1 and USR2 kill COMMAND alone, and its child still has the lock") {
+TEST_CASE("HUP, USR1 and USR2 kill only COMMAND, and the lock is held until its child exits") {
   for (const int number : {SIGHUP, SIGUSR1, SIGUSR2}) check_kept_for_the_child(number);
 }
 

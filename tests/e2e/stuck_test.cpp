@@ -1,4 +1,4 @@
-// A process that not even SIGKILL ends: it waits in the kernel for a disk that has gone away.
+// Processes in uninterruptible sleep on a hung file system, which SIGKILL cannot terminate.
 #include <doctest/doctest.h>
 #include <sched.h>
 #include <signal.h>
@@ -19,7 +19,7 @@ TEST_SUITE_BEGIN("stuck");
 namespace redlock::test {
 namespace {
 
-/// A job that has a deaf child on a healthy disk, and hangs itself on the frozen one.
+/// A job that blocks on the frozen disk, with a child that ignores SIGTERM and does not block.
 struct StuckJob {
   RedisServer server;
   TempDir dir;
@@ -37,7 +37,7 @@ struct StuckJob {
     return run;
   }
 
-  /// Returns the process that hangs.
+  /// Makes COMMAND block, and returns its pid.
   pid_t hang(const Run& run) {
     const pid_t command = run.command();
     disk.freeze();
@@ -46,7 +46,7 @@ struct StuckJob {
     return command;
   }
 
-  pid_t deaf_child(pid_t command) const {
+  pid_t unblocked_child(pid_t command) const {
     const std::vector<pid_t> pids = pids_of(read_log(log), "first");
     return *std::find_if(pids.begin(), pids.end(), [command](pid_t pid) { return pid != command; });
   }
@@ -56,29 +56,29 @@ struct StuckJob {
     CHECK(process_stat(command)->state == 'D');
     CHECK(contains(ending.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
     CHECK(contains(ending.err, "not released"));
-    const Ending known = redlock(server, {"--history", "job"}).run();
-    CHECK_MESSAGE(contains(known.out, "not all of it could be killed"), known.out);
-    CHECK(!is_running(deaf_child(command)));
+    const Ending history = redlock(server, {"--history", "job"}).run();
+    CHECK_MESSAGE(contains(history.out, "not all of it could be killed"), history.out);
+    CHECK(!is_running(unblocked_child(command)));
   }
 };
 
-TEST_CASE("what hangs in the kernel is 123 and named, and its lock is left to expire") {
+TEST_CASE("an unkillable process is reported with status 123, and the lock is left to expire") {
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t command = job.hang(run);
   job.check_stuck(run.wait(), command);
-  // Not renewed any more, not released.
+  // The lock is neither renewed nor released.
   const long long left = job.server.pttl(kJobKey);
   CHECK(left > 0);
-  Run rival = redlock(job.server, {"-w", "30s", "job", "true"}).start();
-  CHECK(wait_until([&] { return !job.server.exists(kJobKey) || rival.ended(); }));
+  Run contender = redlock(job.server, {"-w", "30s", "job", "true"}).start();
+  CHECK(wait_until([&] { return !job.server.exists(kJobKey) || contender.ended(); }));
   CHECK(process_stat(command)->state == 'D');
-  CHECK_ENDING(rival.wait(), exit_with(0));
+  CHECK_ENDING(contender.wait(), exit_with(0));
   job.disk.thaw();
   CHECK(wait_until([command] { return !is_running(command); }));
 }
 
-TEST_CASE("a lost lease, a dead guard: all but the process that hangs is dead, and that is 123") {
+TEST_CASE("after a lost lease or a killed guard, only the unkillable process survives (123)") {
   for (const bool guard_dies : {false, true}) {
     CAPTURE(guard_dies);
     StuckJob job;
@@ -95,20 +95,20 @@ TEST_CASE("a lost lease, a dead guard: all but the process that hangs is dead, a
   }
 }
 
-/// A process of real time or, where there is no such time to be had, the nicest opposite.
-bool comes_first(pid_t pid) {
+/// Whether `pid` has real-time priority or the fallback, nice -20.
+bool has_raised_priority(pid_t pid) {
   return (::sched_getscheduler(pid) & ~SCHED_RESET_ON_FORK) == SCHED_RR ||
          ::getpriority(PRIO_PROCESS, static_cast<id_t>(pid)) == -20;
 }
 
-TEST_CASE("what hangs and comes back in time is dead in time") {
+TEST_CASE("a blocked process that unblocks before the deadline is killed normally") {
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t guard = run.guard();
   const pid_t command = job.hang(run);
-  REQUIRE(wait_until([&] { return !is_running(job.deaf_child(command)); }));
-  // It takes what time it may have while it kills, and not before, nor for COMMAND.
-  CHECK(comes_first(guard));
+  REQUIRE(wait_until([&] { return !is_running(job.unblocked_child(command)); }));
+  // The guard raises its own priority to kill the job; COMMAND's priority is unchanged.
+  CHECK(has_raised_priority(guard));
   CHECK(::sched_getscheduler(command) == ::sched_getscheduler(0));
   CHECK(::getpriority(PRIO_PROCESS, static_cast<id_t>(command)) == ::getpriority(PRIO_PROCESS, 0));
   job.disk.thaw();
@@ -117,12 +117,11 @@ TEST_CASE("what hangs and comes back in time is dead in time") {
   CHECK(only_records_left(job.server));
 }
 
-TEST_CASE(
-    "a COMMAND that hangs in the kernel before it has begun does not hold the lock for ever") {
+TEST_CASE("a COMMAND that hangs in exec does not hold the lock indefinitely") {
   RedisServer server;
-  const HungMount away;
+  const HungMount hung;
   const Ending ending =
-      redlock(server, {"--ttl", "1500ms", "job", away.file("command")}).run(milliseconds(60'000));
+      redlock(server, {"--ttl", "1500ms", "job", hung.file("command")}).run(milliseconds(60'000));
   CHECK_ENDING(ending, exit_with(123));
   CHECK(contains(ending.err, "cannot be started, the system hangs on it"));
   CHECK(contains(ending.err, "uninterruptible"));

@@ -1,4 +1,4 @@
-// Stopped and continued, at a terminal or by hand: in time nothing is lost, and in nobody's way.
+// Suspending and resuming: a short stop loses nothing, and a long one does not block other runs.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <unistd.h>
@@ -21,7 +21,7 @@ bool is_stopped(pid_t pid) {
   return stat && stat->state == 'T';
 }
 
-TEST_CASE("TSTP while waiting gives way to others, and CONT goes on with the wait") {
+TEST_CASE("a suspended waiter does not block other runs, and resumes waiting on CONT") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -31,8 +31,8 @@ TEST_CASE("TSTP while waiting gives way to others, and CONT goes on with the wai
                    .on_terminal(terminal.path())
                    .start();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
-  // The launched program leads its session: an orphaned group, which TSTP does not stop. A STOP
-  // behind it does.
+  // The runner is a session leader, so its process group is orphaned and TSTP alone does not stop
+  // it.
   waiter.signal(SIGTSTP);
   waiter.signal(SIGSTOP);
   REQUIRE(wait_until([&waiter] { return is_stopped(waiter.pid()); }));
@@ -45,7 +45,7 @@ TEST_CASE("TSTP while waiting gives way to others, and CONT goes on with the wai
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("the wait's time goes on while a waiter is stopped") {
+TEST_CASE("the wait timeout keeps running while a waiter is stopped") {
   RedisServer server;
   server.set_px(kJobKey, "holder", 60'000);
   server.reset_counters();
@@ -60,8 +60,7 @@ TEST_CASE("the wait's time goes on while a waiter is stopped") {
   CHECK(continued.elapsed() < milliseconds(1'500));
 }
 
-TEST_CASE(
-    "a stop by hand of a COMMAND with its own group stops neither of us, and renewing goes on") {
+TEST_CASE("STOP to a COMMAND in its own process group does not stop the runner or renewals") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {"--ttl", "1s"},
@@ -74,7 +73,7 @@ TEST_CASE(
   touch(dir.file("go"));
   CHECK(holds_for(milliseconds(2'000), [&] { return server.exists(kJobKey) && !run.ended(); }));
   CHECK(!is_stopped(run.pid()));
-  // CONT to us is passed on to whom it is meant for.
+  // The runner forwards CONT to the stopped COMMAND.
   run.signal(SIGCONT);
   CHECK_ENDING(run.wait(), exit_with(11));
 }
@@ -88,14 +87,14 @@ TEST_CASE("CONT does not reach a COMMAND that is not stopped") {
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   run.signal(SIGCONT);
-  run.signal(SIGUSR1);  // behind it
+  run.signal(SIGUSR1);  // a marker to wait for
   CHECK(wait_until([&] { return read_file(signals) == "10\n"; }));
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
   CHECK(read_file(signals) == "10\n");
 }
 
-TEST_CASE("runner and COMMAND stopped together by hand: dead in time, and CONT finds 122") {
+TEST_CASE("if the runner and COMMAND are stopped, COMMAND is killed and the run exits 122") {
   RedisServer server;
   const TempDir dir;
   Run run =
@@ -111,8 +110,8 @@ TEST_CASE("runner and COMMAND stopped together by hand: dead in time, and CONT f
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("on a terminal, whoever continues COMMAND alone continues us as well") {
-  // As cpulimit does, and whoever debugs it.
+TEST_CASE("on a terminal, resuming only COMMAND also resumes the runner") {
+  // cpulimit and debuggers do this.
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -123,18 +122,18 @@ TEST_CASE("on a terminal, whoever continues COMMAND alone continues us as well")
   const pid_t command = run.command();
   for (int round = 0; round < 40; ++round) {
     ::kill(command, SIGSTOP);
-    // From before we have noticed to long after we were stopped, too.
+    // Vary the delay from before the runner detects the stop until well after it has stopped too.
     pace(milliseconds(round % 8));
     ::kill(command, SIGCONT);
   }
-  const auto sleeps = [&run] { return process_stat(run.pid())->state == 'T'; };
-  CHECK(wait_until([&sleeps] { return !sleeps(); }));
+  const auto runner_stopped = [&run] { return process_stat(run.pid())->state == 'T'; };
+  CHECK(wait_until([&runner_stopped] { return !runner_stopped(); }));
   CHECK(holds_for(milliseconds(2'500), [&] { return is_running(command); }));
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("however often COMMAND was stopped while we were, nothing of its end is lost") {
+TEST_CASE("COMMAND's status survives many stop and continue events while the runner is stopped") {
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {"--ttl", "2m"},
@@ -156,23 +155,23 @@ TEST_CASE("however often COMMAND was stopped while we were, nothing of its end i
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("stopped until the grant was worth nothing, we say that it came too late") {
+TEST_CASE("a grant that expires while the runner is stopped is reported as too late") {
   RedisServer server;
-  Proxy far(server.port());
-  far.delay(milliseconds(100));
+  Proxy proxy(server.port());
+  proxy.delay(milliseconds(100));
   Run run =
-      redlock({"-r", far.url(), "--ttl", "3s", "--node-timeout", "400ms", "job", "true"}).start();
+      redlock({"-r", proxy.url(), "--ttl", "3s", "--node-timeout", "400ms", "job", "true"}).start();
   REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
   run.signal(SIGSTOP);
   REQUIRE(wait_until([&server] { return !server.exists(kJobKey); }));
   run.signal(SIGCONT);
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, far.name() + ": answered too late"));
+  CHECK(contains(ending.err, proxy.name() + ": answered too late"));
 }
 
 TEST_CASE(
-    "all of a run stopped past its lease, as by a paused machine: 122, and nothing is taken") {
+    "a run that is paused beyond its lease exits 122 and leaves the new holder's key intact") {
   RedisServer server;
   const TempDir dir;
   Run run =
@@ -183,11 +182,11 @@ TEST_CASE(
   const std::vector<pid_t> all{run.pid(), run.guard(), command};
   for (const pid_t pid : all) ::kill(pid, SIGSTOP);
   REQUIRE(wait_until([&all] { return std::all_of(all.begin(), all.end(), is_stopped); }));
-  Run rival =
+  Run contender =
       probe_job(server, {"-w", "30s"}, {"touch", dir.file("rival"), "await", dir.file("go")})
           .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("rival")); }));
-  const auto rivals_token = server.get(kJobKey);
+  const auto contender_token = server.get(kJobKey);
   ::kill(command, SIGCONT);
   ::kill(all[1], SIGCONT);
   CHECK(wait_until([command] { return !is_running(command); }));
@@ -195,13 +194,13 @@ TEST_CASE(
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(122));
   CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
-  CHECK(server.get(kJobKey) == rivals_token);
+  CHECK(server.get(kJobKey) == contender_token);
   touch(dir.file("go"));
-  CHECK_ENDING(rival.wait(), exit_with(0));
+  CHECK_ENDING(contender.wait(), exit_with(0));
 }
 
-/// As after a pause of the whole machine that only the wall clock, once it is set right, tells of.
-TEST_CASE("a wall clock that jumps ahead has the servers asked about the lease") {
+/// Simulates a machine pause that is detectable only when the wall clock is corrected.
+TEST_CASE("a forward jump of the wall clock triggers a lease check on the servers") {
   RedisServer server;
   const TempDir dir;
   Run run = Launch({binary(), "-r", server.url(), "-v", "--ttl", "1s", "job", probe(), "await",
@@ -217,16 +216,17 @@ TEST_CASE("a wall clock that jumps ahead has the servers asked about the lease")
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("where the clock is another one, a day ahead, leases end in time as well") {
+TEST_CASE("the job is killed before its lease expires in a time namespace with a clock offset") {
   RedisServer server;
   const TempDir dir;
   const std::string day = std::to_string(24 * 60 * 60);
-  std::vector<std::string> elsewhere{"unshare", "-T", "--boottime", day, "--monotonic", day, "-f"};
-  if (::geteuid() != 0) elsewhere.emplace_back("-Ur");
+  std::vector<std::string> time_namespace{"unshare",     "-T", "--boottime", day,
+                                          "--monotonic", day,  "-f"};
+  if (::geteuid() != 0) time_namespace.emplace_back("-Ur");
   const std::string log = dir.file("log");
   Run run = probe_job(server, {"--ttl", "1s"},
                       {"ignore", "15", "enter", log, "a", "beat-forever", log, "a"})
-                .under(elsewhere)
+                .under(time_namespace)
                 .start();
   REQUIRE(wait_until([&log] { return count(read_log(log), "beat") > 0; }));
   CHECK(entered(read_log(log), "a") > boottime_ns() + 3'600'000'000'000);

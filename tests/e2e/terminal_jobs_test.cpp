@@ -1,5 +1,4 @@
-// Job control, side by side: suspending, resuming and background jobs are the shell's business, and
-// redlock-run is not seen in it. Only a job that stays suspended for longer than its lease differs.
+// Job control works the same with and without redlock-run, unless a suspension outlasts the lease.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -12,7 +11,7 @@ TEST_SUITE_BEGIN("terminal");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("Ctrl-Z gives the prompt back, fg and bg go on, and the shell tells the same story") {
+TEST_CASE("Ctrl-Z, fg, bg and jobs behave the same as without redlock-run") {
   for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
     side_by_side(
         [](ShellSession& user) {
@@ -36,14 +35,14 @@ TEST_CASE("Ctrl-Z gives the prompt back, fg and bg go on, and the shell tells th
   }
 }
 
-TEST_CASE("a stopped job is ended by `kill %1`, and by Ctrl-C after fg") {
+TEST_CASE("a stopped job is terminated by `kill %1`, and by Ctrl-C after fg") {
   side_by_side([](ShellSession& user) {
     user.enter("$L $P touch $D/in await $D/never");
     user.waits_for([&] { return exists(user.file("in")); });
     user.type(kCtrlZ);
     user.sees_prompt(148);
     const std::vector<pid_t> job = user.processes();
-    // The shell looks at the job again only when it is over.
+    // Keep the shell busy, so that it reports the job's state only after the job has exited.
     user.enter("kill %1; $P await $D/ended");
     user.waits_for_end(job);
     touch(user.file("ended"));
@@ -78,9 +77,9 @@ TEST_CASE("a pipeline is suspended and resumed as a whole") {
   });
 }
 
-TEST_CASE("a background job that reads is stopped for it, and reads once it is in the foreground") {
+TEST_CASE("a background job is stopped when it reads the terminal, and can read after fg") {
   side_by_side([](ShellSession& user) {
-    // Not before there is a prompt, or the shell might say so ahead of it.
+    // Read only after the prompt, or the shell could print "Stopped" before it.
     user.enter("$L sh -c '$P await $D/go; exec cat' &");
     user.sees_prompt(0);
     touch(user.file("go"));
@@ -96,7 +95,7 @@ TEST_CASE("a background job that reads is stopped for it, and reads once it is i
   });
 }
 
-TEST_CASE("a background job writes, unless the terminal is set to stop it for that") {
+TEST_CASE("a background job can write to the terminal, but is stopped if tostop is set") {
   side_by_side([](ShellSession& user) {
     user.enter("$L sh -c '$P await $D/go; echo from the background' &");
     user.sees_prompt(0);
@@ -117,7 +116,7 @@ TEST_CASE("a background job writes, unless the terminal is set to stop it for th
   });
 }
 
-TEST_CASE("our own lines come out of the background even where COMMAND's would stop it") {
+TEST_CASE("a background runner prints its messages even if tostop is set") {
   RedisServer server;
   ShellSession user(locked(server, {"--ttl", "1s"}));
   user.runs("stty tostop");
@@ -130,7 +129,7 @@ TEST_CASE("our own lines come out of the background even where COMMAND's would s
   user.runs("wait $!", 122);
 }
 
-TEST_CASE("resumed within its lease a job goes on, and the lease is renewed from then on") {
+TEST_CASE("a job resumed before its lease expires continues, and renewals resume") {
   RedisServer server;
   ShellSession user(locked(server, {"--ttl", "4s"}));
   user.enter("$L $P enter $D/log a beat-until $D/log a $D/go");
@@ -145,7 +144,7 @@ TEST_CASE("resumed within its lease a job goes on, and the lease is renewed from
     CHECK(server.exists(kJobKey));
     user.resumes();
     user.waits_for([&] { return read_log(user.file("log")).size() > beats; });
-    // One may be on its way already.
+    // Wait for two renewals, because one may already be in flight.
     server.reset_counters();
     user.waits_for([&] { return server.script_calls() > 1; });
   }
@@ -155,7 +154,7 @@ TEST_CASE("resumed within its lease a job goes on, and the lease is renewed from
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("suspended past its lease a job is dead before another starts, and fg says so") {
+TEST_CASE("a job suspended beyond its lease is killed before another starts, and fg reports it") {
   for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
     RedisServer server;
     ShellSession user(locked(server, {"--ttl", "1s"}), shell);

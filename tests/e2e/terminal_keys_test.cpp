@@ -1,5 +1,4 @@
-// Keys that are signals, side by side: what a user sees of them is the same with redlock-run and
-// without.
+// Terminal control keys have the same effect with and without redlock-run.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -11,7 +10,7 @@ TEST_SUITE_BEGIN("terminal");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("Ctrl-C and Ctrl-\\ end a COMMAND at the prompt, and the shell sees the signal") {
+TEST_CASE("Ctrl-C and Ctrl-\\ terminate COMMAND, and the shell reports the signal") {
   for (const auto& [key, status] : {std::pair(kCtrlC, 130), std::pair(kCtrlBackslash, 131)}) {
     CAPTURE(status);
     for (const auto& shell : {ShellSession::bash(), ShellSession::dash()}) {
@@ -29,7 +28,7 @@ TEST_CASE("Ctrl-C and Ctrl-\\ end a COMMAND at the prompt, and the shell sees th
   }
 }
 
-TEST_CASE("a COMMAND that handles Ctrl-C gets it once a press, and its status is seen") {
+TEST_CASE("a COMMAND that handles Ctrl-C gets one signal per key press and keeps its status") {
   side_by_side([](ShellSession& user) {
     user.enter("$L $P count $D/signals 2,3 touch $D/in await $D/go exit 9");
     user.waits_for([&] { return exists(user.file("in")); });
@@ -47,7 +46,7 @@ TEST_CASE("a COMMAND that handles Ctrl-C gets it once a press, and its status is
   });
 }
 
-TEST_CASE("one Ctrl-C ends a loop in a script, and a list of commands at the prompt") {
+TEST_CASE("one Ctrl-C aborts a loop in a script or a command list at the prompt") {
   side_by_side([](ShellSession& user) {
     user.enter(
         "bash -c 'for i in 1 2 3; do echo round $i; $L $P touch $D/in$i await $D/never; done'");
@@ -63,7 +62,7 @@ TEST_CASE("one Ctrl-C ends a loop in a script, and a list of commands at the pro
   });
 }
 
-TEST_CASE("in a pipeline Ctrl-C reaches every part, and each status is its own") {
+TEST_CASE("Ctrl-C reaches every command in a pipeline, and each exit status is preserved") {
   side_by_side([](ShellSession& user) {
     user.enter(
         "$P touch $D/a await $D/never | $L $P touch $D/b await $D/never | "
@@ -87,7 +86,7 @@ TEST_CASE("in a pipeline Ctrl-C reaches every part, and each status is its own")
   });
 }
 
-TEST_CASE("a new window size is told to COMMAND once, and COMMAND reads it") {
+TEST_CASE("a window resize sends one WINCH to COMMAND, which can read the new size") {
   side_by_side([](ShellSession& user) {
     user.enter("$L $P count $D/signals 28 touch $D/in await $D/go");
     user.waits_for([&] { return exists(user.file("in")); });
@@ -101,7 +100,7 @@ TEST_CASE("a new window size is told to COMMAND once, and COMMAND reads it") {
   });
 }
 
-TEST_CASE("Ctrl-S and Ctrl-Q hold COMMAND's output and let it go, Ctrl-D ends its input") {
+TEST_CASE("Ctrl-S and Ctrl-Q pause and resume COMMAND's output, and Ctrl-D sends EOF") {
   side_by_side([](ShellSession& user) {
     user.enter("$L cat");
     user.enter("first");

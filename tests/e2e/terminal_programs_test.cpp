@@ -1,4 +1,4 @@
-// Programs that use the terminal, side by side: they work as without us, and leave it the same.
+// Interactive programs behave the same and leave the same terminal state under redlock-run.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -15,9 +15,9 @@ namespace {
 
 const std::string kEscape = "\x1b";
 
-/// Lets `user` do the same without redlock-run and with it. What full-screen programs draw depends
-/// on when; so what has to be the same is what `user` returns.
-void same_for(const std::function<std::string(ShellSession&)>& user) {
+/// Runs `user` with and without redlock-run. The output of full-screen programs depends on timing,
+/// so only the return values are compared.
+void check_same_session_result(const std::function<std::string(ShellSession&)>& user) {
   RedisServer server;
   const auto outcome = [&user](const std::string& wrapper) {
     CAPTURE(wrapper);
@@ -25,13 +25,13 @@ void same_for(const std::function<std::string(ShellSession&)>& user) {
     session.terminal().resize(24, 80);
     return user(session);
   };
-  const std::string alone = outcome("");
-  CHECK(outcome(locked(server)) == alone);
+  const std::string direct = outcome("");
+  CHECK(outcome(locked(server)) == direct);
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("an editor edits, is suspended and resumed, saves and leaves the terminal as it was") {
-  same_for([](ShellSession& user) {
+TEST_CASE("an editor can be suspended and resumed, saves its file and restores the terminal") {
+  check_same_session_result([](ShellSession& user) {
     user.enter("TERM=vt100 $L vim.tiny -u NONE -i NONE -n $D/text");
     user.sees("[New");
     user.type("ihello" + kEscape);
@@ -48,10 +48,10 @@ TEST_CASE("an editor edits, is suspended and resumed, saves and leaves the termi
   });
 }
 
-TEST_CASE("a pager pages, from a file and from a pipe, is suspended and resumed") {
+TEST_CASE("a pager that reads a file or a pipe can be suspended and resumed") {
   for (const std::string line : {"seq 1 200 > $D/n; $L less $D/n", "seq 1 200 | $L less"}) {
     CAPTURE(line);
-    same_for([&line](ShellSession& user) {
+    check_same_session_result([&line](ShellSession& user) {
       user.enter(line);
       user.sees("\n23\n");
       user.type(" ");
@@ -71,8 +71,8 @@ TEST_CASE("a pager pages, from a file and from a pipe, is suspended and resumed"
   }
 }
 
-TEST_CASE("a pager behind us in a pipe has the keyboard, and we end when it does") {
-  same_for([](ShellSession& user) {
+TEST_CASE("a pager later in the pipeline receives keys, and quitting it terminates the run") {
+  check_same_session_result([](ShellSession& user) {
     user.enter("$L seq 1 100000 | less; echo ${PIPESTATUS[*]}");
     user.sees("\n23\n");
     user.type("q");
@@ -82,12 +82,12 @@ TEST_CASE("a pager behind us in a pipe has the keyboard, and we end when it does
   });
 }
 
-TEST_CASE("a password is asked for and not shown, and Ctrl-C at the prompt shows again") {
-  same_for([](ShellSession& user) {
+TEST_CASE("a password prompt disables echo, and Ctrl-C restores it") {
+  check_same_session_result([](ShellSession& user) {
     user.enter("$L bash -c 'read -rsp \"Pass\"word: pw; echo; echo ${#pw} characters'");
     user.sees("Password:");
     user.waits_for([&user] { return !user.terminal().is_sane(); });
-    const std::string asking = user.terminal().modes();
+    const std::string prompt_modes = user.terminal().modes();
     user.enter("secret");
     user.sees("6 characters");
     user.sees_prompt(0);
@@ -97,11 +97,11 @@ TEST_CASE("a password is asked for and not shown, and Ctrl-C at the prompt shows
     user.waits_for([&user] { return !user.terminal().is_sane(); });
     user.type(kCtrlC);
     user.sees_prompt(130);
-    return asking + user.terminal().modes();
+    return prompt_modes + user.terminal().modes();
   });
 }
 
-TEST_CASE("modes that COMMAND sets stay when it ends by itself") {
+TEST_CASE("terminal modes set by COMMAND persist after it exits normally") {
   side_by_side([](ShellSession& user) {
     user.runs("sh -c '$L stty -echo; stty -a | grep -ow -- -echo; stty echo'");
     user.runs(
@@ -110,7 +110,7 @@ TEST_CASE("modes that COMMAND sets stay when it ends by itself") {
   });
 }
 
-TEST_CASE("a reader that ends a pipe early ends the writer, and each status is its own") {
+TEST_CASE("closing a pipe early terminates the writer, and each exit status is preserved") {
   side_by_side([](ShellSession& user) {
     user.runs("$L yes | head -1; echo ${PIPESTATUS[*]}");
     user.runs("yes | $L head -1; echo ${PIPESTATUS[*]}");
@@ -119,8 +119,7 @@ TEST_CASE("a reader that ends a pipe early ends the writer, and each status is i
   });
 }
 
-TEST_CASE(
-    "a job that is stopped for its lease leaves a script its terminal: modes and foreground") {
+TEST_CASE("terminal modes and the foreground process group are restored after a lost lease") {
   RedisServer server;
   ShellSession user(locked(server, {"--ttl", "2s", "-k", "100ms"}));
   const auto lose = [&] {
@@ -137,7 +136,7 @@ TEST_CASE(
   user.sees("got a line");
   user.sees_prompt(0);
 
-  // An interactive shell takes the foreground for itself; the script must have it back to read.
+  // An interactive shell changes the foreground group; the script can read only if it is restored.
   user.runs("rm $D/in");
   user.enter("bash -c '$L bash --norc --noediting -i" + reads);
   user.sees("\nbash-");
@@ -149,13 +148,13 @@ TEST_CASE(
   user.sees_prompt(0);
 }
 
-/// Ends the session as losing the connection does: the terminal goes, and so does the shell.
+/// Simulates a lost connection: closes the terminal and waits for the shell to exit.
 void hang_up(ShellSession& user) {
   user.terminal().hang_up();
   user.process().wait();
 }
 
-TEST_CASE("at a hang-up the job gets HUP, cleans up under its lock, and the lock is free") {
+TEST_CASE("on hangup, the job receives HUP and cleans up before the lock is released") {
   RedisServer server;
   for (const std::string& wrapper : {std::string(), locked(server)}) {
     ShellSession user(wrapper);
@@ -173,7 +172,7 @@ TEST_CASE("at a hang-up the job gets HUP, cleans up under its lock, and the lock
   }
 }
 
-TEST_CASE("what ignores the hang-up, by nohup or by itself, goes on and keeps its lock") {
+TEST_CASE("a job that ignores HUP through nohup or trap keeps its lock after a hangup") {
   RedisServer server;
   for (const std::string line :
        {"nohup $L $P touch $D/in await $D/go touch $D/out > $D/log 2>&1 &",
@@ -193,7 +192,7 @@ TEST_CASE("what ignores the hang-up, by nohup or by itself, goes on and keeps it
   }
 }
 
-TEST_CASE("what COMMAND uses of the CPU is counted as ours, for `time` and its like") {
+TEST_CASE("COMMAND's CPU time is included in what `time` reports for the runner") {
   RedisServer server;
   const std::string busy = "i=0; while [ $i -lt 300000 ]; do i=$((i+1)); done";
   const auto seconds = [&busy](const std::vector<std::string>& under) {
@@ -204,9 +203,9 @@ TEST_CASE("what COMMAND uses of the CPU is counted as ours, for `time` and its l
     CHECK_ENDING(ending, exit_with(0));
     return std::strtod(ending.err.c_str(), nullptr);
   };
-  const double alone = seconds({});
-  CHECK(alone > 0.02);
-  CHECK(seconds({binary(), "-r", server.url(), "job"}) > alone / 3);
+  const double direct = seconds({});
+  CHECK(direct > 0.02);
+  CHECK(seconds({binary(), "-r", server.url(), "job"}) > direct / 3);
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// At a terminal, what users of other wrappers have reported; each test names a report where there
-// is one.
+// Regression tests for terminal bugs in other wrappers. Comments cite the bug report, if any.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -14,15 +13,15 @@ TEST_SUITE_BEGIN("terminal");
 namespace redlock::test {
 namespace {
 
-// watchexec#957: `ssh -t HOST`, a window of tmux: nobody but us is told of the hang-up.
-TEST_CASE("as the leader of the session we pass the hang-up on, and the lock comes free") {
+// watchexec#957: under `ssh -t HOST` or in a tmux window, only the runner receives the HUP.
+TEST_CASE("as session leader, the runner forwards a hangup and releases the lock") {
   RedisServer server;
   Terminal terminal;
   const TempDir dir;
   const std::string log = dir.file("log");
   std::string command = probe() + " touch " + dir.file("in") + " beat-forever " + log + " a";
   SUBCASE("to COMMAND") {}
-  SUBCASE("to what COMMAND leaves behind") {
+  SUBCASE("to leftover processes") {
     command = "trap 'exit 3' HUP; " + command + " & wait";
   }
   Run run = redlock(server, {"job", "sh", "-c", command}).on_terminal(terminal.path()).start();
@@ -33,7 +32,7 @@ TEST_CASE("as the leader of the session we pass the hang-up on, and the lock com
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("keys work on a COMMAND that has a process group of its own") {
+TEST_CASE("Ctrl-C and Ctrl-Z reach a COMMAND that has its own process group") {
   side_by_side([](ShellSession& user) {
     user.enter("$L timeout 100 $P touch $D/in await $D/never");
     user.waits_for([&] { return exists(user.file("in")); });
@@ -45,14 +44,14 @@ TEST_CASE("keys work on a COMMAND that has a process group of its own") {
   user.enter("$L timeout 100 $P touch $D/in await $D/go exit 5");
   user.waits_for([&] { return exists(user.file("in")); });
   user.type(kCtrlZ);
-  user.sees_prompt(147);  // STOP: in that group TSTP would do nothing
+  user.sees_prompt(147);  // STOP, because TSTP has no effect in that group
   user.resumes();
   touch(user.file("go"));
   user.sees_prompt(5);
 }
 
-// hermes-agent#10425: the prompt does not come back for processes in the background.
-TEST_CASE("Ctrl-C ends the wait for what COMMAND left behind, Ctrl-Z gives the prompt back") {
+// hermes-agent#10425: background processes prevent the prompt from returning.
+TEST_CASE("Ctrl-C aborts the wait for leftover processes, and Ctrl-Z suspends it") {
   RedisServer server;
   ShellSession user(locked(server, {"-k", "500ms"}));
   // A shell's background jobs ignore SIGINT.
@@ -73,12 +72,12 @@ TEST_CASE("Ctrl-C ends the wait for what COMMAND left behind, Ctrl-Z gives the p
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a password prompt of the script stays silent when its background job dies") {
+TEST_CASE("echo stays disabled at a script's password prompt when its background job is killed") {
   RedisServer server;
   for (const std::string start : {"$L sleep 100 & job=$!", "(exec $L sleep 100) & job=$!"}) {
     CAPTURE(start);
     ShellSession user(locked(server));
-    // Not on the command line, where the prompt's text would stand before it is asked for.
+    // Use a file: an echoed command line would match the prompt text too early.
     std::ofstream(user.file("script"))
         << start << "\n$P await $D/running\nread -rsp 'Password: ' pw\necho \"got ${#pw}\"\n";
     user.enter("bash $D/script");
@@ -94,13 +93,13 @@ TEST_CASE("a password prompt of the script stays silent when its background job 
 }
 
 // kdeps#630
-TEST_CASE("Ctrl-Z before COMMAND has begun suspends it once it has") {
+TEST_CASE("Ctrl-Z during startup suspends COMMAND once it has started") {
   RedisServer server;
   ShellSession user("env LD_PRELOAD=" RR_SLOW_EXEC " ASAN_OPTIONS=verify_asan_link_order=0 " +
                     binary() + " -r " + server.url() + " job --");
   user.enter("$L $P touch $D/in await $D/go exit 6");
   user.waits_for([&] { return server.exists(kJobKey); });
-  pace(milliseconds(200));  // by then somebody is about to become COMMAND
+  pace(milliseconds(200));  // by now the child is in the delayed exec
   user.type(kCtrlZ);
   user.sees_prompt(148);
   user.resumes();
@@ -108,13 +107,13 @@ TEST_CASE("Ctrl-Z before COMMAND has begun suspends it once it has") {
   user.sees_prompt(6);
 }
 
-TEST_CASE("Ctrl-C at any moment of the start ends it") {
+TEST_CASE("Ctrl-C at any point during startup terminates the run") {
   RedisServer server;
   for (int round = 0; round < 40; ++round) {
     Terminal terminal;
     Run run = redlock(server, {"job", "sleep", "100"}).on_terminal(terminal.path()).start();
     pace(milliseconds(round % 10));
-    // Not before the terminal is ours.
+    // Ctrl-C has no effect until the runner is in the foreground.
     REQUIRE(wait_until([&] { return terminal.foreground() == run.pid(); }));
     terminal.type(kCtrlC);
     CHECK_ENDING(run.wait(), killed_by(SIGINT));
@@ -123,7 +122,7 @@ TEST_CASE("Ctrl-C at any moment of the start ends it") {
 }
 
 // criu#593
-TEST_CASE("`suspend` in a shell under the lock, and fg, lead back into that shell") {
+TEST_CASE("fg returns to a shell that ran `suspend` under the lock") {
   side_by_side([](ShellSession& user) {
     user.runs("SHLVL=1; export PS1='$SHLVL[$?]% '");
     user.enter("$L bash --norc --noprofile --noediting -i");
@@ -143,7 +142,7 @@ TEST_CASE("`suspend` in a shell under the lock, and fg, lead back into that shel
 }
 
 // home-assistant/cli#175
-TEST_CASE("the waiting line is for those who wait and look") {
+TEST_CASE("the progress line appears only while waiting in the foreground on a capable terminal") {
   RedisServer server;
   const auto shown_by = [&server](const std::string& term, bool free) {
     if (!free) server.set_px(kJobKey, "somebody", 60'000);
@@ -163,7 +162,7 @@ TEST_CASE("the waiting line is for those who wait and look") {
   CHECK(!user.shows("waiting for"));
 }
 
-TEST_CASE("that the lease is lost is said when a full-screen program has left the screen") {
+TEST_CASE("a lost lease is reported after a full-screen program has left the alternate screen") {
   RedisServer server;
   ShellSession user(locked(server, {"--ttl", "2s"}));
   user.runs("seq 500 > $D/text");
@@ -177,7 +176,7 @@ TEST_CASE("that the lease is lost is said when a full-screen program has left th
 }
 
 // aidevops#19623
-TEST_CASE("a timer that was set before us ends COMMAND, and a wait") {
+TEST_CASE("an inherited alarm terminates COMMAND or the wait for the lock") {
   RedisServer server;
   const Terminal terminal;
   const auto with_alarm = [&](const std::vector<std::string>& args) {

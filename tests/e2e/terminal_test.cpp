@@ -1,4 +1,4 @@
-// On a terminal COMMAND is where its user expects it: in the foreground, with the keyboard.
+// On a terminal, COMMAND runs in the foreground and receives keyboard input.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("terminal");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("on a terminal COMMAND shares our process group, and the guard is out of reach") {
+TEST_CASE("on a terminal, COMMAND is in the runner's group and the guard in another session") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -32,7 +32,7 @@ TEST_CASE("on a terminal COMMAND shares our process group, and the guard is out 
   CHECK_ENDING(run.wait(), exit_with(0));
 }
 
-TEST_CASE("Ctrl-C and Ctrl-\\ reach COMMAND exactly once, and its status is ours") {
+TEST_CASE("Ctrl-C and Ctrl-\\ reach COMMAND exactly once, and its status is preserved") {
   const std::pair<std::string, int> keys[] = {{"\x03", SIGINT}, {"\x1c", SIGQUIT}};
   for (const auto& key : keys) {
     CAPTURE(key.second);
@@ -57,7 +57,7 @@ TEST_CASE("Ctrl-C and Ctrl-\\ reach COMMAND exactly once, and its status is ours
   }
 }
 
-TEST_CASE("Ctrl-C before the guard has told of COMMAND reaches it exactly once") {
+TEST_CASE("Ctrl-C reaches COMMAND exactly once before the guard has reported its start") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -65,7 +65,7 @@ TEST_CASE("Ctrl-C before the guard has told of COMMAND reaches it exactly once")
   const Launch job = probe_job(
       server, {"--ttl", "60s"},
       {"count", signals, "2", "touch", dir.file("in"), "await", dir.file("go"), "exit", "7"});
-  // The guard's first word is that COMMAND runs; the runner's, to the server, waits as long.
+  // Delays the guard's first message, which reports the start, and also the runner's first request.
   Run run = under_strace(job, dir.file("strace"),
                          {"-e", "trace=sendto", "-e", "inject=sendto:delay_enter=1000000:when=1"})
                 .on_terminal(terminal.path())
@@ -79,7 +79,7 @@ TEST_CASE("Ctrl-C before the guard has told of COMMAND reaches it exactly once")
   CHECK_ENDING(run.wait(), exit_with(7));
 }
 
-TEST_CASE("Ctrl-C on a COMMAND without a handler ends us by INT, with the lock free") {
+TEST_CASE("if Ctrl-C kills COMMAND, the runner releases the lock and re-raises INT") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -92,7 +92,7 @@ TEST_CASE("Ctrl-C on a COMMAND without a handler ends us by INT, with the lock f
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("COMMAND reads what is typed, and the terminal is left as it was") {
+TEST_CASE("COMMAND reads terminal input, and the terminal modes are unchanged") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;
@@ -106,7 +106,7 @@ TEST_CASE("COMMAND reads what is typed, and the terminal is left as it was") {
   CHECK(terminal.is_sane());
 }
 
-TEST_CASE("Ctrl-C while waiting ends us by INT, and COMMAND never starts") {
+TEST_CASE("Ctrl-C while waiting terminates the runner with INT, and COMMAND never starts") {
   RedisServer server;
   const TempDir dir;
   const Terminal terminal;

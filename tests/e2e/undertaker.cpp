@@ -1,5 +1,5 @@
-// Leaves no process of one end-to-end test to the next. The runner is a subreaper, so that whatever
-// a test lets escape is seen, and buried after the test.
+// Kills leftover processes after each end-to-end test. The test runner is a subreaper, so all
+// orphans become its children.
 #include <signal.h>
 #include <sys/prctl.h>
 
@@ -9,16 +9,16 @@
 namespace redlock::test {
 namespace {
 
-struct Undertaker : Listener {
-  explicit Undertaker(const doctest::ContextOptions&) {}
+struct OrphanReaper : Listener {
+  explicit OrphanReaper(const doctest::ContextOptions&) {}
   void test_run_start() override {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-    ::signal(SIGPIPE, SIG_IGN);  // a broken pipe is a finding of a test, not the end of the runner
+    ::signal(SIGPIPE, SIG_IGN);  // a broken pipe must not terminate the test runner
   }
   void test_case_end(const doctest::CurrentTestCaseStats&) override { kill_orphans(); }
 };
 
-REGISTER_LISTENER("undertaker", 1, Undertaker);
+REGISTER_LISTENER("orphan_reaper", 1, OrphanReaper);
 
 }  // namespace
 }  // namespace redlock::test

@@ -1,4 +1,4 @@
-// Waiting for a lock: as long as asked, no longer, at little cost, and able to stop at once.
+// Waiting for a lock: timeouts, cost and interruption.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <unistd.h>
@@ -13,7 +13,7 @@ TEST_SUITE_BEGIN("wait");
 namespace redlock::test {
 namespace {
 
-/// A lock held by a job until told to go.
+/// A lock that a job holds until the file `go` exists.
 struct Held {
   RedisServer server;
   TempDir dir;
@@ -24,7 +24,7 @@ struct Held {
     REQUIRE(wait_until([this] { return exists(dir.file("in")); }));
     server.reset_counters();
   }
-  void wait_for_a_question() {
+  void wait_for_request() {
     REQUIRE(wait_until([this] { return server.script_calls() > 0; }));
   }
   void end() {
@@ -40,8 +40,7 @@ std::string this_host() {
   return name.data();
 }
 
-TEST_CASE(
-    "a held lock is reported with the holder's host, pid, age and what is left of its lease") {
+TEST_CASE("a held lock is reported with the holder's host, pid, age and remaining lease") {
   Held held;
   const Ending ending = redlock(held.server, {"job", "true"}).run();
   CHECK_ENDING(ending, exit_with(75));
@@ -56,7 +55,7 @@ TEST_CASE(
   held.end();
 }
 
-TEST_CASE("-w D gives up at D with 75") {
+TEST_CASE("-w D times out after D with status 75") {
   Held held;
   const Ending ending = redlock(held.server, {"-w", "1.5s", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(75));
@@ -66,13 +65,13 @@ TEST_CASE("-w D gives up at D with 75") {
   held.end();
 }
 
-TEST_CASE("-w D with -E N gives up with N") {
+TEST_CASE("-w D with -E N times out with status N") {
   Held held;
   CHECK_ENDING(redlock(held.server, {"-w", "300ms", "-E", "3", "job", "true"}).run(), exit_with(3));
   held.end();
 }
 
-TEST_CASE("-w 0 is -n: one question, no waiting") {
+TEST_CASE("-w 0 sends one request and does not wait, like -n") {
   Held held;
   const Ending ending = redlock(held.server, {"-w", "0", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(75));
@@ -80,17 +79,17 @@ TEST_CASE("-w 0 is -n: one question, no waiting") {
   held.end();
 }
 
-TEST_CASE("-n asks a held lock once and leaves nothing to clean up") {
+TEST_CASE("-n sends one request for a held lock and leaves nothing to clean up") {
   Held held;
   CHECK_ENDING(redlock(held.server, {"-n", "job", "true"}).run(), exit_with(75));
   CHECK(held.server.script_calls() == 1);
   held.end();
 }
 
-TEST_CASE("a waiter gets the lock soon after its release") {
+TEST_CASE("a waiter acquires the lock soon after its release") {
   Held held;
   Run waiter = redlock(held.server, {"-w", "inf", "job", "sh", "-c", "exit 7"}).start();
-  held.wait_for_a_question();
+  held.wait_for_request();
   touch(held.go);
   CHECK_ENDING(held.holder.wait(), exit_with(0));
   const Stopwatch released;
@@ -99,7 +98,7 @@ TEST_CASE("a waiter gets the lock soon after its release") {
   CHECK(only_records_left(held.server));
 }
 
-TEST_CASE("a waiter gets the lock soon after the holder's lease has expired, and not before") {
+TEST_CASE("a waiter acquires the lock soon after the holder's lease expires, and not before") {
   RedisServer server;
   server.set_px(kJobKey, "gone-holder", 1'500);
   const Ending ending = redlock(server, {"-w", "30s", "job", "sh", "-c", "exit 7"}).run();
@@ -108,14 +107,14 @@ TEST_CASE("a waiter gets the lock soon after the holder's lease has expired, and
   CHECK(ending.elapsed < milliseconds(5'000));
 }
 
-TEST_CASE("a signal while waiting ends us by that signal, and COMMAND never starts") {
+TEST_CASE("a signal while waiting terminates the runner, and COMMAND never starts") {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT}) {
     CAPTURE(number);
     Held held;
     const auto token = held.server.get(kJobKey);
     Run waiter =
         redlock(held.server, {"-w", "60s", "job", "touch", held.dir.file("started")}).start();
-    held.wait_for_a_question();
+    held.wait_for_request();
     waiter.signal(number);
     const Stopwatch since;
     CHECK_ENDING(waiter.wait(), killed_by(number));
@@ -126,28 +125,28 @@ TEST_CASE("a signal while waiting ends us by that signal, and COMMAND never star
   }
 }
 
-TEST_CASE("a signal that the caller ignores does not end the waiting") {
+TEST_CASE("a signal that the caller ignores does not interrupt the wait") {
   Held held;
   Run waiter =
       redlock(held.server, {"-w", "60s", "job", "sh", "-c", "exit 7"}).ignoring(SIGHUP).start();
-  held.wait_for_a_question();
+  held.wait_for_request();
   waiter.signal(SIGHUP);
   CHECK(holds_for(milliseconds(200), [&waiter] { return !waiter.ended(); }));
   touch(held.go);
   CHECK_ENDING(waiter.wait(), exit_with(7));
 }
 
-TEST_CASE("waiting costs little time and few requests") {
+TEST_CASE("waiting uses little CPU time and few requests") {
   Held held;
   const Ending ending = redlock(held.server, {"-w", "4s", "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(75));
   CHECK(ending.cpu < milliseconds(1'000));
-  // Polling starts in tenths of a second and grows.
+  // The polling interval starts at tenths of a second and increases.
   CHECK(held.server.script_calls() <= 40);
   held.end();
 }
 
-TEST_CASE("a key of another type is held in a foreign format, said so, and never touched") {
+TEST_CASE("a key of another type is reported as held in a foreign format and is not modified") {
   RedisServer server;
   server.command({"RPUSH", kJobKey, "x"});
   const Ending ending = redlock(server, {"job", "true"}).run();
@@ -159,7 +158,7 @@ TEST_CASE("a key of another type is held in a foreign format, said so, and never
   CHECK(server.keys() == std::vector<std::string>{kJobKey});
 }
 
-TEST_CASE("a key without expiry is held for ever, said so, and never touched") {
+TEST_CASE("a key without a TTL is reported as never expiring and is not modified") {
   RedisServer server;
   server.set(kJobKey, "some-other-program");
   const Ending ending = redlock(server, {"job", "true"}).run();
@@ -187,7 +186,7 @@ TEST_CASE("a server that starts during the wait is used") {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a server that never answers during the wait is 69 at its end") {
+TEST_CASE("the wait times out with status 69 if the server stays unreachable") {
   const ReservedPort port;
   const Ending ending = redlock({"-r", "redis://127.0.0.1:" + std::to_string(port.number()), "-w",
                                  "1s", "job", "true"})
@@ -197,7 +196,7 @@ TEST_CASE("a server that never answers during the wait is 69 at its end") {
   CHECK(ending.elapsed < milliseconds(5'000));
 }
 
-TEST_CASE("a server restarted while we wait for a held lock is ridden out") {
+TEST_CASE("a waiter survives a server restart and acquires the lock") {
   RedisServer server;
   server.set_px(kJobKey, "holder", 60'000);
   server.reset_counters();

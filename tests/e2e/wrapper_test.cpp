@@ -1,4 +1,4 @@
-// What has gone wrong with other programs that run a program: each case is a class of their bugs.
+// Regression tests for classes of bugs found in other command wrappers.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <signal.h>
@@ -17,7 +17,7 @@ TEST_SUITE_BEGIN("wrapper");
 namespace redlock::test {
 namespace {
 
-TEST_CASE("a lost lease ends the program behind a shell, not the shell alone") {
+TEST_CASE("a lost lease terminates a shell's child as well as the shell") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -35,7 +35,7 @@ TEST_CASE("a lost lease ends the program behind a shell, not the shell alone") {
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("the key is given back only after the last page of a killed COMMAND is") {
+TEST_CASE("the lock is released only after a killed COMMAND has freed its memory and exited") {
   const TempDir dir;
   for (const bool by_signal : {true, false}) {
     RedisServer server;
@@ -45,19 +45,19 @@ TEST_CASE("the key is given back only after the last page of a killed COMMAND is
                   .start();
     REQUIRE(wait_until([&filled] { return exists(filled); }));
     const pid_t command = run.command();
-    const std::int64_t late = boottime_ns() + 20'000'000'000;
+    const std::int64_t deadline = boottime_ns() + 20'000'000'000;
     if (by_signal) {
       run.signal(SIGTERM);
     } else {
       ::kill(run.guard(), SIGKILL);
     }
-    while (server.exists(kJobKey) && boottime_ns() < late) continue;
+    while (server.exists(kJobKey) && boottime_ns() < deadline) continue;
     CHECK(!is_running(command));
     CHECK_ENDING(run.wait(), by_signal ? killed_by(SIGTERM) : exit_with(122));
   }
 }
 
-TEST_CASE("a system that hides orphans, as qemu-user does, runs COMMAND and is named") {
+TEST_CASE("without subreaper support, as under qemu-user, COMMAND runs with a warning") {
   RedisServer server;
   const TempDir dir;
   const Ending ending =
@@ -69,7 +69,7 @@ TEST_CASE("a system that hides orphans, as qemu-user does, runs COMMAND and is n
   CHECK(!server.exists(kJobKey));
 }
 
-TEST_CASE("a COMMAND that changes its user by a setuid bit dies with a killed runner") {
+TEST_CASE("a setuid COMMAND is terminated when the runner is killed") {
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");
@@ -82,7 +82,7 @@ TEST_CASE("a COMMAND that changes its user by a setuid bit dies with a killed ru
   CHECK(wait_until([command] { return !is_running(command); }));
 }
 
-TEST_CASE("when both of ours are killed COMMAND dies at once, and the key with its ttl") {
+TEST_CASE("if the runner and the guard are killed, COMMAND is killed too and the lock expires") {
   RedisServer server;
   const TempDir dir;
   Run run =
@@ -99,7 +99,7 @@ TEST_CASE("when both of ours are killed COMMAND dies at once, and the key with i
   CHECK(watch.elapsed() < milliseconds(4'000));
 }
 
-TEST_CASE("a daemon that keeps COMMAND's pipe open holds up neither us nor the key") {
+TEST_CASE("a daemon that keeps COMMAND's pipe open delays neither the exit nor the release") {
   RedisServer server;
   const Pipe pipe;
   const Ending ending = redlock(server, {"job", "sh", "-c", "setsid sleep 30 & exit 7"})
@@ -111,9 +111,9 @@ TEST_CASE("a daemon that keeps COMMAND's pipe open holds up neither us nor the k
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("children that the program before us left are neither waited for nor mistaken") {
+TEST_CASE("inherited children are neither waited for nor mistaken for COMMAND") {
   RedisServer server;
-  // The shell becomes us; its children end before, during and long after COMMAND.
+  // The shell execs the runner; its children exit before, during and after COMMAND.
   const std::string script = "sleep 0.01 & sleep 0.1 & sh -c 'exit 3' & exec \"$@\"";
   for (int round = 0; round < 5; ++round) {
     const Ending ending = Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job",
@@ -125,7 +125,7 @@ TEST_CASE("children that the program before us left are neither waited for nor m
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("without PATH, and so without ps or kill, the tree is found all the same") {
+TEST_CASE("the process tree is killed without PATH, so neither ps nor kill is required") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -140,10 +140,10 @@ TEST_CASE("without PATH, and so without ps or kill, the tree is found all the sa
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
-TEST_CASE("what COMMAND starts to clean up after TERM has the whole grace, and is not told again") {
+TEST_CASE("a cleanup process started after TERM gets the full grace period and no TERM") {
   RedisServer server;
   const TempDir dir;
-  // The cleaner dies of any TERM; it must not be there yet when ours comes.
+  // TERM would kill the cleanup process, so it must start after the signal has been sent.
   const std::string script =
       "trap '\"$@\"; exit 0' TERM; touch " + dir.file("in") + "; while :; do sleep 0.02; done";
   Run run = redlock(server, {"--ttl", "6s", "-k", "1500ms", "job", "sh", "-c", script, "sh", "sh",
@@ -155,7 +155,7 @@ TEST_CASE("what COMMAND starts to clean up after TERM has the whole grace, and i
   CHECK(exists(dir.file("clean")));
 }
 
-TEST_CASE("a leftover whose first thread has ended is a leftover: the lock is kept for it") {
+TEST_CASE("the lock is held for a leftover process whose main thread has exited") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -193,7 +193,7 @@ TEST_CASE("a stopped guard does not let the job outlive the lease") {
   CHECK_ENDING(run.wait(), exit_with(122));
 }
 
-TEST_CASE("a job within a job dies with it, whichever of them is hit") {
+TEST_CASE("a nested job is killed if the outer lease is lost or the inner runner is killed") {
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");

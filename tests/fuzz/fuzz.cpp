@@ -1,5 +1,5 @@
-// What comes from outside as text, and must never crash, whatever it is: URLs, durations, names,
-// tokens, replies. The first byte chooses which. For libFuzzer; scripts/fuzz builds and runs it.
+// libFuzzer target for the parsers of external input: URLs, durations, names, tokens and replies.
+// The first byte selects the parser. Built and run by scripts/fuzz.
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -19,9 +19,8 @@
 namespace redlock {
 namespace {
 
-/// A finding.
-void insist(bool fact) {
-  if (!fact) std::abort();
+void require(bool condition) {
+  if (!condition) std::abort();
 }
 
 bool is_printable(const std::string& text) {
@@ -31,23 +30,23 @@ bool is_printable(const std::string& text) {
   return true;
 }
 
-void read_url(std::string_view text) {
+void fuzz_url(std::string_view text) {
   const Result<redis::Url> url = redis::parse_url(text);
   if (!url.ok()) {
-    insist(is_printable(url.error().message));
+    require(is_printable(url.error().message));
     return;
   }
-  insist(!url.value().endpoints.empty());
-  insist(is_printable(url.value().display()));
-  insist(redis::certainly_same(url.value(), url.value()));
+  require(!url.value().endpoints.empty());
+  require(is_printable(url.value().display()));
+  require(redis::certainly_same(url.value(), url.value()));
   for (const redis::Endpoint& each : url.value().endpoints) {
-    insist(each.host.empty() != each.socket_path.empty());
+    require(each.host.empty() != each.socket_path.empty());
     redis::known_addresses(each);
   }
 }
 
-/// A password is in no message, whatever stands around it.
-void hide_password(std::string_view text) {
+/// A password must never appear in a message, regardless of the rest of the URL.
+void fuzz_password_redaction(std::string_view text) {
   const std::string secret = "HUNTER2";
   if (text.find(secret) != std::string_view::npos) return;
   const std::size_t middle = text.size() / 2;
@@ -55,29 +54,29 @@ void hide_password(std::string_view text) {
                           std::string(text.substr(middle));
   const Result<redis::Url> read = redis::parse_url(url);
   const std::string shown = read.ok() ? read.value().display() : read.error().message;
-  // What stands behind the last @ is a host.
+  // The host follows the last @.
   const bool in_host = text.substr(middle).find('@') == std::string_view::npos &&
                        text.substr(0, middle).find_first_of("/?#") == std::string_view::npos;
-  if (in_host) insist(shown.find(secret) == std::string::npos);
+  if (in_host) require(shown.find(secret) == std::string::npos);
 }
 
-void read_duration(std::string_view text) {
+void fuzz_duration(std::string_view text) {
   const auto span = parse_duration(std::string(text));
-  if (span) insist(*span >= Duration());
+  if (span) require(*span >= Duration());
 }
 
-void read_names(std::string_view text) {
+void fuzz_names(std::string_view text) {
   const Result<LockKey> key = redis::make_lock_key("lock:", LockName(std::string(text)));
   if (key.ok() && redis::fits_cluster(key.value())) {
-    insist(redis::fence_key(key.value()) != redis::waiters_key(key.value()));
+    require(redis::fence_key(key.value()) != redis::waiters_key(key.value()));
   }
-  if (const auto holder = redis::parse_holder(text)) insist(is_printable(holder->host));
+  if (const auto holder = redis::parse_holder(text)) require(is_printable(holder->host));
 }
 
-/// Turns bytes into a reply of any shape.
-class Shape {
+/// Builds an arbitrary reply from the fuzzer's input.
+class ReplyBuilder {
  public:
-  explicit Shape(std::string_view text) : text_(text) {}
+  explicit ReplyBuilder(std::string_view text) : text_(text) {}
 
   redis::Reply reply(int depth = 0) {
     constexpr std::array kKinds = {
@@ -85,14 +84,14 @@ class Shape {
         redis::Reply::Kind::text,  redis::Reply::Kind::array,  redis::Reply::Kind::integer,
         redis::Reply::Kind::other,
     };
-    redis::Reply reply{.kind = kKinds[take() % kKinds.size()]};
-    const int number = take() - 128;
+    redis::Reply reply{.kind = kKinds[next_byte() % kKinds.size()]};
+    const int number = next_byte() - 128;
     reply.integer = number == 127    ? std::numeric_limits<std::int64_t>::max()
                     : number == -128 ? std::numeric_limits<std::int64_t>::min()
                                      : number;
-    const std::size_t size = take() % 64;
+    const std::size_t size = next_byte() % 64;
     if (reply.kind == redis::Reply::Kind::array && depth < 4) {
-      for (std::size_t i = 0; i < size % 8; ++i) reply.elements.push_back(reply_below(depth));
+      for (std::size_t i = 0; i < size % 8; ++i) reply.elements.push_back(nested_reply(depth));
     } else {
       reply.text = std::string(text_.substr(0, size));
       text_.remove_prefix(reply.text.size());
@@ -101,8 +100,8 @@ class Shape {
   }
 
  private:
-  redis::Reply reply_below(int depth) { return reply(depth + 1); }
-  unsigned char take() {
+  redis::Reply nested_reply(int depth) { return reply(depth + 1); }
+  unsigned char next_byte() {
     if (text_.empty()) return 0;
     const auto byte = static_cast<unsigned char>(text_.front());
     text_.remove_prefix(1);
@@ -112,13 +111,13 @@ class Shape {
   std::string_view text_;
 };
 
-void read_reply(std::string_view text) {
-  const redis::Reply reply = Shape(text).reply();
+void fuzz_reply(std::string_view text) {
+  const redis::Reply reply = ReplyBuilder(text).reply();
   for (const auto kind :
        {core::RequestKind::acquire, core::RequestKind::heal, core::RequestKind::renew,
         core::RequestKind::release, core::RequestKind::queue}) {
     const redis::Judgement verdict = redis::judge(kind, reply);
-    insist(is_printable(verdict.outcome.reason));
+    require(is_printable(verdict.outcome.reason));
     redis::confirm_absence(verdict, reply);
     redis::explain_no_eval(verdict, reply);
     redis::judge_wait(verdict, 1, reply);
@@ -127,14 +126,14 @@ void read_reply(std::string_view text) {
   redis::judge_select(reply);
   redis::judge_role(reply);
   redis::parse_removal(reply);
-  if (const auto seen = redis::parse_lock_status(reply)) insist(seen->remaining >= Duration());
-  insist(is_printable(redis::ServerInfo(reply).field("")));
+  if (const auto seen = redis::parse_lock_status(reply)) require(seen->remaining >= Duration());
+  require(is_printable(redis::ServerInfo(reply).field("")));
   const redis::Endpoint from{.host = "h", .port = 1};
-  if (const auto redirect = redis::parse_redirect(reply, from)) insist(redirect->to.port != 0);
+  if (const auto redirect = redis::parse_redirect(reply, from)) require(redirect->to.port != 0);
   for (const redis::Endpoint& node : redis::parse_hash_slots(reply, from))
-    insist(!node.host.empty());
-  if (const auto owner = redis::parse_owner(reply, 1, from)) insist(!owner->host.empty());
-  insist(is_printable(redis::judge_instead(reply).reason));
+    require(!node.host.empty());
+  if (const auto owner = redis::parse_owner(reply, 1, from)) require(!owner->host.empty());
+  require(is_printable(redis::judge_instead(reply).reason));
 }
 
 }  // namespace
@@ -143,8 +142,9 @@ void read_reply(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace redlock;
   if (size == 0) return 0;
-  constexpr std::array kReaders = {read_url, hide_password, read_duration, read_names, read_reply};
+  constexpr std::array kTargets = {fuzz_url, fuzz_password_redaction, fuzz_duration, fuzz_names,
+                                   fuzz_reply};
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
-  kReaders.at(data[0] % kReaders.size())(text);
+  kTargets.at(data[0] % kTargets.size())(text);
   return 0;
 }

@@ -1,5 +1,5 @@
-// The wall clock is RR_AHEAD seconds ahead of the host's; with RR_AHEAD_SINCE only from when that
-// file exists.
+// Advances the wall clock by RR_AHEAD seconds. If RR_AHEAD_SINCE is set, the offset applies only
+// while that file exists.
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
@@ -9,7 +9,7 @@
 
 namespace {
 
-time_t ahead() {
+time_t offset_seconds() {
   static const time_t seconds = std::atol(std::getenv("RR_AHEAD"));
   static const char* const since = std::getenv("RR_AHEAD_SINCE");
   return since == nullptr || ::access(since, F_OK) == 0 ? seconds : 0;
@@ -19,7 +19,7 @@ time_t ahead() {
 
 extern "C" int clock_gettime(clockid_t clock, timespec* now) noexcept {
   const long failed = ::syscall(SYS_clock_gettime, clock, now);
-  if (failed == 0 && clock == CLOCK_REALTIME) now->tv_sec += ahead();
+  if (failed == 0 && clock == CLOCK_REALTIME) now->tv_sec += offset_seconds();
   return static_cast<int>(failed);
 }
 

@@ -1,5 +1,5 @@
-// For cron: it is RR_TIME (seconds since 1970) at first, and the next minute begins at once. All
-// that follow take their time.
+// Starts cron's clock at RR_TIME (Unix time) and skips its first sleep, so that the next minute
+// begins immediately.
 #include <time.h>
 
 #include <cstdlib>
@@ -23,11 +23,11 @@ extern "C" time_t time(time_t* copy) noexcept {
   return now;
 }
 
-extern "C" unsigned sleep(unsigned span) {
+extern "C" unsigned sleep(unsigned duration) {
   if (skipped == 0) {
-    skipped = span;
+    skipped = duration;
     return 0;
   }
-  timespec left{.tv_sec = span, .tv_nsec = 0};
-  return ::nanosleep(&left, &left) == 0 ? 0 : static_cast<unsigned>(left.tv_sec);
+  timespec remaining{.tv_sec = duration, .tv_nsec = 0};
+  return ::nanosleep(&remaining, &remaining) == 0 ? 0 : static_cast<unsigned>(remaining.tv_sec);
 }

@@ -9,7 +9,7 @@
 namespace redlock::test {
 namespace {
 
-constexpr long kBeatMs = 5;
+constexpr long kHeartbeatIntervalMs = 5;
 
 }  // namespace
 
@@ -20,17 +20,18 @@ long now_ms() {
 }
 
 void nap() {
-  const timespec span{0, kBeatMs * 1'000'000};
+  const timespec span{0, kHeartbeatIntervalMs * 1'000'000};
   ::nanosleep(&span, nullptr);
 }
 
-void beat_while(const char* log, const char* run, const std::function<bool()>& go_on, bool busy) {
+void beat_while(const char* log, const char* run, const std::function<bool()>& keep_running,
+                bool busy) {
   const long end = now_ms() + kLifetimeMs;
   long next = 0;
-  while (go_on() && now_ms() < end) {
+  while (keep_running() && now_ms() < end) {
     if (now_ms() >= next) {
       append_stamp(log, "beat", run);
-      next = now_ms() + kBeatMs;
+      next = now_ms() + kHeartbeatIntervalMs;
     }
     if (!busy) nap();
   }

@@ -1,24 +1,23 @@
-// The small clockwork of the test programs: signs of life at a steady pace, for two minutes at
-// most.
+// Periodic heartbeats for test jobs.
 #pragma once
 
 #include <functional>
 
 namespace redlock::test {
 
-/// No process of a test lives longer.
+/// Maximum lifetime of a test job.
 constexpr long kLifetimeMs = 120'000;
 
 long now_ms();
-/// The time between two signs of life.
+/// Sleeps for one heartbeat interval.
 void nap();
 
-/// Leaves a "beat" in `log` every few milliseconds, for as long as `go_on` says. `busy`: without
-/// ever giving up the CPU.
-void beat_while(const char* log, const char* run, const std::function<bool()>& go_on,
+/// Appends a "beat" to `log` every few milliseconds while `keep_running` returns true. With `busy`,
+/// spins instead of sleeping between heartbeats.
+void beat_while(const char* log, const char* run, const std::function<bool()>& keep_running,
                 bool busy = false);
 
-/// sigaction() with restarted system calls.
+/// Calls sigaction() with SA_RESTART.
 void handle(int number, void (*handler)(int));
 
 }  // namespace redlock::test

@@ -7,18 +7,18 @@
 namespace redlock::test {
 namespace {
 
-void openssl(const std::string& directory, std::vector<std::string> words) {
-  words.insert(words.begin(), "openssl");
-  CHECK_ENDING(Launch(words).cwd(directory).run(), exit_with(0));
+void openssl(const std::string& directory, std::vector<std::string> args) {
+  args.insert(args.begin(), "openssl");
+  CHECK_ENDING(Launch(args).cwd(directory).run(), exit_with(0));
 }
 
 const std::vector<std::string> kNewKey{"req",    "-newkey",  "ec",
                                        "-nodes", "-pkeyopt", "ec_paramgen_curve:prime256v1"};
 
-std::vector<std::string> request(const std::vector<std::string>& more) {
-  std::vector<std::string> words = kNewKey;
-  words.insert(words.end(), more.begin(), more.end());
-  return words;
+std::vector<std::string> request(const std::vector<std::string>& extra) {
+  std::vector<std::string> args = kNewKey;
+  args.insert(args.end(), extra.begin(), extra.end());
+  return args;
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// A certificate authority of the tests, and what it has signed.
+// A test certificate authority and the certificates that it issues.
 #pragma once
 
 #include <cstdint>
@@ -13,15 +13,15 @@ class Certificates {
  public:
   Certificates();
 
-  /// Signs a certificate for `names`, as in "DNS:localhost,IP:127.0.0.1"; it stands in `name`.crt,
-  /// its key in `name`.key. One that is there is replaced.
+  /// Issues a certificate for `names` (such as "DNS:localhost,IP:127.0.0.1") and writes `name`.crt
+  /// and `name`.key, replacing existing files.
   void sign(const std::string& name, const std::string& names) const;
   std::string file(const std::string& name) const { return directory_.file(name); }
-  /// The authority's own.
+  /// Path of the CA certificate.
   std::string authority() const { return file("ca.crt"); }
 
-  /// Arguments of a redis-server that speaks TLS on `port` with the certificate `name`; `clients`:
-  /// whether they must have one ("yes", "no", "optional").
+  /// redis-server arguments for TLS on `port` with the certificate `name`. `clients` is the value
+  /// of tls-auth-clients: "yes", "no" or "optional".
   std::vector<std::string> server_arguments(std::uint16_t port, const std::string& name = "server",
                                             const std::string& clients = "no") const;
 

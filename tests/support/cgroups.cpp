@@ -26,15 +26,15 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool is_writable_group(const std::string& directory) {
-  // access() does not say it all: the file system may be read-only, the depth limited.
+bool is_writable_cgroup(const std::string& directory) {
+  // access() is not sufficient: the file system may be read-only or the depth limited.
   const std::string probe = directory + "/rr-test.probe." + std::to_string(::getpid());
   if (::mkdir(probe.c_str(), 0755) != 0) return false;
   ::rmdir(probe.c_str());
   return true;
 }
 
-/// Where a file system of `type` with `option` is mounted and groups can be created.
+/// A mount point of `type` with `option` in which cgroups can be created; empty if there is none.
 std::string find_mount(const std::string& type, const std::string& option = "") {
   std::string found;
   FILE* const mounts = ::setmntent("/proc/self/mounts", "re");
@@ -42,58 +42,58 @@ std::string find_mount(const std::string& type, const std::string& option = "") 
   while (const mntent* mount = ::getmntent(mounts)) {
     if (mount->mnt_type != type) continue;
     if (!option.empty() && ::hasmntopt(mount, option.c_str()) == nullptr) continue;
-    if (is_writable_group(mount->mnt_dir)) found = mount->mnt_dir;
+    if (is_writable_cgroup(mount->mnt_dir)) found = mount->mnt_dir;
   }
   ::endmntent(mounts);
   return found;
 }
 
-/// Version 2, mounted where only this process and what it starts can see it.
-class OwnMount {
+/// A cgroup v2 mount that is visible only to this process and its descendants.
+class PrivateCgroupMount {
  public:
-  OwnMount() {
+  PrivateCgroupMount() {
     mounted_ = ::unshare(CLONE_NEWNS) == 0 &&
                ::mount("none", "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
-               ::mount("none", place_.path().c_str(), "cgroup2", 0, nullptr) == 0;
+               ::mount("none", mount_point_.path().c_str(), "cgroup2", 0, nullptr) == 0;
   }
-  OwnMount(const OwnMount&) = delete;
-  OwnMount& operator=(const OwnMount&) = delete;
-  // Before the directory is removed with everything that seems to be in it.
-  ~OwnMount() {
-    if (mounted_ && ::umount2(place_.path().c_str(), MNT_DETACH) != 0) std::abort();
+  PrivateCgroupMount(const PrivateCgroupMount&) = delete;
+  PrivateCgroupMount& operator=(const PrivateCgroupMount&) = delete;
+  // Unmount first, or TempDir would recursively remove the mounted cgroups.
+  ~PrivateCgroupMount() {
+    if (mounted_ && ::umount2(mount_point_.path().c_str(), MNT_DETACH) != 0) std::abort();
   }
 
   std::string path() const {
-    return mounted_ && is_writable_group(place_.path()) ? place_.path() : "";
+    return mounted_ && is_writable_cgroup(mount_point_.path()) ? mount_point_.path() : "";
   }
 
  private:
-  const TempDir place_;
+  const TempDir mount_point_;
   bool mounted_ = false;
 };
 
 std::string unified_mount() {
   static const std::string mount = [] {
-    const std::string there = find_mount("cgroup2");
-    if (!there.empty()) return there;
-    static const OwnMount own;
+    const std::string existing = find_mount("cgroup2");
+    if (!existing.empty()) return existing;
+    static const PrivateCgroupMount own;
     return own.path();
   }();
   return mount;
 }
 
-/// The one that the runner is in, or the topmost if that cannot be seen.
-std::string own_unified_group() {
-  std::ifstream groups("/proc/self/cgroup");
-  for (std::string line; std::getline(groups, line);) {
+/// The test runner's cgroup, or the root cgroup if the former is not writable.
+std::string current_unified_cgroup() {
+  std::ifstream cgroups("/proc/self/cgroup");
+  for (std::string line; std::getline(cgroups, line);) {
     if (!line.starts_with("0::")) continue;
     const std::string own = unified_mount() + line.substr(3);
-    if (is_writable_group(own)) return own;
+    if (is_writable_cgroup(own)) return own;
   }
   return unified_mount();
 }
 
-/// "20000 100000" in version 2.
+/// CPU quota period in microseconds.
 constexpr int kPeriod = 100'000;
 
 }  // namespace
@@ -103,8 +103,8 @@ bool put(const std::string& path, const std::string& text) {
   return file && ::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size());
 }
 
-std::vector<pid_t> processes_in(const std::string& group) {
-  std::istringstream text(read_file(group + "/cgroup.procs"));
+std::vector<pid_t> processes_in(const std::string& cgroup) {
+  std::istringstream text(read_file(cgroup + "/cgroup.procs"));
   std::vector<pid_t> pids;
   for (pid_t pid = 0; text >> pid;) pids.push_back(pid);
   return pids;
@@ -120,43 +120,43 @@ TestCgroup::TestCgroup(TestCgroup&& other) noexcept : path_(std::exchange(other.
 
 TestCgroup TestCgroup::unified() {
   REQUIRE_MESSAGE(!unified_mount().empty(),
-                  "no cgroup v2 that this test may create groups in; run it as root, in a "
+                  "no writable cgroup v2 hierarchy; run this test as root, in a "
                   "container with --privileged");
-  return TestCgroup(own_unified_group());
+  return TestCgroup(current_unified_cgroup());
 }
 
 std::optional<TestCgroup> TestCgroup::with_cpu(int percent) {
   const std::string quota = std::to_string(kPeriod * percent / 100);
   if (const std::string mount = find_mount("cgroup", "cpu"); !mount.empty()) {
-    TestCgroup group(mount);
-    REQUIRE(put(group.file("cpu.cfs_period_us"), std::to_string(kPeriod)));
-    REQUIRE(put(group.file("cpu.cfs_quota_us"), quota));
-    return group;
+    TestCgroup cgroup(mount);
+    REQUIRE(put(cgroup.file("cpu.cfs_period_us"), std::to_string(kPeriod)));
+    REQUIRE(put(cgroup.file("cpu.cfs_quota_us"), quota));
+    return cgroup;
   }
   const std::string mount = unified_mount();
   if (mount.empty()) return std::nullopt;
-  // Stays on, if it was not on before: whoever is there does not notice.
+  // The controller is left enabled, which does not affect other processes.
   static_cast<void>(put(mount + "/cgroup.subtree_control", "+cpu"));
-  TestCgroup group(mount);
-  if (!put(group.file("cpu.max"), quota + " " + std::to_string(kPeriod))) return std::nullopt;
-  return group;
+  TestCgroup cgroup(mount);
+  if (!put(cgroup.file("cpu.max"), quota + " " + std::to_string(kPeriod))) return std::nullopt;
+  return cgroup;
 }
 
 TestCgroup::~TestCgroup() {
   if (path_.empty()) return;
   const auto clear = [this] {
-    std::vector<std::string> groups{path_};
-    std::error_code vanished;
-    for (const auto& entry : fs::recursive_directory_iterator(path_, vanished)) {
-      if (entry.is_directory(vanished)) groups.push_back(entry.path());
+    std::vector<std::string> cgroups{path_};
+    std::error_code ignored;
+    for (const auto& entry : fs::recursive_directory_iterator(path_, ignored)) {
+      if (entry.is_directory(ignored)) cgroups.push_back(entry.path());
     }
-    for (const std::string& group : groups) {
-      for (const pid_t pid : processes_in(group)) {
+    for (const std::string& cgroup : cgroups) {
+      for (const pid_t pid : processes_in(cgroup)) {
         if (pid > 1) ::kill(pid, SIGKILL);
       }
     }
-    std::for_each(groups.rbegin(), groups.rend(),
-                  [](const std::string& group) { ::rmdir(group.c_str()); });
+    std::for_each(cgroups.rbegin(), cgroups.rend(),
+                  [](const std::string& cgroup) { ::rmdir(cgroup.c_str()); });
     return !exists(path_);
   };
   WARN_MESSAGE(wait_until(clear, milliseconds(5'000)), "could not remove " << path_);
@@ -175,8 +175,8 @@ void TestCgroup::give_to(uid_t user) const {
 
 std::vector<std::string> TestCgroup::of_runs() const {
   std::vector<std::string> found;
-  std::error_code vanished;
-  for (const auto& entry : fs::directory_iterator(path_, vanished)) {
+  std::error_code ignored;
+  for (const auto& entry : fs::directory_iterator(path_, ignored)) {
     if (entry.path().filename().string().starts_with("redlock-run.")) found.push_back(entry.path());
   }
   return found;

@@ -1,5 +1,5 @@
-// Control groups of one test, in whatever the machine has: version 2 where it is mounted (or can
-// be, in a mount namespace of the runner's own), the cpu controller of either version.
+// Temporary cgroups. If cgroup v2 is not mounted, it is mounted in a private mount namespace. CPU
+// quotas work with v1 or v2.
 #pragma once
 
 #include <sys/types.h>
@@ -10,14 +10,13 @@
 
 namespace redlock::test {
 
-/// One group. Whatever is in it when the object dies is killed, and the group removed with all
-/// below.
+/// The destructor kills all member processes and removes the cgroup recursively.
 class TestCgroup {
  public:
-  /// A group of version 2. Needs root; fails the test if there is no way to have one.
+  /// Creates a v2 cgroup, or fails the test. Requires root.
   static TestCgroup unified();
-  /// A group of either version with so much of one CPU; nullopt where nobody can have that: a
-  /// container whose own group has processes cannot divide it.
+  /// Creates a v1 or v2 cgroup limited to `percent` of one CPU. Returns nullopt if the controller
+  /// is unavailable, as in a container whose root cgroup contains processes.
   static std::optional<TestCgroup> with_cpu(int percent);
 
   TestCgroup(TestCgroup&& other) noexcept;
@@ -26,11 +25,11 @@ class TestCgroup {
 
   const std::string& path() const { return path_; }
   std::string file(const std::string& name) const { return path_ + "/" + name; }
-  /// Words to put before a command line, so that it runs in here.
+  /// Command prefix that runs a program in this cgroup.
   std::vector<std::string> inside() const;
-  /// Delegates it, as systemd does.
+  /// Delegates the cgroup to `user`, as systemd does.
   void give_to(uid_t user) const;
-  /// The paths of the groups that redlock-run has created in it.
+  /// Paths of the child cgroups that redlock-run has created.
   std::vector<std::string> of_runs() const;
 
  private:
@@ -39,10 +38,10 @@ class TestCgroup {
   std::string path_;
 };
 
-/// The processes in a group, those in groups below it not included.
-std::vector<pid_t> processes_in(const std::string& group);
+/// The processes in a cgroup, excluding those in child cgroups.
+std::vector<pid_t> processes_in(const std::string& cgroup);
 
-/// Writes to a file of the kernel's; false when it does not take it.
+/// Writes to a kernel control file; returns false on failure.
 bool put(const std::string& path, const std::string& text);
 
 }  // namespace redlock::test

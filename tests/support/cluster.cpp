@@ -11,17 +11,17 @@ namespace {
 
 constexpr int kSlots = 16384;
 
-void order(RedisServer& node, const std::vector<std::string>& words) {
-  const Reply reply = node.command(words);
+void require_ok(RedisServer& node, const std::vector<std::string>& args) {
+  const Reply reply = node.command(args);
   REQUIRE_MESSAGE(reply.text == "OK", reply.text);
 }
 
 }  // namespace
 
-Cluster::Cluster(std::size_t masters, std::size_t replicas_of_each,
+Cluster::Cluster(std::size_t masters, std::size_t replicas_per_master,
                  const std::function<RedisServer::Options(std::size_t)>& options_of) {
   std::vector<std::string> bus_ports;
-  const std::size_t count = masters * (1 + replicas_of_each);
+  const std::size_t count = masters * (1 + replicas_per_master);
   for (std::size_t i = 0; i < count; ++i) {
     RedisServer::Options options = options_of(i);
     bus_ports.push_back(std::to_string(ReservedPort().number()));
@@ -29,18 +29,18 @@ Cluster::Cluster(std::size_t masters, std::size_t replicas_of_each,
                              {"--cluster-enabled", "yes", "--cluster-port", bus_ports[i],
                               "--cluster-node-timeout", "1500", "--repl-diskless-sync-delay", "0"});
     nodes_.push_back(std::make_unique<RedisServer>(std::move(options)));
-    order(node(i), {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(i + 1)});
+    require_ok(node(i), {"CLUSTER", "SET-CONFIG-EPOCH", std::to_string(i + 1)});
     if (i > 0) {
-      order(node(0),
-            {"CLUSTER", "MEET", "127.0.0.1", std::to_string(node(i).port()), bus_ports[i]});
+      require_ok(node(0),
+                 {"CLUSTER", "MEET", "127.0.0.1", std::to_string(node(i).port()), bus_ports[i]});
     }
   }
   for (std::size_t i = 0; i < masters; ++i) {
     const auto bound = [masters](std::size_t n) {
       return static_cast<int>(n) * kSlots / static_cast<int>(masters);
     };
-    order(node(i),
-          {"CLUSTER", "ADDSLOTSRANGE", std::to_string(bound(i)), std::to_string(bound(i + 1) - 1)});
+    require_ok(node(i), {"CLUSTER", "ADDSLOTSRANGE", std::to_string(bound(i)),
+                         std::to_string(bound(i + 1) - 1)});
   }
   const auto all_agree = [&](RedisServer& each) {
     const std::string seen = each.command({"CLUSTER", "INFO"}).text;
@@ -51,13 +51,13 @@ Cluster::Cluster(std::size_t masters, std::size_t replicas_of_each,
     REQUIRE(wait_until([&] { return all_agree(*each); }));
   }
   for (std::size_t i = masters; i < count; ++i) {
-    order(node(i), {"CLUSTER", "REPLICATE", id(node(i % masters))});
+    require_ok(node(i), {"CLUSTER", "REPLICATE", id(node(i % masters))});
   }
   for (std::size_t i = masters; i < count; ++i) {
     REQUIRE(wait_until([&] { return node(i).info("replication", "master_link_status") == "up"; }));
   }
   for (std::size_t i = 0; i < masters; ++i) {
-    REQUIRE(wait_until([&] { return node(i).online_replicas() == replicas_of_each; }));
+    REQUIRE(wait_until([&] { return node(i).online_replicas() == replicas_per_master; }));
   }
 }
 
@@ -74,14 +74,14 @@ std::string Cluster::slot(const std::string& key) {
     const Reply reply = each->command({"CLUSTER", "KEYSLOT", key});
     if (reply.kind == Reply::Kind::integer) return std::to_string(reply.integer);
   }
-  FAIL("no node is alive");
+  FAIL("no cluster node is reachable");
   return {};
 }
 
 RedisServer& Cluster::owner(const std::string& key) {
   const long long wanted = std::stoll(slot(key));
-  for (const auto& asked : nodes_) {
-    for (const Reply& range : asked->command({"CLUSTER", "SLOTS"}).elements) {
+  for (const auto& queried : nodes_) {
+    for (const Reply& range : queried->command({"CLUSTER", "SLOTS"}).elements) {
       if (wanted < range.elements[0].integer || wanted > range.elements[1].integer) continue;
       const long long port = range.elements[2].elements[1].integer;
       for (const auto& each : nodes_) {
@@ -89,7 +89,7 @@ RedisServer& Cluster::owner(const std::string& key) {
       }
     }
   }
-  FAIL("nobody has the slot of " << key);
+  FAIL("no node owns the slot of " << key);
   return *nodes_[0];
 }
 
@@ -98,7 +98,7 @@ RedisServer& Cluster::stranger(const std::string& key) {
   for (const auto& each : nodes_) {
     if (each.get() != &known && each->info("replication", "role") == "master") return *each;
   }
-  FAIL("there is one master only");
+  FAIL("the cluster has only one master");
   return *nodes_[0];
 }
 
@@ -109,18 +109,18 @@ RedisServer& Cluster::next_owner(const std::string& key, const RedisServer& old)
 
 void Cluster::begin_move(const std::string& key, RedisServer& to) {
   RedisServer& from = owner(key);
-  order(to, {"CLUSTER", "SETSLOT", slot(key), "IMPORTING", id(from)});
-  order(from, {"CLUSTER", "SETSLOT", slot(key), "MIGRATING", id(to)});
+  require_ok(to, {"CLUSTER", "SETSLOT", slot(key), "IMPORTING", id(from)});
+  require_ok(from, {"CLUSTER", "SETSLOT", slot(key), "MIGRATING", id(to)});
 }
 
 void Cluster::move_key(const std::string& key, RedisServer& to) {
-  order(owner(key), {"MIGRATE", "127.0.0.1", std::to_string(to.port()), key, "0", "5000"});
+  require_ok(owner(key), {"MIGRATE", "127.0.0.1", std::to_string(to.port()), key, "0", "5000"});
 }
 
 void Cluster::end_move(const std::string& key, RedisServer& to) {
   RedisServer& from = owner(key);
-  order(to, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});
-  order(from, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});
+  require_ok(to, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});
+  require_ok(from, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});
   REQUIRE(wait_until([&] { return &owner(key) == &to; }));
 }
 

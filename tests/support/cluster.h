@@ -1,4 +1,4 @@
-// A Redis Cluster of real servers, whose slots can be moved step by step.
+// A Redis Cluster of real servers, with step-by-step slot migration.
 #pragma once
 
 #include <cstddef>
@@ -11,13 +11,13 @@
 
 namespace redlock::test {
 
-/// All slots are served when the constructor returns, and all replicas are in step.
+/// The constructor returns when all slots are served and all replicas are in sync.
 class Cluster {
  public:
-  explicit Cluster(std::size_t masters, std::size_t replicas_of_each = 0)
-      : Cluster(masters, replicas_of_each, [](std::size_t) { return RedisServer::Options(); }) {}
-  /// With the options that `options_of` names for each index.
-  Cluster(std::size_t masters, std::size_t replicas_of_each,
+  explicit Cluster(std::size_t masters, std::size_t replicas_per_master = 0)
+      : Cluster(masters, replicas_per_master, [](std::size_t) { return RedisServer::Options(); }) {}
+  /// `options_of` returns the options for each node index.
+  Cluster(std::size_t masters, std::size_t replicas_per_master,
           const std::function<RedisServer::Options(std::size_t)>& options_of);
 
   std::size_t size() const { return nodes_.size(); }
@@ -25,15 +25,15 @@ class Cluster {
   /// redis+cluster://USERINFO@HOST:PORT of one node.
   std::string url(std::size_t index = 0, const std::string& userinfo = "") const;
 
-  /// The master that has the slot of `key`, as the others see it.
+  /// The master that owns the slot of `key`, according to CLUSTER SLOTS.
   RedisServer& owner(const std::string& key);
-  /// Some master that has not.
+  /// A master that does not own the slot of `key`.
   RedisServer& stranger(const std::string& key);
-  /// Waits until the slot has another owner than `old`, who may be dead.
+  /// Waits until the slot's owner is no longer `old`, which may be down.
   RedisServer& next_owner(const std::string& key, const RedisServer& old);
 
-  /// What `redis-cli --cluster reshard` does with one slot, in its three steps: both know that it
-  /// is being moved; some keys are moved; all know that it has been.
+  /// The steps of `redis-cli --cluster reshard` for one slot: mark it as migrating, migrate keys,
+  /// and assign it to the new owner.
   void begin_move(const std::string& key, RedisServer& to);
   void move_key(const std::string& key, RedisServer& to);
   void end_move(const std::string& key, RedisServer& to);

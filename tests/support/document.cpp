@@ -19,31 +19,30 @@ std::vector<std::string> lines_of(const std::string& text) {
   return lines;
 }
 
-/// Lines that are indented by `indent`, which is taken off; empty lines between them belong to
-/// them.
+/// Returns the blocks indented by `indent`, unindented. An empty line does not end a block.
 std::vector<std::string> indented_blocks(const std::vector<std::string>& lines,
                                          const std::string& indent) {
   std::vector<std::string> blocks;
   std::string empty_lines;
-  bool inside = false;
+  bool in_block = false;
   for (const std::string& line : lines) {
     if (line.empty()) {
       empty_lines += '\n';
       continue;
     }
     if (line.starts_with(indent)) {
-      if (!inside) blocks.emplace_back();
-      if (inside) blocks.back() += empty_lines;
+      if (!in_block) blocks.emplace_back();
+      if (in_block) blocks.back() += empty_lines;
       blocks.back() += line.substr(indent.size()) + '\n';
     }
-    inside = line.starts_with(indent);
+    in_block = line.starts_with(indent);
     empty_lines.clear();
   }
   return blocks;
 }
 
-/// Without what a terminal prints bold or underlined: a character, a backspace, a character.
-std::string plain(const std::string& text) {
+/// Removes overstrike formatting (character, backspace, character).
+std::string strip_overstrike(const std::string& text) {
   std::string result;
   for (const char c : text) {
     if (c == '\b') {
@@ -55,14 +54,14 @@ std::string plain(const std::string& text) {
   return result;
 }
 
-/// The section of a man page that begins with the line `title`, as a reader sees it.
+/// The rendered man page section with the heading `title`.
 std::vector<std::string> section_of(const std::string& page, const std::string& title) {
-  const Ending shown = Launch({"mandoc", "-T", "ascii", "-O", "width=200",
-                               std::string(RR_SOURCE_DIR) + "/man/" + page})
-                           .run();
-  REQUIRE_MESSAGE(shown.how == exit_with(0), shown.err);
+  const Ending rendered = Launch({"mandoc", "-T", "ascii", "-O", "width=200",
+                                  std::string(RR_SOURCE_DIR) + "/man/" + page})
+                              .run();
+  REQUIRE_MESSAGE(rendered.how == exit_with(0), rendered.err);
   std::vector<std::string> section;
-  for (const std::string& line : lines_of(plain(shown.out))) {
+  for (const std::string& line : lines_of(strip_overstrike(rendered.out))) {
     const bool heading = !line.empty() && line.front() != ' ';
     if (heading && !section.empty()) break;
     if (!section.empty() || line == title) section.push_back(line);
@@ -71,10 +70,10 @@ std::vector<std::string> section_of(const std::string& page, const std::string& 
   return section;
 }
 
-// Headings of parts of a section are indented by 3, text by 5, and code by 6 more.
-const std::string kCode(11, ' ');
+// mandoc indents subsection headings by 3 columns, text by 5 and code by 11.
+const std::string kCodeIndent(11, ' ');
 
-bool is_part_heading(const std::string& line) {
+bool is_subsection_heading(const std::string& line) {
   return line.size() > 3 && line.starts_with("   ") && line[3] != ' ';
 }
 
@@ -83,18 +82,18 @@ bool is_part_heading(const std::string& line) {
 std::vector<std::string> recipe_titles() {
   std::vector<std::string> titles;
   for (const std::string& line : section_of("redlock-run-recipes.7", "RECIPES")) {
-    if (is_part_heading(line)) titles.push_back(line.substr(3));
+    if (is_subsection_heading(line)) titles.push_back(line.substr(3));
   }
   return titles;
 }
 
 std::vector<std::string> recipe(const std::string& title) {
-  std::vector<std::string> part;
+  std::vector<std::string> subsection;
   for (const std::string& line : section_of("redlock-run-recipes.7", "RECIPES")) {
-    if (!part.empty() && is_part_heading(line)) break;
-    if (!part.empty() || line.starts_with("   " + title)) part.push_back(line);
+    if (!subsection.empty() && is_subsection_heading(line)) break;
+    if (!subsection.empty() || line.starts_with("   " + title)) subsection.push_back(line);
   }
-  std::vector<std::string> blocks = indented_blocks(part, kCode);
+  std::vector<std::string> blocks = indented_blocks(subsection, kCodeIndent);
   REQUIRE_MESSAGE(!blocks.empty(), title);
   return blocks;
 }
@@ -122,7 +121,8 @@ std::string readme_block(const std::string& text) {
 }
 
 std::vector<std::string> man_examples() {
-  std::vector<std::string> blocks = indented_blocks(section_of("redlock-run.1", "EXAMPLES"), kCode);
+  std::vector<std::string> blocks =
+      indented_blocks(section_of("redlock-run.1", "EXAMPLES"), kCodeIndent);
   REQUIRE(!blocks.empty());
   return blocks;
 }

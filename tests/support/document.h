@@ -1,4 +1,4 @@
-// What users copy from the README and the man pages: the recipes, and the examples.
+// Extracts recipes and examples from the README and the man pages.
 #pragma once
 
 #include <string>
@@ -9,17 +9,16 @@ namespace redlock::test {
 
 /// The headings of the recipes in redlock-run-recipes(7).
 std::vector<std::string> recipe_titles();
-/// The blocks of code of the recipe whose heading begins with `title`; fails the test if there is
-/// none.
+/// Code blocks of the recipe whose heading starts with `title`; fails the test if there are none.
 std::vector<std::string> recipe(const std::string& title);
-/// Lines of other wrappers, and what that page puts in their place.
+/// Pairs of another wrapper's command line and its documented redlock-run equivalent.
 std::vector<std::pair<std::string, std::string>> replacements();
 /// The first block of code in the README that contains `text`.
 std::string readme_block(const std::string& text);
 /// The examples of redlock-run(1).
 std::vector<std::string> man_examples();
 
-/// The files in a block in which a comment with its path stands before each.
+/// Splits `block` into (path, content) pairs. Each file starts with a "# /path" comment.
 std::vector<std::pair<std::string, std::string>> files_in(const std::string& block);
 
 }  // namespace redlock::test

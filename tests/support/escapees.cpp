@@ -17,103 +17,104 @@ namespace redlock::test {
 namespace {
 
 constexpr int kStormWorkers = 64;
-constexpr int kBouncers = 8;
+constexpr int kSetsidChains = 8;
 
-[[noreturn]] void beat_forever(const Trail& trail, bool busy = false) {
-  const long end = now_ms() + trail.life_ms;
-  beat_while(trail.log, trail.run, [end] { return now_ms() < end; }, busy);
+[[noreturn]] void heartbeat_until_exit(const Trail& config, bool busy = false) {
+  const long end = now_ms() + config.life_ms;
+  beat_while(config.log, config.run, [end] { return now_ms() < end; }, busy);
   ::_exit(0);
 }
 
-void child(const Trail& trail) {
-  beat_forever(trail);
+void child(const Trail& config) {
+  heartbeat_until_exit(config);
 }
 
-void deaf(const Trail& trail) {
+void ignore_term(const Trail& config) {
   handle(SIGTERM, SIG_IGN);
-  beat_forever(trail);
+  heartbeat_until_exit(config);
 }
 
-Trail noted{};
+Trail handler_config{};
 
-void note_term(int) {
-  append_stamp(noted.log, "term", noted.run);
+void log_term(int) {
+  append_stamp(handler_config.log, "term", handler_config.run);
 }
 
-/// In a session of its own; notes SIGTERM and stays.
-void session(const Trail& trail) {
+/// Starts a new session; logs SIGTERM and keeps running.
+void session(const Trail& config) {
   ::setsid();
-  noted = trail;
-  handle(SIGTERM, note_term);
-  beat_forever(trail);
+  handler_config = config;
+  handle(SIGTERM, log_term);
+  heartbeat_until_exit(config);
 }
 
-/// In a session of its own, no longer a child of the job, with nothing of the caller's open.
-void daemon(const Trail& trail) {
+/// Daemonizes: starts a new session, forks again and closes the standard descriptors.
+void daemon(const Trail& config) {
   ::setsid();
   if (::fork() != 0) ::_exit(0);
   handle(SIGTERM, SIG_IGN);
   if (::chdir("/") != 0) ::_exit(97);
   for (const int fd : {0, 1, 2}) ::close(fd);
-  beat_forever(trail);
+  heartbeat_until_exit(config);
 }
 
-void stopped(const Trail& trail) {
-  append_stamp(trail.log, "beat", trail.run);
+void stopped(const Trail& config) {
+  append_stamp(config.log, "beat", config.run);
   ::raise(SIGSTOP);
-  deaf(trail);
+  ignore_term(config);
 }
 
-void busy(const Trail& trail) {
+void busy(const Trail& config) {
   handle(SIGTERM, SIG_IGN);
-  beat_forever(trail, true);
+  heartbeat_until_exit(config, true);
 }
 
-/// A member of the job's session whose parent has ended.
-void orphan(const Trail& trail) {
+/// Stays in the job's session after its parent has exited.
+void orphan(const Trail& config) {
   if (::fork() != 0) ::_exit(0);
-  beat_forever(trail);
+  heartbeat_until_exit(config);
 }
 
-/// Its name looks like the rest of a line in /proc/PID/stat: dead, and a child of init.
-void misnamed(const Trail& trail) {
+/// Uses a name that makes /proc/PID/stat look like that of a zombie child of init.
+void misnamed(const Trail& config) {
   ::prctl(PR_SET_NAME, "a) Z 1 1 1 (b");
-  deaf(trail);
+  ignore_term(config);
 }
 
-/// The child of a thread that is not the first of its process.
-void thread_child(const Trail& trail) {
-  std::thread([&trail] {
-    if (::fork() == 0) deaf(trail);
+/// Forks from a thread other than the main thread.
+void thread_child(const Trail& config) {
+  std::thread([&config] {
+    if (::fork() == 0) ignore_term(config);
     for (;;) ::pause();
   }).detach();
   for (;;) ::pause();
 }
 
-/// Its first thread has ended: for /proc a zombie, and yet it lives.
-void leaderless(const Trail& trail) {
+/// Exits the main thread, so that /proc reports a zombie while another thread still runs.
+void leaderless(const Trail& config) {
   handle(SIGTERM, SIG_IGN);
-  static Trail kept = trail;
-  std::thread([] { beat_forever(kept); }).detach();
-  ::syscall(SYS_exit, 0);  // of this thread alone
+  static Trail kept = config;
+  std::thread([] { heartbeat_until_exit(kept); }).detach();
+  ::syscall(SYS_exit, 0);  // terminates only this thread
 }
 
-/// Adopts its orphans itself, one of which leads a session.
-void subreaper(const Trail& trail) {
+/// Becomes a subreaper and adopts a daemonized descendant.
+void subreaper(const Trail& config) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
-  if (::fork() == 0) daemon(trail);
-  deaf(trail);
+  if (::fork() == 0) daemon(config);
+  ignore_term(config);
 }
 
-/// Workers that fork all the time; every other child leaves the session.
-void storm(const Trail& trail) {
-  const long end = now_ms() + trail.life_ms;
+/// Workers that fork continuously; every second child starts a new session.
+void fork_storm(const Trail& config) {
+  const long end = now_ms() + config.life_ms;
   handle(SIGTERM, SIG_IGN);
   for (int worker = 1; worker < kStormWorkers && ::fork() != 0; ++worker) continue;
-  for (bool leaves = false; now_ms() < end && ::access(trail.log, F_OK) == 0; leaves = !leaves) {
-    append_stamp(trail.log, "beat", trail.run);
+  for (bool new_session = false; now_ms() < end && ::access(config.log, F_OK) == 0;
+       new_session = !new_session) {
+    append_stamp(config.log, "beat", config.run);
     if (::fork() == 0) {
-      if (leaves) ::setsid();
+      if (new_session) ::setsid();
       for (int i = 0; i < 60; ++i) nap();
       ::_exit(0);
     }
@@ -123,30 +124,29 @@ void storm(const Trail& trail) {
   ::_exit(0);
 }
 
-/// One process after the other, each of which forks the next and ends, all in the job's session.
-/// The last one signs off.
-void relay(const Trail& trail) {
-  const long end = now_ms() + trail.life_ms;
+/// A chain of processes in the job's session: each forks the next and exits. The last logs "leave".
+void fork_chain(const Trail& config) {
+  const long end = now_ms() + config.life_ms;
   while (now_ms() < end) {
     if (::fork() != 0) ::_exit(0);
     ::usleep(50);
   }
-  append_stamp(trail.log, "leave", trail.run);
+  append_stamp(config.log, "leave", config.run);
 }
 
-/// Chains of processes, each of which leaves the session, forks the next and ends.
-void bouncers(const Trail& trail) {
-  const long end = now_ms() + trail.life_ms;
-  long next_stamp = 0;
+/// Chains of processes: each starts a new session, forks the next and exits.
+void setsid_chains(const Trail& config) {
+  const long end = now_ms() + config.life_ms;
+  long next_heartbeat = 0;
   handle(SIGTERM, SIG_IGN);
   handle(SIGCHLD, SIG_IGN);
-  for (int chain = 1; chain < kBouncers && ::fork() != 0; ++chain) continue;
+  for (int chain = 1; chain < kSetsidChains && ::fork() != 0; ++chain) continue;
   while (now_ms() < end) {
-    if (now_ms() >= next_stamp) {
-      // Gone with the test, if nothing else ends it.
-      if (::access(trail.log, F_OK) != 0) break;
-      append_stamp(trail.log, "beat", trail.run);
-      next_stamp = now_ms() + 5;
+    if (now_ms() >= next_heartbeat) {
+      // Exit once the test has removed its log, in case the chain was never killed.
+      if (::access(config.log, F_OK) != 0) break;
+      append_stamp(config.log, "beat", config.run);
+      next_heartbeat = now_ms() + 5;
     }
     ::setsid();
     if (::fork() != 0) break;
@@ -154,24 +154,33 @@ void bouncers(const Trail& trail) {
   ::_exit(0);
 }
 
-using Shape = void (*)(const Trail&);
+using ProcessBehaviour = void (*)(const Trail&);
 
-const std::map<std::string, Shape> kShapes{
-    {"child", child},           {"deaf", deaf},           {"session", session},
-    {"daemon", daemon},         {"stopped", stopped},     {"busy", busy},
-    {"orphan", orphan},         {"misnamed", misnamed},   {"thread-child", thread_child},
-    {"leaderless", leaderless}, {"subreaper", subreaper}, {"storm", storm},
-    {"bouncers", bouncers},     {"relay", relay},
+const std::map<std::string, ProcessBehaviour> kProcessKinds{
+    {"child", child},
+    {"deaf", ignore_term},
+    {"session", session},
+    {"daemon", daemon},
+    {"stopped", stopped},
+    {"busy", busy},
+    {"orphan", orphan},
+    {"misnamed", misnamed},
+    {"thread-child", thread_child},
+    {"leaderless", leaderless},
+    {"subreaper", subreaper},
+    {"storm", fork_storm},
+    {"bouncers", setsid_chains},
+    {"relay", fork_chain},
 };
 
 }  // namespace
 
-bool is_shape(const std::string& shape) {
-  return kShapes.count(shape) != 0;
+bool is_shape(const std::string& kind) {
+  return kProcessKinds.count(kind) != 0;
 }
 
-void live_as(const std::string& shape, const Trail& trail) {
-  kShapes.at(shape)(trail);
+void live_as(const std::string& kind, const Trail& config) {
+  kProcessKinds.at(kind)(config);
   ::_exit(0);
 }
 

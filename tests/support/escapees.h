@@ -1,4 +1,4 @@
-// Processes of every shape that escapes somebody who means to stop a whole job.
+// Kinds of processes that are hard to find or kill when a job is stopped.
 #pragma once
 
 #include <string>
@@ -6,19 +6,19 @@
 
 namespace redlock::test {
 
-/// Where a process leaves its signs of life, and for how long it does unless it is killed.
+/// Where a process logs its heartbeats, and how long it runs unless it is killed.
 struct Trail {
   const char* log;
   const char* run;
   long life_ms;
 };
 
-/// The shapes are one table in escapees.cpp. False when there is no such shape.
-bool is_shape(const std::string& shape);
-/// The calling process lives as `shape` until its end.
-[[noreturn]] void live_as(const std::string& shape, const Trail& trail);
+/// Whether `kind` is listed in kProcessKinds.
+bool is_shape(const std::string& kind);
+/// Runs the behaviour named by `kind` in the calling process, then exits.
+[[noreturn]] void live_as(const std::string& kind, const Trail& config);
 
-/// Deaf to TERM, in a session of its own, forked twice, a daemon, stopped, and a busy loop.
+/// Ignores SIGTERM, new session, double fork, daemon, stopped, and busy loop.
 inline const std::vector<std::string> kSixShapes{"deaf",   "session", "orphan",
                                                  "daemon", "stopped", "busy"};
 

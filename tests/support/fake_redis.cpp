@@ -16,8 +16,8 @@
 namespace redlock::test {
 namespace {
 
-/// Takes "*2" and the like off `input`; nullopt while the line is incomplete.
-std::optional<std::size_t> take_count(std::string_view& input, char type) {
+/// Consumes a length header such as "*2"; nullopt if the line is incomplete.
+std::optional<std::size_t> consume_length(std::string_view& input, char type) {
   const std::size_t end = input.find("\r\n");
   if (end == std::string_view::npos) return std::nullopt;
   RR_ASSERT(input.front() == type);
@@ -31,10 +31,10 @@ std::optional<std::size_t> take_count(std::string_view& input, char type) {
 std::optional<FakeRedis::Command> take_command(std::string& buffer) {
   std::string_view input = buffer;
   FakeRedis::Command command;
-  const auto count = take_count(input, '*');
+  const auto count = consume_length(input, '*');
   if (!count) return std::nullopt;
   while (command.size() < *count) {
-    const auto length = take_count(input, '$');
+    const auto length = consume_length(input, '$');
     if (!length || input.size() < *length + 2) return std::nullopt;
     command.emplace_back(input.substr(0, *length));
     input.remove_prefix(*length + 2);
@@ -106,7 +106,7 @@ void FakeRedis::accept_client(std::vector<Client>& clients) {
   ++connections_;
 }
 
-/// False when the connection is to be closed.
+/// Returns false if the connection should be closed.
 bool FakeRedis::serve_client(Client& client) {
   char bytes[4096];
   const ssize_t got = ::recv(client.fd, bytes, sizeof bytes, 0);
@@ -117,9 +117,9 @@ bool FakeRedis::serve_client(Client& client) {
       const std::lock_guard lock(mutex_);
       commands_.push_back(*command);
     }
-    const Reaction reaction = script_(*command);
-    ::send(client.fd, reaction.bytes.data(), reaction.bytes.size(), MSG_NOSIGNAL);
-    if (reaction.close) return false;
+    const Reaction response = script_(*command);
+    ::send(client.fd, response.bytes.data(), response.bytes.size(), MSG_NOSIGNAL);
+    if (response.close) return false;
   }
   return true;
 }

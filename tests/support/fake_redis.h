@@ -1,5 +1,4 @@
-// A scripted server on a loopback port, for replies that a real redis-server gives rarely or never.
-// Reads commands of the Redis protocol and says what its script says; stores nothing.
+// A scripted RESP server on loopback, for replies that a real server rarely or never sends.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +11,13 @@
 
 namespace redlock::test {
 
-/// What the fake does about one command.
+/// The response to one command.
 struct Reaction {
-  std::string bytes;   ///< sent as they are; may be none
-  bool close = false;  ///< then closes the connection
+  std::string bytes;   ///< sent verbatim; may be empty
+  bool close = false;  ///< close the connection afterwards
 };
 
-/// Runs in a thread of its own until destroyed.
+/// Runs in its own thread until destroyed.
 class FakeRedis {
  public:
   using Command = std::vector<std::string>;
@@ -55,10 +54,10 @@ class FakeRedis {
   std::thread thread_;
 };
 
-/// Takes the first command off `buffer`; nullopt while it is not whole.
+/// Consumes the first command in `buffer`; nullopt if it is incomplete.
 std::optional<FakeRedis::Command> take_command(std::string& buffer);
 
-/// Replies in the bytes of the protocol.
+/// RESP encoders.
 namespace resp {
 std::string ok();
 std::string error(const std::string& text);

@@ -1,6 +1,5 @@
-// Runs part of a test in a forked child, for whatever changes or ends the process it runs in. The
-// child has no doctest: it notes what does not hold in memory it shares with the test, which works
-// whatever becomes of its descriptors and signals.
+// Runs test code that modifies or terminates its process in a forked child. The child cannot use
+// doctest, so it records failures in shared memory, which needs no descriptors or signals.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -23,36 +22,36 @@
 
 namespace redlock::test {
 
-/// A T in memory that a process shares with everything it forks. T is best made of atomics.
+/// A T in memory shared with forked children. T should consist of atomics.
 template <class T>
 class Shared {
  public:
-  Shared() : place_(map()), value_(new(place_) T()) {}
+  Shared() : memory_(map()), value_(new(memory_) T()) {}
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
-  ~Shared() { ::munmap(place_, sizeof(T)); }
+  ~Shared() { ::munmap(memory_, sizeof(T)); }
 
   T& operator*() const { return *value_; }
   T* operator->() const { return value_; }
 
  private:
   static void* map() {
-    void* const place =
+    void* const memory =
         ::mmap(nullptr, sizeof(T), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (place == MAP_FAILED) std::abort();
-    return place;
+    if (memory == MAP_FAILED) std::abort();
+    return memory;
   }
 
-  void* place_;
+  void* memory_;
   T* value_;
 };
 
-/// What the children of in_child() found wrong.
+/// Failed expectations, recorded by the children of in_child().
 struct Findings {
   char text[4096] = "";
   std::atomic<std::size_t> used{0};
 
-  /// From any process; async-signal-safe enough for a forked child.
+  /// May be called from any forked process.
   void add(const char* file, int line, const char* what) {
     char entry[512];
     const int length = std::snprintf(entry, sizeof entry, "%s:%d: %s\n", file, line, what);
@@ -65,7 +64,7 @@ struct Findings {
 
 inline Findings* current_findings = nullptr;
 
-/// Notes a condition that does not hold in a child of in_child() and goes on.
+/// Non-fatal assertion for use inside in_child().
 #define EXPECT_IN_CHILD(...)                                                    \
   do {                                                                          \
     if (!(__VA_ARGS__)) {                                                       \
@@ -73,7 +72,7 @@ inline Findings* current_findings = nullptr;
     }                                                                           \
   } while (false)
 
-/// Forks a process that runs `body` and exits with 0. It ends after a minute whatever happens.
+/// Forks a process that runs `body` and exits with 0. SIGALRM terminates it after one minute.
 template <class Body>
 pid_t fork_off(const Body& body) {
   const pid_t pid = ::fork();
@@ -87,18 +86,18 @@ pid_t fork_off(const Body& body) {
   ::_exit(0);
 }
 
-/// For a forked process that has nothing to do before `fact` is true.
+/// For forked processes: waits until `condition` is true, and exits with 99 on timeout.
 template <class Fact>
-void wait_or_exit(const Fact& fact) {
-  if (!wait_until(fact)) ::_exit(99);
+void wait_or_exit(const Fact& condition) {
+  if (!wait_until(condition)) ::_exit(99);
 }
 
-/// Runs `body` in a child, which adopts what its descendants leave behind. Returns what did not
-/// hold there and, unless it was `expected_end`, how it ended; empty when all is well.
+/// Runs `body` in a child that is a subreaper. Returns its failed expectations, followed by its
+/// exit status if that differs from `expected_status`. Empty on success.
 template <class Body>
-std::string findings_of(const Body& body, const std::string& expected_end = "exit 0") {
-  const Shared<Findings> findings;
-  current_findings = &*findings;
+std::string findings_of(const Body& body, const std::string& expected_status = "exit 0") {
+  const Shared<Findings> failures;
+  current_findings = &*failures;
   const pid_t pid = fork_off([&body] {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     body();
@@ -106,7 +105,7 @@ std::string findings_of(const Body& body, const std::string& expected_end = "exi
   if (pid < 0) return "fork failed";
   int status = 0;
   std::string end = "did not end";
-  // Longer than any wait in there, whose findings would be lost otherwise.
+  // Must exceed any timeout in the child, or its failures would be lost.
   if (wait_until([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 4 * kPatience)) {
     end = WIFEXITED(status) ? "exit " + std::to_string(WEXITSTATUS(status))
                             : "signal " + std::to_string(WTERMSIG(status)) +
@@ -116,14 +115,14 @@ std::string findings_of(const Body& body, const std::string& expected_end = "exi
     ::waitpid(pid, nullptr, 0);
   }
   current_findings = nullptr;
-  return findings->text + (end == expected_end ? "" : end);
+  return failures->text + (end == expected_status ? "" : end);
 }
 
-/// Fails the test with the findings_of() `body`, if there are any.
+/// Runs `body` in a child and fails the test if findings_of() reports anything.
 template <class Body>
-void in_child(const Body& body, const std::string& expected_end = "exit 0") {
-  const std::string findings = findings_of(body, expected_end);
-  CHECK_MESSAGE(findings.empty(), findings);
+void in_child(const Body& body, const std::string& expected_status = "exit 0") {
+  const std::string failures = findings_of(body, expected_status);
+  CHECK_MESSAGE(failures.empty(), failures);
 }
 
 }  // namespace redlock::test

@@ -15,9 +15,9 @@ FrozenDisk::FrozenDisk() {
       "touch mounted && exec sleep 120";
   namespace_ = std::make_unique<Run>(
       Launch({"unshare", "--mount", "sh", "-c", script}).cwd(dir_.path()).start());
-  const bool there =
+  const bool ready =
       wait_until([this] { return exists(dir_.file("mounted")) || namespace_->ended(); });
-  REQUIRE_MESSAGE((there && !namespace_->ended()), "no disk of our own: " << namespace_->err());
+  REQUIRE_MESSAGE((ready && !namespace_->ended()), "cannot mount the image: " << namespace_->err());
 }
 
 FrozenDisk::~FrozenDisk() {

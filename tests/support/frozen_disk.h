@@ -1,5 +1,5 @@
-// A file system that can be made to hold up whoever writes to it, as a disk or a network file
-// system does that has gone away: not even SIGKILL ends a process before the disk is back.
+// A file system that can be frozen to simulate an unresponsive disk or network file system. Writers
+// block in uninterruptible sleep, immune to SIGKILL, until it is thawed.
 #pragma once
 
 #include <memory>
@@ -11,19 +11,19 @@
 
 namespace redlock::test {
 
-/// Mounted in a namespace of its own, and gone with the object or the runner. Needs root, a loop
-/// device, mkfs.ext4 (e2fsprogs), mount, fsfreeze and nsenter (util-linux).
+/// Mounted in a private namespace that ends with this object or the test runner. Requires root, a
+/// loop device, mkfs.ext4 (e2fsprogs), mount, fsfreeze and nsenter (util-linux).
 class FrozenDisk {
  public:
   FrozenDisk();
   FrozenDisk(const FrozenDisk&) = delete;
   FrozenDisk& operator=(const FrozenDisk&) = delete;
-  /// Thaws it.
+  /// Thaws the file system.
   ~FrozenDisk();
 
-  /// A file on it, as those see it who run inside().
+  /// Path of a file on the disk, valid for programs run with inside().
   std::string file(const std::string& name) const { return mount_ + "/" + name; }
-  /// Words to put before a command line, to run it where the disk can be seen.
+  /// Command prefix that runs a program in the disk's mount namespace.
   std::vector<std::string> inside() const;
 
   void freeze();

@@ -1,4 +1,4 @@
-// A port that accepts no more: whoever connects to it waits. Headers only.
+// A loopback port on which connection attempts hang.
 #pragma once
 
 #include <arpa/inet.h>
@@ -13,7 +13,7 @@
 
 namespace redlock::test {
 
-/// A listening socket that nobody accepts from and whose queue is full: connecting hangs.
+/// A listening socket that never accepts and whose backlog is full.
 class FullListener {
  public:
   FullListener() : listener_(::socket(AF_INET, SOCK_STREAM, 0)) {

@@ -14,7 +14,7 @@
 namespace redlock::test {
 namespace {
 
-/// False when there is no more to come.
+/// Returns false on EOF or error.
 bool read_some(int fd, std::string& text) {
   char bytes[4096];
   const ssize_t got = ::recv(fd, bytes, sizeof bytes, 0);
@@ -24,17 +24,17 @@ bool read_some(int fd, std::string& text) {
 
 void write_all(int fd, const std::string& text) {
   for (std::size_t done = 0; done < text.size();) {
-    const ssize_t put = ::send(fd, text.data() + done, text.size() - done, MSG_NOSIGNAL);
-    if (put <= 0) return;  // seen by the next read
-    done += static_cast<std::size_t>(put);
+    const ssize_t sent = ::send(fd, text.data() + done, text.size() - done, MSG_NOSIGNAL);
+    if (sent <= 0) return;  // the next read detects the error
+    done += static_cast<std::size_t>(sent);
   }
 }
 
 std::string encoded(const Gateway::Command& command) {
-  std::vector<std::string> words;
-  words.reserve(command.size());
-  for (const std::string& word : command) words.push_back(resp::bulk(word));
-  return resp::array(words);
+  std::vector<std::string> args;
+  args.reserve(command.size());
+  for (const std::string& arg : command) args.push_back(resp::bulk(arg));
+  return resp::array(args);
 }
 
 }  // namespace
@@ -42,8 +42,8 @@ std::string encoded(const Gateway::Command& command) {
 struct Gateway::Link {
   UniqueFd client;
   UniqueFd server;
-  /// Of the client: the beginning of a command.
-  std::string heard = {};
+  /// Client input that has not been parsed yet.
+  std::string input = {};
 };
 
 Gateway::Gateway(std::uint16_t target, Rule rule)
@@ -94,11 +94,11 @@ void Gateway::serve() {
     for (std::size_t i = 0; i < links.size(); ++i) {
       Link& link = links[i];
       std::string replies;
-      bool lives = true;
-      if (polled[3 + 2 * i].revents != 0) lives = read_some(link.server.get(), replies);
+      bool connected = true;
+      if (polled[3 + 2 * i].revents != 0) connected = read_some(link.server.get(), replies);
       write_all(link.client.get(), replies);
-      if (lives && polled[2 + 2 * i].revents != 0) lives = pass_commands(link);
-      if (!lives) link.client.reset();
+      if (connected && polled[2 + 2 * i].revents != 0) connected = forward_commands(link);
+      if (!connected) link.client.reset();
     }
     std::erase_if(links, [](const Link& link) { return !link.client; });
     if (polled[1].revents != 0) accept_client(links);
@@ -112,13 +112,13 @@ void Gateway::accept_client(std::vector<Link>& links) const {
   if (server) links.push_back({.client = std::move(client), .server = std::move(server)});
 }
 
-/// False when the connection is to be closed.
-bool Gateway::pass_commands(Link& link) const {
-  if (!read_some(link.client.get(), link.heard)) return false;
-  while (const auto command = take_command(link.heard)) {
-    const std::optional<Command> instead = rule_(*command, !link.heard.empty());
-    if (!instead) return false;
-    write_all(link.server.get(), encoded(*instead));
+/// Returns false if the connection should be closed.
+bool Gateway::forward_commands(Link& link) const {
+  if (!read_some(link.client.get(), link.input)) return false;
+  while (const auto command = take_command(link.input)) {
+    const std::optional<Command> replacement = rule_(*command, !link.input.empty());
+    if (!replacement) return false;
+    write_all(link.server.get(), encoded(*replacement));
   }
   return true;
 }

@@ -1,5 +1,4 @@
-// What stands in front of a redis-server and does not pass on everything: a proxy, or the front end
-// of a service. Real replies come from the real server behind it.
+// A command filter in front of a real redis-server, to emulate proxies and managed services.
 #pragma once
 
 #include <cstdint>
@@ -14,13 +13,13 @@
 
 namespace redlock::test {
 
-/// Runs in a thread of its own until destroyed.
+/// Runs in its own thread until destroyed.
 class Gateway {
  public:
   using Command = FakeRedis::Command;
-  /// What is passed on instead of a client's command, refusal() among others; nullopt hangs up.
-  /// What was passed on before is carried out all the same. `more`: others came right behind it.
-  /// Called in the gateway's thread.
+  /// Maps a client's command to the one to forward, such as a refusal(). nullopt closes the
+  /// connection; commands already forwarded are still executed. `more` is true if pipelined input
+  /// follows. Called in the gateway's thread.
   using Rule = std::function<std::optional<Command>(const Command&, bool more)>;
 
   Gateway(std::uint16_t target, Rule rule);
@@ -33,8 +32,7 @@ class Gateway {
 
   /// A command to which a server replies with this error.
   static Command refusal(const std::string& error);
-  /// A Rule: Redis Enterprise's standard hashing policy, under which the last braces of a key
-  /// count.
+  /// A Rule for Redis Enterprise's standard hashing policy, which uses a key's last hash tag.
   static std::optional<Command> hash_last_braces(const Command& command, bool more);
 
  private:
@@ -42,7 +40,7 @@ class Gateway {
 
   void serve();
   void accept_client(std::vector<Link>& links) const;
-  bool pass_commands(Link& link) const;
+  bool forward_commands(Link& link) const;
 
   const std::uint16_t target_;
   const Rule rule_;

@@ -1,5 +1,5 @@
-// A file system that takes questions and answers none, as one on a server does that has gone:
-// whoever wants to open or run a file there hangs in the kernel, and not even SIGKILL ends it.
+// A FUSE file system that never replies, like a network mount whose server is down. A process that
+// opens or executes a file on it blocks in the kernel, immune to SIGKILL.
 #pragma once
 
 #include <atomic>
@@ -11,17 +11,17 @@
 
 namespace redlock::test {
 
-/// Seen by path only, never mounted where others are, and gone with the object or the runner. Needs
-/// root and /dev/fuse.
+/// A detached mount, reachable only through /proc, that ends with this object or the test runner.
+/// Requires root and /dev/fuse.
 class HungMount {
  public:
   HungMount();
   HungMount(const HungMount&) = delete;
   HungMount& operator=(const HungMount&) = delete;
-  /// Ends the waiting of all that hang, with an error.
+  /// Makes all blocked calls fail.
   ~HungMount();
 
-  /// A file on it.
+  /// Path of a file on the mount.
   std::string file(const std::string& name) const;
 
  private:
@@ -30,7 +30,7 @@ class HungMount {
   TempDir dir_;
   UniqueFd device_;
   UniqueFd root_;
-  std::atomic<bool> over_ = false;
+  std::atomic<bool> stop_ = false;
   std::thread server_;
 };
 

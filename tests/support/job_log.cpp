@@ -17,27 +17,27 @@
 namespace redlock::test {
 namespace {
 
-/// The first enter of each run, in order of time.
+/// The first "enter" record of each run, sorted by time.
 std::vector<Stamp> entries(const JobLog& log) {
   std::map<std::string, Stamp> first;
-  for (const Stamp& stamp : log) {
-    if (stamp.what != "enter") continue;
-    const auto [known, is_new] = first.try_emplace(stamp.run, stamp);
-    if (!is_new && stamp.at < known->second.at) known->second = stamp;
+  for (const Stamp& record : log) {
+    if (record.what != "enter") continue;
+    const auto [known, is_new] = first.try_emplace(record.run, record);
+    if (!is_new && record.at < known->second.at) known->second = record;
   }
   std::vector<Stamp> sorted;
-  for (const auto& [run, stamp] : first) sorted.push_back(stamp);
+  for (const auto& [run, record] : first) sorted.push_back(record);
   std::sort(sorted.begin(), sorted.end(),
             [](const Stamp& a, const Stamp& b) { return a.at < b.at; });
   return sorted;
 }
 
-/// The last sign of life of each run that left any.
-std::map<std::string, std::int64_t> last_signs(const JobLog& log) {
+/// The time of each run's last record.
+std::map<std::string, std::int64_t> last_activity_times(const JobLog& log) {
   std::map<std::string, std::int64_t> last;
-  for (const Stamp& stamp : log) {
-    const auto [known, is_new] = last.try_emplace(stamp.run, stamp.at);
-    if (!is_new) known->second = std::max(known->second, stamp.at);
+  for (const Stamp& record : log) {
+    const auto [known, is_new] = last.try_emplace(record.run, record.at);
+    if (!is_new) known->second = std::max(known->second, record.at);
   }
   return last;
 }
@@ -56,7 +56,7 @@ void append_stamp(const char* path, const char* what, const char* run) {
       static_cast<long long>(now.tv_sec) * 1'000'000'000 + now.tv_nsec, fence);
   const int fd = ::open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
   if (fd < 0) return;
-  // A lost stamp makes a run look shorter; the tests that need one wait until they see it.
+  // A lost record makes a run appear shorter; tests that depend on a record wait for it.
   if (::write(fd, line.data(), static_cast<std::size_t>(length)) < 0) ::_exit(74);
   ::close(fd);
 }
@@ -67,47 +67,47 @@ JobLog read_log(const std::string& path) {
   for (std::string line; std::getline(file, line);) {
     if (file.eof()) break;  // no newline: still being written
     std::istringstream fields(line);
-    Stamp stamp;
-    if (fields >> stamp.what >> stamp.run >> stamp.pid >> stamp.at >> stamp.fence) {
-      log.push_back(stamp);
+    Stamp record;
+    if (fields >> record.what >> record.run >> record.pid >> record.at >> record.fence) {
+      log.push_back(record);
     }
   }
   return log;
 }
 
 std::size_t count(const JobLog& log, const std::string& what, const std::string& run) {
-  return static_cast<std::size_t>(std::count_if(log.begin(), log.end(), [&](const Stamp& stamp) {
-    return stamp.what == what && (run.empty() || stamp.run == run);
+  return static_cast<std::size_t>(std::count_if(log.begin(), log.end(), [&](const Stamp& record) {
+    return record.what == what && (run.empty() || record.run == run);
   }));
 }
 
 std::vector<pid_t> pids_of(const JobLog& log, const std::string& run) {
   std::set<pid_t> pids;
-  for (const Stamp& stamp : log) {
-    if (stamp.run == run) pids.insert(stamp.pid);
+  for (const Stamp& record : log) {
+    if (record.run == run) pids.insert(record.pid);
   }
   return {pids.begin(), pids.end()};
 }
 
 std::int64_t entered(const JobLog& log, const std::string& run) {
   std::int64_t first = -1;
-  for (const Stamp& stamp : log) {
-    if (stamp.run != run || stamp.what != "enter") continue;
-    if (first < 0 || stamp.at < first) first = stamp.at;
+  for (const Stamp& record : log) {
+    if (record.run != run || record.what != "enter") continue;
+    if (first < 0 || record.at < first) first = record.at;
   }
   return first;
 }
 
 std::int64_t last_sign_of_life(const JobLog& log, const std::string& run) {
   std::int64_t last = -1;
-  for (const Stamp& stamp : log) {
-    if (stamp.run == run) last = std::max(last, stamp.at);
+  for (const Stamp& record : log) {
+    if (record.run == run) last = std::max(last, record.at);
   }
   return last;
 }
 
 std::string overlap(const JobLog& log) {
-  const std::map<std::string, std::int64_t> ends = last_signs(log);
+  const std::map<std::string, std::int64_t> ends = last_activity_times(log);
   // Sorted by start, an overlap exists exactly when a run starts before the latest end so far.
   std::int64_t latest_end = -1;
   std::string longest;
@@ -115,7 +115,7 @@ std::string overlap(const JobLog& log) {
     if (entry.at <= latest_end) {
       return "run " + entry.run + " entered " +
              std::to_string((latest_end - entry.at) / 1'000'000) +
-             " ms before the last sign of life of run " + longest;
+             " ms before the last activity of run " + longest;
     }
     latest_end = ends.at(entry.run);
     longest = entry.run;
@@ -124,15 +124,15 @@ std::string overlap(const JobLog& log) {
 }
 
 std::size_t most_at_once(const JobLog& log) {
-  const std::map<std::string, std::int64_t> ends = last_signs(log);
+  const std::map<std::string, std::int64_t> ends = last_activity_times(log);
   std::multiset<std::int64_t> alive;
-  std::size_t most = 0;
+  std::size_t peak = 0;
   for (const Stamp& entry : entries(log)) {
     alive.erase(alive.begin(), alive.lower_bound(entry.at));
     alive.insert(ends.at(entry.run));
-    most = std::max(most, alive.size());
+    peak = std::max(peak, alive.size());
   }
-  return most;
+  return peak;
 }
 
 std::string fence_disorder(const JobLog& log) {
@@ -140,7 +140,7 @@ std::string fence_disorder(const JobLog& log) {
   for (const Stamp& entry : entries(log)) {
     if (entry.fence <= before.fence) {
       return "run " + entry.run + " entered with " + std::to_string(entry.fence) + " after " +
-             (before.run.empty() ? "nobody" : "run " + before.run + " with ") +
+             (before.run.empty() ? "no previous run" : "run " + before.run + " with ") +
              (before.run.empty() ? "" : std::to_string(before.fence));
     }
     before = entry;

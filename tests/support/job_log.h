@@ -1,5 +1,5 @@
-// The log that jobs under a lock keep themselves: one line per sign of life, appended in one write.
-// The proof of exclusion is made from it alone, never from what redlock-run says.
+// The activity log that test jobs write: one line per event, appended atomically. Mutual exclusion
+// is verified from this log alone, independently of redlock-run's output.
 #pragma once
 
 #include <sys/types.h>
@@ -10,8 +10,8 @@
 
 namespace redlock::test {
 
-/// A process of run `run` was alive at `at` (CLOCK_BOOTTIME ns) and did `what`: enter, beat, leave,
-/// or term when it caught SIGTERM. An enter carries the REDLOCK_FENCE of its process, 0 for none.
+/// An event in a process of `run` at time `at` (CLOCK_BOOTTIME ns). `what` is enter, beat, leave or
+/// term (SIGTERM was caught). An enter record includes REDLOCK_FENCE, or 0 if that is unset.
 struct Stamp {
   std::string what;
   std::string run;
@@ -20,8 +20,8 @@ struct Stamp {
   std::int64_t fence = 0;
 };
 
-/// Appends a stamp of the calling process. The time is read before the write, so a stamp never
-/// claims life later than it was seen. Async-signal-safe after the first call.
+/// Appends a record for the calling process. The clock is read before the write, so the process was
+/// certainly alive at the recorded time. Async-signal-safe after the first call.
 void append_stamp(const char* path, const char* what, const char* run);
 
 using JobLog = std::vector<Stamp>;
@@ -29,24 +29,24 @@ using JobLog = std::vector<Stamp>;
 /// All complete lines, in file order. A missing file is an empty log.
 JobLog read_log(const std::string& path);
 
-/// Stamps of this kind, of all runs or of one.
+/// The number of `what` records of `run`, or of all runs if `run` is empty.
 std::size_t count(const JobLog& log, const std::string& what, const std::string& run = "");
-/// The pids that left a stamp in `run`, each once.
+/// The distinct pids in the records of `run`.
 std::vector<pid_t> pids_of(const JobLog& log, const std::string& run);
-/// First enter of `run`; -1 when it never entered.
+/// Time of the first "enter" record of `run`; -1 if there is none.
 std::int64_t entered(const JobLog& log, const std::string& run);
-/// Last stamp of any process of `run`; -1 when there is none.
+/// Time of the last record of any process of `run`; -1 if there is none.
 std::int64_t last_sign_of_life(const JobLog& log, const std::string& run);
 
-/// Says which two runs were alive at the same time; empty when there are none. A run lasts from
-/// its first enter to the last sign of life of any of its processes.
+/// Describes the first two runs that overlap; empty if none do. A run lasts from its first "enter"
+/// record to the last record of any of its processes.
 std::string overlap(const JobLog& log);
 
-/// How many runs were alive at the same time, at most.
+/// The maximum number of concurrent runs.
 std::size_t most_at_once(const JobLog& log);
 
-/// Says which run entered with a fencing number that is not larger than all before; empty when
-/// there is none. No number at all counts as 0.
+/// Describes the first run whose fencing token does not exceed all earlier ones; empty if there is
+/// none. A missing token counts as 0.
 std::string fence_disorder(const JobLog& log);
 
 }  // namespace redlock::test

@@ -22,17 +22,17 @@
 namespace redlock::test {
 namespace {
 
-/// Descriptors of the harness live above this, out of the way of those a test hands over.
+/// The harness keeps its descriptors at or above this number, clear of those that tests pass on.
 constexpr int kFirstOwnFd = 200;
 constexpr int kSetUpFailed = 99;
 
-UniqueFd raised(int fd) {
+UniqueFd move_to_high_fd(int fd) {
   UniqueFd low(fd);
   return UniqueFd(::fcntl(low.get(), F_DUPFD_CLOEXEC, kFirstOwnFd));
 }
 
 UniqueFd memory_file(const char* name) {
-  return raised(::memfd_create(name, MFD_CLOEXEC));
+  return move_to_high_fd(::memfd_create(name, MFD_CLOEXEC));
 }
 
 std::string content_of(int fd) {
@@ -61,7 +61,7 @@ std::vector<char*> pointers(std::vector<std::string>& strings) {
   return result;
 }
 
-milliseconds span(const timeval& t) {
+milliseconds to_milliseconds(const timeval& t) {
   return milliseconds(std::int64_t{t.tv_sec} * 1'000 + t.tv_usec / 1'000);
 }
 
@@ -96,7 +96,7 @@ struct Run::State {
     now.how = WIFSIGNALED(status) ? killed_by(WTERMSIG(status)) : exit_with(WEXITSTATUS(status));
     now.dumped_core = WIFSIGNALED(status) && WCOREDUMP(status);
     now.elapsed = watch.elapsed();
-    now.cpu = span(used.ru_utime) + span(used.ru_stime);
+    now.cpu = to_milliseconds(used.ru_utime) + to_milliseconds(used.ru_stime);
     now.out = content_of(out.get());
     now.err = content_of(err.get());
     ending = now;
@@ -108,7 +108,7 @@ struct Run::State {
     ::kill(pid, SIGKILL);
     for (const pid_t each : tree) ::kill(each, SIGKILL);
     (void)wait_until([this] { return reap(); });
-    // Orphans fall to the runner, which is a subreaper.
+    // Orphans are reparented to the test runner, which is a subreaper.
     for (const pid_t each : tree) ::waitpid(each, nullptr, WNOHANG);
   }
 };
@@ -128,14 +128,14 @@ const Ending& Run::wait(milliseconds limit) {
   if (!wait_until([this] { return state_->reap(); }, limit)) {
     const std::string so_far = err();
     state_->kill_tree();
-    FAIL("did not end within " << limit.count() << " ms; stderr: " << so_far);
+    FAIL("did not exit within " << limit.count() << " ms; stderr: " << so_far);
   }
   return *state_->ending;
 }
 
-void Run::reach(const std::function<bool()>& fact) {
+void Run::reach(const std::function<bool()>& condition) {
   bool reached = false;
-  (void)wait_until([&] { return (reached = fact()) || ended(); });
+  (void)wait_until([&] { return (reached = condition()) || ended(); });
   INFO("stderr: ", err());
   REQUIRE(reached);
 }
@@ -145,7 +145,7 @@ bool Run::ended() {
 }
 
 void Run::signal(int number) const {
-  REQUIRE_MESSAGE(!state_->ending, "signal for a process that has ended");
+  REQUIRE_MESSAGE(!state_->ending, "cannot signal a process that has exited");
   ::kill(state_->pid, number);
 }
 
@@ -158,31 +158,31 @@ std::string Run::err() const {
 
 pid_t Run::guard() const {
   pid_t found = -1;
-  const bool there = wait_until([this, &found] {
+  const bool ready = wait_until([this, &found] {
     for (const pid_t child : children_of(pid())) {
       const auto stat = process_stat(child);
       if (stat && stat->name == "redlock-guard") found = child;
     }
     return found > 0 || !is_running(pid());
   });
-  REQUIRE_MESSAGE((there && found > 0), "no guard; stderr: " << err());
+  REQUIRE_MESSAGE((ready && found > 0), "no guard; stderr: " << err());
   return found;
 }
 
 pid_t Run::command() const {
   const pid_t parent = guard();
   pid_t found = -1;
-  const bool there = wait_until([parent, &found] {
+  const bool ready = wait_until([parent, &found] {
     for (const pid_t child : children_of(parent)) {
-      // Between fork and exec a child is still a copy of the guard; one that has ended is nothing.
+      // Before exec, a child still has the guard's executable; a zombie has none.
       const std::string program = proc_link(child, "exe");
-      // Before the end of exec its arguments and environment are not there.
-      const bool begun = !program.empty() && !proc_file(child, "cmdline").empty();
-      if (begun && program != proc_link(parent, "exe")) found = child;
+      // Arguments and environment are not visible until exec has completed.
+      const bool exec_complete = !program.empty() && !proc_file(child, "cmdline").empty();
+      if (exec_complete && program != proc_link(parent, "exe")) found = child;
     }
     return found > 0 || !is_running(parent);
   });
-  REQUIRE_MESSAGE((there && found > 0), "no COMMAND; stderr: " << err());
+  REQUIRE_MESSAGE((ready && found > 0), "no COMMAND; stderr: " << err());
   return found;
 }
 
@@ -238,8 +238,8 @@ Launch& Launch::on_terminal(const std::string& path) {
   terminal_ = path;
   return *this;
 }
-Launch& Launch::under(const std::vector<std::string>& words) {
-  argv_.insert(argv_.begin(), words.begin(), words.end());
+Launch& Launch::under(const std::vector<std::string>& prefix) {
+  argv_.insert(argv_.begin(), prefix.begin(), prefix.end());
   return *this;
 }
 Launch& Launch::args(const std::vector<std::string>& more) {
@@ -248,7 +248,7 @@ Launch& Launch::args(const std::vector<std::string>& more) {
 }
 
 void Launch::set_up_descriptors(int out, int err) const {
-  const UniqueFd null = raised(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  const UniqueFd null = move_to_high_fd(::open("/dev/null", O_RDWR | O_CLOEXEC));
   UniqueFd text;
   if (stdin_text_) {
     text = memory_file("stdin");
@@ -265,14 +265,14 @@ void Launch::set_up_descriptors(int out, int err) const {
     if (::ioctl(terminal.get(), TIOCSCTTY, 0) != 0) ::_exit(kSetUpFailed);
     for (const int number : {0, 1, 2}) ::dup2(terminal.get(), number);
   }
-  // The sources may sit where another one is to go, so all are lifted out of the way first.
-  std::map<int, int> lifted;
+  // A source may have the number of another target, so move all sources out of that range first.
+  std::map<int, int> moved;
   for (const auto& [number, fd] : descriptors_) {
-    lifted[number] = ::fcntl(fd, F_DUPFD_CLOEXEC, kFirstOwnFd);
+    moved[number] = ::fcntl(fd, F_DUPFD_CLOEXEC, kFirstOwnFd);
   }
   ::close_range(3, kFirstOwnFd - 1, 0);
   ::close_range(kFirstOwnFd, ~0U, CLOSE_RANGE_CLOEXEC);
-  for (const auto& [number, fd] : lifted) ::dup2(fd, number);
+  for (const auto& [number, fd] : moved) ::dup2(fd, number);
   for (const int number : closed_) ::close(number);
 }
 
@@ -285,11 +285,11 @@ void Launch::set_up_signals() const {
   ::sigprocmask(SIG_SETMASK, &mask, nullptr);
 }
 
-void Launch::become(int out, int err, pid_t parent) const {
+void Launch::exec_child(int out, int err, pid_t parent) const {
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != parent) ::_exit(kSetUpFailed);
   ::setsid();
-  // Before a terminal can send any: our handlers are the test framework's.
+  // Reset doctest's handlers before the terminal can send a signal.
   set_up_signals();
   set_up_descriptors(out, err);
   ::umask(umask_);
@@ -313,8 +313,8 @@ void Launch::become(int out, int err, pid_t parent) const {
   std::vector<char*> environment_pointers = pointers(environment);
   std::vector<char*> argv_pointers = pointers(argv);
   ::execvpe(argv_pointers[0], argv_pointers.data(), environment_pointers.data());
-  const std::string complaint = "launch: " + argv_[0] + ": " + std::strerror(errno) + "\n";
-  if (::write(err, complaint.data(), complaint.size()) < 0) ::_exit(kSetUpFailed);
+  const std::string message = "launch: " + argv_[0] + ": " + std::strerror(errno) + "\n";
+  if (::write(err, message.data(), message.size()) < 0) ::_exit(kSetUpFailed);
   ::_exit(kSetUpFailed);
 }
 
@@ -325,7 +325,7 @@ Run Launch::start() const {
   const pid_t parent = ::getpid();
   const pid_t child = ::fork();
   REQUIRE(child >= 0);
-  if (child == 0) become(state->out.get(), state->err.get(), parent);
+  if (child == 0) exec_child(state->out.get(), state->err.get(), parent);
   state->pid = child;
   return Run(std::move(state));
 }
@@ -333,8 +333,8 @@ Run Launch::start() const {
 Pipe::Pipe() {
   std::array<int, 2> ends{};
   REQUIRE(::pipe2(ends.data(), O_CLOEXEC) == 0);
-  reader = raised(ends[0]);
-  writer = raised(ends[1]);
+  reader = move_to_high_fd(ends[0]);
+  writer = move_to_high_fd(ends[1]);
 }
 
 std::string drain(int fd) {

@@ -1,5 +1,5 @@
-// One execution of a program under exact starting conditions, and what became of it. Never leaves
-// a process behind: whatever still runs when a Run goes out of scope is killed with its whole tree.
+// Runs a program in a controlled environment and captures the result. Destroying a Run that is
+// still running kills its whole process tree.
 #pragma once
 
 #include <signal.h>
@@ -19,7 +19,7 @@
 
 namespace redlock::test {
 
-/// How a process ended, in the words that exit_with() and killed_by() give.
+/// The result of a process. Compare `how` with exit_with() or killed_by().
 struct Ending {
   std::string how;
   bool dumped_core = false;
@@ -40,15 +40,14 @@ class Run {
   ~Run();
 
   pid_t pid() const;
-  /// Waits for the end and fails the test when it does not come within `limit`.
+  /// Waits for the process to exit; fails the test after `limit`.
   const Ending& wait(milliseconds limit = kPatience);
-  /// Waits until `fact` is true; fails the test, with what is on stderr, when the program ends
-  /// before.
-  void reach(const std::function<bool()>& fact);
+  /// Waits until `condition` is true. Fails the test and shows stderr on timeout or early exit.
+  void reach(const std::function<bool()>& condition);
   /// True once the process has ended; never blocks.
   bool ended();
   void signal(int number) const;
-  /// What it has written so far, as far as Launch did not send it elsewhere.
+  /// The output captured so far; empty if Launch redirected it.
   std::string out() const;
   std::string err() const;
   /// The guard process of a redlock-run, and COMMAND under it; fails the test if there is none.
@@ -63,9 +62,9 @@ class Run {
   std::unique_ptr<State> state_;
 };
 
-/// Collects the starting conditions. By default: own session without a terminal, nearly empty
-/// environment, stdin from /dev/null, stdout and stderr captured, no other descriptor, all signals
-/// default and unblocked, no core files, umask 022, the runner's directory.
+/// Builder for a Run. Defaults: a new session without a terminal, a minimal environment, stdin from
+/// /dev/null, stdout and stderr captured, no other descriptors, all signals default and unblocked,
+/// no core files, umask 022, and the test runner's working directory.
 class Launch {
  public:
   explicit Launch(std::vector<std::string> argv) : argv_(std::move(argv)) {}
@@ -73,7 +72,7 @@ class Launch {
   Launch& env(const std::string& name, const std::string& value);
   Launch& without_env(const std::string& name);
   Launch& stdin_text(const std::string& text);
-  /// Gives the program a copy of `fd` under `number`; the caller keeps its own.
+  /// Duplicates `fd` as `number` in the child; the caller still owns `fd`.
   Launch& descriptor(int number, int fd);
   Launch& closed(int number);
   Launch& cwd(const std::string& path);
@@ -83,18 +82,18 @@ class Launch {
   Launch& ignoring(int signal);
   Launch& blocking(int signal);
   Launch& blocking_all();
-  /// Runs in a session of its own on this terminal, in the foreground.
+  /// Runs in the foreground, with `path` as the controlling terminal.
   Launch& on_terminal(const std::string& path);
-  /// Puts words before the command line, such as nsenter's.
-  Launch& under(const std::vector<std::string>& words);
-  /// Adds arguments at the end.
+  /// Prepends a wrapper command, such as nsenter.
+  Launch& under(const std::vector<std::string>& prefix);
+  /// Appends arguments.
   Launch& args(const std::vector<std::string>& more);
 
   Run start() const;
   Ending run(milliseconds limit = kPatience) const { return start().wait(limit); }
 
  private:
-  [[noreturn]] void become(int out, int err, pid_t parent) const;
+  [[noreturn]] void exec_child(int out, int err, pid_t parent) const;
   void set_up_descriptors(int out, int err) const;
   void set_up_signals() const;
 
@@ -113,19 +112,19 @@ class Launch {
   std::vector<int> blocked_;
 };
 
-/// A pipe whose ends no started program inherits by accident.
+/// A close-on-exec pipe.
 struct Pipe {
   Pipe();
   UniqueFd reader;
   UniqueFd writer;
 };
 
-/// Everything that can be read from `fd` until the end of file.
+/// Reads `fd` until EOF.
 std::string drain(int fd);
 
 }  // namespace redlock::test
 
-/// Checks how a process ended and shows its stderr when that was not it.
+/// Checks a process's exit status or signal, and shows its stderr on a mismatch.
 #define CHECK_ENDING(ending, expected)               \
   do {                                               \
     const ::redlock::test::Ending rr_got = (ending); \

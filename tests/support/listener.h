@@ -1,5 +1,4 @@
-// A listener of doctest that does nothing: what a test executable has to do between test cases
-// overrides just that.
+// A no-op doctest listener; subclasses override only the events that they need.
 #pragma once
 
 #include <doctest/doctest.h>

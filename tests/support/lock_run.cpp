@@ -13,9 +13,9 @@
 namespace redlock::test {
 namespace {
 
-std::string from_environment(const char* name, const char* otherwise) {
+std::string from_environment(const char* name, const char* fallback) {
   const char* value = std::getenv(name);
-  return value != nullptr ? value : otherwise;
+  return value != nullptr ? value : fallback;
 }
 
 std::vector<std::string> joined(std::vector<std::string> first,

@@ -12,15 +12,13 @@ struct LoopbackListener {
   std::uint16_t port = 0;
 };
 
-/// On a free port. `flags` are those of socket(2), such as SOCK_NONBLOCK.
+/// Listens on a free port. `flags` are socket(2) type flags, such as SOCK_NONBLOCK.
 LoopbackListener listen_on_loopback(int flags = 0);
 
-/// A connection to `port`, or one under way if it does not block; without a descriptor if nobody
-/// listens there.
+/// Returns an empty descriptor on failure. A non-blocking connection may still be in progress.
 UniqueFd connect_to_loopback(std::uint16_t port, int flags = 0);
 
-/// Else a second small message waits for the acknowledgement of the first. connect_to_loopback()
-/// has done it.
+/// Sets TCP_NODELAY, so that small writes are not delayed. connect_to_loopback() already does this.
 void send_at_once(int fd);
 
 }  // namespace redlock::test

@@ -14,8 +14,8 @@
 namespace redlock::test {
 namespace {
 
-constexpr long kRestNs = 10'000'000;
-/// Some work, which takes longer when others have the CPU; a fivehundredth of one.
+constexpr long kSleepNs = 10'000'000;
+/// CPU time used per sample (0.2% of a CPU). Under contention it takes more wall time.
 constexpr long kWorkNs = 20'000;
 
 std::atomic<long> waited_ns{0};
@@ -28,13 +28,12 @@ long read_clock(clockid_t clock) {
 
 enum class Byte : int { gate, machine };
 
-/// Locks a byte of a file beside the executable. The lock is the process's: nothing that it forks
-/// or starts has a part in it.
-void lock(Byte byte, short how) {
+/// Locks one byte of a file next to the executable. Children do not inherit POSIX record locks.
+void lock(Byte byte, short type) {
   static const int file = ::open((executable_directory() + "/machine.lock").c_str(),
                                  O_RDWR | O_CREAT | O_CLOEXEC, 0666);
   struct flock lock{};
-  lock.l_type = how;
+  lock.l_type = type;
   lock.l_whence = SEEK_SET;
   lock.l_start = static_cast<off_t>(byte);
   lock.l_len = 1;
@@ -58,37 +57,37 @@ std::string executable_directory() {
   return std::filesystem::read_symlink("/proc/self/exe").parent_path();
 }
 
-CpuWatch::CpuWatch() : began_ns_(read_clock(CLOCK_MONOTONIC)) {
-  // Signals are for the thread that runs the tests.
+CpuWatch::CpuWatch() : sample_start_ns_(read_clock(CLOCK_MONOTONIC)) {
+  // Signals must be delivered to the thread that runs the tests.
   sigset_t all;
   sigset_t before;
   ::sigfillset(&all);
   ::pthread_sigmask(SIG_SETMASK, &all, &before);
-  thread_ = std::thread([this] { watch(); });
+  thread_ = std::thread([this] { sample_loop(); });
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
 CpuWatch::~CpuWatch() {
-  over_ = true;
+  stop_ = true;
   thread_.join();
 }
 
 std::chrono::milliseconds CpuWatch::longest_wait() {
-  // The thread itself may not have got a CPU yet.
-  const long current = read_clock(CLOCK_MONOTONIC) - began_ns_ - kRestNs;
-  return std::chrono::milliseconds(std::max(longest_ns_.exchange(0), current) / 1'000'000);
+  // Include the current sample: the thread may still be waiting for a CPU.
+  const long current = read_clock(CLOCK_MONOTONIC) - sample_start_ns_ - kSleepNs;
+  return std::chrono::milliseconds(std::max(max_delay_ns_.exchange(0), current) / 1'000'000);
 }
 
-void CpuWatch::watch() {
-  while (!over_) {
-    const timespec rest{0, kRestNs};
-    ::nanosleep(&rest, nullptr);
+void CpuWatch::sample_loop() {
+  while (!stop_) {
+    const timespec interval{0, kSleepNs};
+    ::nanosleep(&interval, nullptr);
     const long worked = read_clock(CLOCK_THREAD_CPUTIME_ID);
     while (read_clock(CLOCK_THREAD_CPUTIME_ID) - worked < kWorkNs) continue;
-    // A round begins where the last one ended, so that no moment is left out.
+    // Samples are contiguous, so that no delay is missed.
     const long now = read_clock(CLOCK_MONOTONIC);
-    longest_ns_ = std::max(longest_ns_.load(), now - began_ns_ - kRestNs - kWorkNs);
-    began_ns_ = now;
+    max_delay_ns_ = std::max(max_delay_ns_.load(), now - sample_start_ns_ - kSleepNs - kWorkNs);
+    sample_start_ns_ = now;
   }
 }
 
@@ -100,7 +99,7 @@ void share_machine() {
 
 WholeMachine::WholeMachine() {
   lock(Byte::machine, F_UNLCK);
-  // Whoever comes now waits behind us.
+  // Holding the gate blocks new readers, which could otherwise starve this writer.
   lock(Byte::gate, F_WRLCK);
   lock(Byte::machine, F_WRLCK);
   lock(Byte::gate, F_UNLCK);

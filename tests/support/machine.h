@@ -1,4 +1,4 @@
-// The machine that the tests run on: how long it lets them wait, and having all of it.
+// Measures scheduling delays, and lets a test executable run without other tests in parallel.
 #pragma once
 
 #include <sys/types.h>
@@ -10,8 +10,7 @@
 
 namespace redlock::test {
 
-/// Measures all the time, in a thread of its own, how long somebody who wants a CPU has to wait for
-/// it. Tests take for granted that this is next to nothing.
+/// Samples the scheduling delay in a background thread. Tests assume that it is negligible.
 class CpuWatch {
  public:
   CpuWatch();
@@ -19,34 +18,32 @@ class CpuWatch {
   CpuWatch& operator=(const CpuWatch&) = delete;
   ~CpuWatch();
 
-  /// The longest wait since the last call.
+  /// The maximum delay since the previous call.
   std::chrono::milliseconds longest_wait();
 
  private:
-  void watch();
+  void sample_loop();
 
-  std::atomic<bool> over_{false};
-  std::atomic<long> longest_ns_{0};
-  /// When the present round of the thread began.
-  std::atomic<long> began_ns_;
+  std::atomic<bool> stop_{false};
+  std::atomic<long> max_delay_ns_{0};
+  /// Start of the current sample.
+  std::atomic<long> sample_start_ns_;
   std::thread thread_;
 };
 
-/// To be told of each process that a test has started, before it is reaped. On a busy machine the
-/// kernel shares the CPUs among sessions, and what has a session of its own may wait while the
-/// watch does not.
+/// Records the scheduling delay of a child; call before reaping it. The kernel divides CPU time
+/// among sessions, so a child in its own session can be starved without CpuWatch detecting it.
 void note_wait_of(pid_t pid);
-/// What those processes have waited for a CPU since the last call, all of them together.
+/// The sum of the delays recorded since the previous call.
 std::chrono::milliseconds waits_of_started();
 
-/// Where the running test executable is. What tests of one build share lies there.
+/// Directory of the test executable, which also holds the files shared by the tests of one build.
 std::string executable_directory();
 
-/// Gives the calling test executable a share in the machine, beside others of the same build. Waits
-/// while one of them has all of it.
+/// Acquires this build's machine lock in shared mode. Blocks while it is held exclusively.
 void share_machine();
 
-/// As long as it lives no other test of this build runs. The constructor waits for those that do.
+/// Holds the machine lock exclusively. The constructor waits for this build's other running tests.
 class WholeMachine {
  public:
   WholeMachine();

@@ -1,4 +1,4 @@
-// The unit that nearly all spans in tests are given in.
+// Shorthand for durations in milliseconds.
 #pragma once
 
 #include <cstdint>

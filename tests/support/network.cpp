@@ -12,22 +12,22 @@ bool is_root() {
   return ::geteuid() == 0;
 }
 
-/// Runs a program of the system; fails the test if it fails.
-void run_tool(const std::vector<std::string>& under, const std::vector<std::string>& words,
+/// Runs a system utility; fails the test on error.
+void run_tool(const std::vector<std::string>& under, const std::vector<std::string>& args,
               const std::string& input = "") {
-  const Ending ending = Launch(words).under(under).stdin_text(input).run();
+  const Ending ending = Launch(args).under(under).stdin_text(input).run();
   REQUIRE_MESSAGE(ending.how == exit_with(0),
-                  words.front() << ": " << ending.how << ": " << ending.err
-                                << "; tests of partitions need ip (iproute2), iptables, nsenter "
-                                   "and unshare, and to run as root or with user namespaces");
+                  args.front() << ": " << ending.how << ": " << ending.err
+                               << "; partition tests require ip (iproute2), iptables, nsenter "
+                                  "and unshare, and either root or user namespaces");
 }
 
-std::string wire(std::size_t host) {
+std::string veth_name(std::size_t host) {
   return "host" + std::to_string(host);
 }
 
-/// 10.77.1.END and up: the net between the servers and one host.
-std::string address_on_wire(std::size_t host, int end) {
+/// 10.77.(host + 1).end: an address on the subnet between the servers and one host.
+std::string veth_address(std::size_t host, int end) {
   return "10.77." + std::to_string(host + 1) + "." + std::to_string(end);
 }
 
@@ -37,9 +37,9 @@ std::string Network::address(std::size_t server) {
   return "10.77.0.1" + std::to_string(server + 1);
 }
 
-/// A namespace lives as long as the process in it. A namespace of users, in which we are root,
-/// comes with the first if we are not.
-Run Network::start_machine(const std::vector<std::string>& under) const {
+/// Starts a process that keeps a new network namespace alive. Without root, the first call also
+/// creates a user namespace.
+Run Network::start_namespace(const std::vector<std::string>& under) const {
   const bool as_root = is_root() || !under.empty();
   Run machine =
       Launch({"unshare", as_root ? "-n" : "-rn", "sleep", "infinity"}).under(under).start();
@@ -53,30 +53,30 @@ Run Network::start_machine(const std::vector<std::string>& under) const {
 }
 
 std::vector<std::string> Network::inside(const Run& machine) {
-  std::vector<std::string> words{"nsenter", "-t", std::to_string(machine.pid()), "-n"};
-  if (!is_root()) words.insert(words.end(), {"-U", "--preserve-credentials"});
-  return words;
+  std::vector<std::string> args{"nsenter", "-t", std::to_string(machine.pid()), "-n"};
+  if (!is_root()) args.insert(args.end(), {"-U", "--preserve-credentials"});
+  return args;
 }
 
 Network::Network() {
-  machines_.push_back(std::make_unique<Run>(start_machine({})));
+  namespaces_.push_back(std::make_unique<Run>(start_namespace({})));
   const std::vector<std::string> servers = among_servers();
   std::string batch = "link set lo up\n";
   for (std::size_t i = 0; i < kServers; ++i) batch += "addr add " + address(i) + "/32 dev lo\n";
   for (std::size_t host = 0; host < kHosts; ++host) {
-    machines_.push_back(
-        std::make_unique<Run>(start_machine(is_root() ? std::vector<std::string>{} : servers)));
-    batch += "link add " + wire(host) + " type veth peer name wire netns " +
-             std::to_string(machines_.back()->pid()) + "\n";
-    batch += "addr add " + address_on_wire(host, 1) + "/24 dev " + wire(host) + "\n";
-    batch += "link set " + wire(host) + " up\n";
+    namespaces_.push_back(
+        std::make_unique<Run>(start_namespace(is_root() ? std::vector<std::string>{} : servers)));
+    batch += "link add " + veth_name(host) + " type veth peer name wire netns " +
+             std::to_string(namespaces_.back()->pid()) + "\n";
+    batch += "addr add " + veth_address(host, 1) + "/24 dev " + veth_name(host) + "\n";
+    batch += "link set " + veth_name(host) + " up\n";
   }
   run_tool(servers, {"ip", "-batch", "-"}, batch);
   for (std::size_t host = 0; host < kHosts; ++host) {
     run_tool(on_host(host), {"ip", "-batch", "-"},
-             "link set lo up\naddr add " + address_on_wire(host, 2) +
+             "link set lo up\naddr add " + veth_address(host, 2) +
                  "/24 dev wire\nlink set wire up\nroute add 10.77.0.0/24 via " +
-                 address_on_wire(host, 1) + "\n");
+                 veth_address(host, 1) + "\n");
   }
   heal();
 }
@@ -84,20 +84,20 @@ Network::Network() {
 Network::~Network() = default;
 
 std::vector<std::string> Network::among_servers() const {
-  return inside(*machines_.at(0));
+  return inside(*namespaces_.at(0));
 }
 std::vector<std::string> Network::on_host(std::size_t host) const {
-  return inside(*machines_.at(1 + host));
+  return inside(*namespaces_.at(1 + host));
 }
 
-void Network::cut(std::size_t host, std::size_t server, Cut how) {
+void Network::cut(std::size_t host, std::size_t server, Cut direction) {
   const auto drop = [&](const std::string& chain, const std::string& interface,
                         const std::string& side) {
-    run_tool(among_servers(), {"iptables", "-w", "-A", chain, interface, wire(host), side,
+    run_tool(among_servers(), {"iptables", "-w", "-A", chain, interface, veth_name(host), side,
                                address(server), "-j", "DROP"});
   };
   drop("OUTPUT", "-o", "-s");
-  if (how == Cut::both_ways) drop("INPUT", "-i", "-d");
+  if (direction == Cut::both_ways) drop("INPUT", "-i", "-d");
 }
 
 void Network::heal() {

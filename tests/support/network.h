@@ -1,5 +1,5 @@
-// Three machines made of network namespaces: two hosts and a place for servers, joined by wires
-// that a test can cut. Gone with the object, and with the runner, however that ends.
+// Three network namespaces (two client hosts, and one for the servers) with links that a test can
+// partition. They end with the object or the test runner, even if it crashes.
 #pragma once
 
 #include <cstddef>
@@ -11,14 +11,14 @@
 
 namespace redlock::test {
 
-/// Needs ip (iproute2), iptables, nsenter and unshare (util-linux), and root or unprivileged user
-/// namespaces; without them the constructor fails the test and says what is missing.
+/// Requires ip (iproute2), iptables, nsenter and unshare (util-linux), and root or unprivileged
+/// user namespaces. Otherwise the constructor fails the test and reports what is missing.
 class Network {
  public:
   static constexpr std::size_t kHosts = 2;
   static constexpr std::size_t kServers = 5;
 
-  /// Packets that a cut swallows without a word.
+  /// Which packets a partition silently drops.
   enum class Cut { both_ways, replies };
 
   Network();
@@ -28,20 +28,20 @@ class Network {
 
   /// The address of a server, the same from every host.
   static std::string address(std::size_t server);
-  /// Words to put before a command line, to run it where the servers are, or on a host.
+  /// Command prefixes that run a program in the servers' namespace or on a host.
   std::vector<std::string> among_servers() const;
   std::vector<std::string> on_host(std::size_t host) const;
 
-  /// Cuts one host off one server, for what is under way as for what is new.
-  void cut(std::size_t host, std::size_t server, Cut how = Cut::both_ways);
-  /// Undoes all cuts.
+  /// Partitions one host from one server. Affects existing and new connections.
+  void cut(std::size_t host, std::size_t server, Cut direction = Cut::both_ways);
+  /// Removes all partitions.
   void heal();
 
  private:
-  Run start_machine(const std::vector<std::string>& under) const;
+  Run start_namespace(const std::vector<std::string>& under) const;
   static std::vector<std::string> inside(const Run& machine);
 
-  std::vector<std::unique_ptr<Run>> machines_;  ///< of the servers, then the hosts'
+  std::vector<std::unique_ptr<Run>> namespaces_;  ///< the servers' namespace first, then the hosts
 };
 
 }  // namespace redlock::test

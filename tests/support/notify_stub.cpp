@@ -32,31 +32,32 @@ const std::vector<Notice>& NotifyStub::notices() {
   for (;;) {
     std::array<char, 4096> text{};
     alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(ucred))> control{};
-    iovec piece{text.data(), text.size()};
+    iovec buffer{text.data(), text.size()};
     msghdr message{};
-    message.msg_iov = &piece;
+    message.msg_iov = &buffer;
     message.msg_iovlen = 1;
     message.msg_control = control.data();
     message.msg_controllen = control.size();
     const ssize_t got = ::recvmsg(socket_.get(), &message, MSG_DONTWAIT);
-    if (got < 0) return notices_;
-    Notice notice;
-    notice.text.assign(text.data(), static_cast<std::size_t>(got));
-    notice.at = boottime_ns();
+    if (got < 0) return notifications_;
+    Notice notification;
+    notification.text.assign(text.data(), static_cast<std::size_t>(got));
+    notification.at = boottime_ns();
     if (const cmsghdr* const head = CMSG_FIRSTHDR(&message)) {
       ucred sender{};
       std::memcpy(&sender, CMSG_DATA(head), sizeof sender);
-      notice.sender = sender.pid;
+      notification.sender = sender.pid;
     }
-    notices_.push_back(notice);
+    notifications_.push_back(notification);
   }
 }
 
 std::size_t NotifyStub::count(const std::string& part) {
   const auto& all = notices();
-  return static_cast<std::size_t>(std::count_if(
-      all.begin(), all.end(),
-      [&part](const Notice& notice) { return notice.text.find(part) != std::string::npos; }));
+  return static_cast<std::size_t>(
+      std::count_if(all.begin(), all.end(), [&part](const Notice& notification) {
+        return notification.text.find(part) != std::string::npos;
+      }));
 }
 
 bool NotifyStub::hears(const std::string& part) {

@@ -12,7 +12,7 @@
 
 namespace redlock::test {
 
-/// One datagram, the process that sent it by the kernel's word, and when it was read.
+/// One datagram, its sender according to SCM_CREDENTIALS, and the time at which it was read.
 struct Notice {
   pid_t sender = 0;
   std::string text;
@@ -27,20 +27,19 @@ class NotifyStub {
 
   /// The value for NOTIFY_SOCKET.
   const std::string& address() const { return address_; }
-  /// All that has come until now.
+  /// All notifications received so far.
   const std::vector<Notice>& notices();
-  /// How many of them contain `part`.
+  /// The number of notifications that contain `part`.
   std::size_t count(const std::string& part);
-  /// Waits until there is one.
+  /// Waits for a notification that contains `part`; false on timeout.
   bool hears(const std::string& part);
-  /// Nobody listens any more.
   void close() { socket_.reset(); }
 
  private:
   TempDir dir_;
   std::string address_;
   UniqueFd socket_;
-  std::vector<Notice> notices_;
+  std::vector<Notice> notifications_;
 };
 
 }  // namespace redlock::test

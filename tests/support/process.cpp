@@ -23,8 +23,8 @@ std::string proc_path(pid_t pid, const std::string& name) {
 
 std::vector<ProcessStat> all_processes() {
   std::vector<ProcessStat> all;
-  std::error_code vanished;
-  for (const auto& entry : std::filesystem::directory_iterator("/proc", vanished)) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", ignored)) {
     const std::string name = entry.path().filename().string();
     if (name.find_first_not_of("0123456789") != std::string::npos) continue;
     if (auto stat = process_stat(std::atoi(name.c_str()))) all.push_back(*stat);
@@ -41,7 +41,7 @@ bool is_dead_state(char state) {
 std::optional<ProcessStat> process_stat(pid_t pid) {
   const std::string line = read_file(proc_path(pid, "stat"));
   const std::size_t open = line.find('(');
-  const std::size_t close = line.rfind(')');  // the name itself may hold parentheses
+  const std::size_t close = line.rfind(')');  // the name may contain parentheses
   if (open == std::string::npos || close == std::string::npos) return std::nullopt;
   ProcessStat stat;
   stat.pid = pid;
@@ -69,7 +69,7 @@ std::vector<pid_t> descendants_of(pid_t pid) {
   std::vector<pid_t> found{pid};
   for (std::size_t next = 0; next < found.size(); ++next) {
     for (const ProcessStat& stat : all) {
-      // A dead parent may still hold living children for a moment, so zombies are walked through.
+      // Traverse zombies too: they may briefly still have running children.
       if (stat.parent == found[next]) found.push_back(stat.pid);
     }
   }
@@ -90,8 +90,8 @@ std::string proc_link(pid_t pid, const std::string& name) {
 
 std::map<int, std::string> descriptors(pid_t pid) {
   std::map<int, std::string> open;
-  std::error_code vanished;
-  for (const auto& entry : std::filesystem::directory_iterator(proc_path(pid, "fd"), vanished)) {
+  std::error_code ignored;
+  for (const auto& entry : std::filesystem::directory_iterator(proc_path(pid, "fd"), ignored)) {
     const std::string number = entry.path().filename().string();
     open[std::atoi(number.c_str())] = proc_link(pid, "fd/" + number);
   }
@@ -115,18 +115,18 @@ long status_number(pid_t pid, const std::string& key) {
   return -1;
 }
 
-void kill_orphans(const std::vector<pid_t>& spared) {
-  const auto sweep = [&spared] {
-    std::vector<pid_t> doomed;
+void kill_orphans(const std::vector<pid_t>& excluded) {
+  const auto sweep = [&excluded] {
+    std::vector<pid_t> targets;
     for (const pid_t child : children_of(::getpid())) {
-      if (std::find(spared.begin(), spared.end(), child) != spared.end()) continue;
-      doomed.push_back(child);
-      const std::vector<pid_t> below = descendants_of(child);
-      doomed.insert(doomed.end(), below.begin(), below.end());
+      if (std::find(excluded.begin(), excluded.end(), child) != excluded.end()) continue;
+      targets.push_back(child);
+      const std::vector<pid_t> descendants = descendants_of(child);
+      targets.insert(targets.end(), descendants.begin(), descendants.end());
     }
-    for (const pid_t pid : doomed) ::kill(pid, SIGKILL);
-    for (const pid_t pid : doomed) ::waitpid(pid, nullptr, WNOHANG);
-    return doomed.empty();
+    for (const pid_t pid : targets) ::kill(pid, SIGKILL);
+    for (const pid_t pid : targets) ::waitpid(pid, nullptr, WNOHANG);
+    return targets.empty();
   };
   (void)wait_until(sweep, milliseconds(5'000));
 }

@@ -1,4 +1,4 @@
-// What /proc says about processes. A zombie is dead here: kill(pid, 0) would call it alive.
+// Process information from /proc. Unlike kill(pid, 0), these functions treat zombies as dead.
 #pragma once
 
 #include <sys/types.h>
@@ -19,28 +19,27 @@ struct ProcessStat {
   pid_t session = 0;
 };
 
-/// Nothing when there is no such process, not even a zombie.
+/// Works for zombies too; nullopt if the process does not exist.
 std::optional<ProcessStat> process_stat(pid_t pid);
-/// True unless it is gone, a zombie or being buried.
+/// True if the process exists and is neither a zombie nor being reaped.
 bool is_running(pid_t pid);
-/// Living processes whose parent is `pid`.
+/// Running children of `pid`.
 std::vector<pid_t> children_of(pid_t pid);
-/// Living children, their children and so on.
+/// Running descendants of `pid`.
 std::vector<pid_t> descendants_of(pid_t pid);
-/// Raw content of /proc/PID/`name` ("cmdline", "environ", "status"); empty when it is gone.
+/// Raw content of /proc/PID/`name`; empty if the process does not exist.
 std::string proc_file(pid_t pid, const std::string& name);
-/// Target of /proc/PID/`name` ("cwd", "fd/0"); empty when it is gone.
+/// Target of the link /proc/PID/`name`; empty if the process does not exist.
 std::string proc_link(pid_t pid, const std::string& name);
 /// Open descriptors of a process and what they point to.
 std::map<int, std::string> descriptors(pid_t pid);
-/// Living processes that were started with `entry` ("NAME=VALUE") in their environment. One that
-/// forks and ends all the time can slip through a single look.
+/// Running processes that were started with `entry` ("NAME=VALUE") in their environment. A single
+/// scan can miss a process that repeatedly forks and exits.
 std::vector<pid_t> processes_marked(const std::string& entry);
-/// The number in line `key` of /proc/PID/status; -1 when it is gone.
+/// The numeric field `key` of /proc/PID/status; -1 if the process does not exist.
 long status_number(pid_t pid, const std::string& key);
 
-/// Kills every descendant of the calling process that is a child now or becomes one (it must be a
-/// subreaper), except the trees of `spared`, and reaps them.
-void kill_orphans(const std::vector<pid_t>& spared = {});
+/// Kills and reaps all descendants except the trees of `excluded`. The caller must be a subreaper.
+void kill_orphans(const std::vector<pid_t>& excluded = {});
 
 }  // namespace redlock::test

@@ -17,8 +17,8 @@
 namespace redlock::test {
 namespace {
 
-/// Closes with a reset instead of a farewell.
-void cut(UniqueFd& fd) {
+/// Closes the connection with RST instead of FIN.
+void close_with_reset(UniqueFd& fd) {
   if (!fd) return;
   const linger now{1, 0};
   ::setsockopt(fd.get(), SOL_SOCKET, SO_LINGER, &now, sizeof now);
@@ -42,8 +42,8 @@ struct Proxy::Flow {
   UniqueFd* to = nullptr;
   std::deque<Chunk> queue;
   bool source_ended = false;
-  bool ended = false;     ///< and so was the other side told, behind all that had come before
-  bool has_hole = false;  ///< bytes of it were thrown away
+  bool ended = false;      ///< EOF was forwarded, after all queued data
+  bool lost_data = false;  ///< some bytes were discarded
 };
 
 struct Proxy::Link {
@@ -52,10 +52,10 @@ struct Proxy::Link {
   Flow requests{.from = &client, .to = &server, .queue = {}};
   Flow replies{.from = &server, .to = &client, .queue = {}};
 
-  bool is_over() const { return !client || !server || (requests.ended && replies.ended); }
+  bool is_closed() const { return !client || !server || (requests.ended && replies.ended); }
   void reset() {
-    cut(client);
-    cut(server);
+    close_with_reset(client);
+    close_with_reset(server);
   }
 };
 
@@ -85,58 +85,58 @@ std::string Proxy::url() const {
 }
 
 void Proxy::pass() {
-  order(Mode::pass);
+  set_mode(Mode::pass);
 }
-void Proxy::delay(milliseconds span) {
-  order(Mode::delay, span);
+void Proxy::delay(milliseconds duration) {
+  set_mode(Mode::delay, duration);
 }
 void Proxy::freeze() {
-  order(Mode::freeze);
+  set_mode(Mode::freeze);
 }
 void Proxy::swallow() {
-  order(Mode::swallow);
+  set_mode(Mode::swallow);
 }
 void Proxy::drop_replies() {
-  order(Mode::drop_replies);
+  set_mode(Mode::drop_replies);
 }
 void Proxy::refuse() {
-  order(Mode::refuse);
+  set_mode(Mode::refuse);
 }
 
-void Proxy::order(Mode mode, milliseconds delay) {
+void Proxy::set_mode(Mode mode, milliseconds delay) {
   std::uint64_t serial = 0;
   {
     const std::lock_guard lock(mutex_);
-    serial = wanted_.serial + 1;
-    wanted_ = {mode, delay, serial};
+    serial = requested_.serial + 1;
+    requested_ = {mode, delay, serial};
   }
   const std::uint64_t one = 1;
   RR_ASSERT(::write(wake_.get(), &one, sizeof one) == sizeof one);
   RR_ASSERT(wait_until([this, serial] {
     const std::lock_guard lock(mutex_);
-    return obeyed_ == serial;
+    return applied_serial_ == serial;
   }));
 }
 
 void Proxy::serve() {
   while (true) {
-    turn();
+    poll_once();
     std::uint64_t ignored = 0;
     static_cast<void>(::read(wake_.get(), &ignored, sizeof ignored) < 0);
     const std::lock_guard lock(mutex_);
     if (stop_) return;
-    if (obeyed_ == wanted_.serial) continue;
-    obey(wanted_);
-    obeyed_ = wanted_.serial;
+    if (applied_serial_ == requested_.serial) continue;
+    apply(requested_);
+    applied_serial_ = requested_.serial;
   }
 }
 
-void Proxy::obey(const Orders& orders) {
-  now_ = orders;
+void Proxy::apply(const Settings& settings) {
+  current_ = settings;
   for (const auto& link : links_) {
-    const bool has_hole = link->requests.has_hole || link->replies.has_hole;
-    const bool deaf = now_.mode == Mode::swallow || now_.mode == Mode::drop_replies;
-    if (now_.mode == Mode::refuse || (has_hole && !deaf)) link->reset();
+    const bool lost_data = link->requests.lost_data || link->replies.lost_data;
+    const bool discarding = current_.mode == Mode::swallow || current_.mode == Mode::drop_replies;
+    if (current_.mode == Mode::refuse || (lost_data && !discarding)) link->reset();
   }
 }
 
@@ -144,7 +144,7 @@ void Proxy::accept_client() {
   auto link = std::make_unique<Link>();
   link->client.reset(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK));
   if (!link->client) return;
-  if (now_.mode != Mode::refuse) link->server = connect_to_loopback(target_);
+  if (current_.mode != Mode::refuse) link->server = connect_to_loopback(target_);
   if (!link->server) {
     link->reset();
     return;
@@ -153,16 +153,16 @@ void Proxy::accept_client() {
   links_.push_back(std::move(link));
 }
 
-bool Proxy::reads(const Flow& flow) const {
-  return now_.mode != Mode::freeze && !flow.source_ended;
+bool Proxy::should_read(const Flow& flow) const {
+  return current_.mode != Mode::freeze && !flow.source_ended;
 }
 
-/// Waits for something to do and does it.
-void Proxy::turn() {
+/// Runs one iteration of the event loop.
+void Proxy::poll_once() {
   std::vector<pollfd> polled = {{wake_.get(), POLLIN, 0}, {listener_.get(), POLLIN, 0}};
   const auto interest = [this](const Flow& flow) {
-    // Without interest, not even errors: they would be told again and again.
-    return pollfd{reads(flow) ? flow.from->get() : -1, POLLIN, 0};
+    // Use fd -1, not an empty event mask: poll() would keep reporting errors.
+    return pollfd{should_read(flow) ? flow.from->get() : -1, POLLIN, 0};
   };
   for (const auto& link : links_) {
     polled.push_back(interest(link->requests));
@@ -172,41 +172,41 @@ void Proxy::turn() {
   for (std::size_t i = 0; i < links_.size(); ++i) {
     Link& link = *links_[i];
     move(link.requests, polled[2 + 2 * i].revents != 0, false);
-    if (!link.is_over()) move(link.replies, polled[3 + 2 * i].revents != 0, true);
+    if (!link.is_closed()) move(link.replies, polled[3 + 2 * i].revents != 0, true);
   }
-  std::erase_if(links_, [](const auto& link) { return link->is_over(); });
+  std::erase_if(links_, [](const auto& link) { return link->is_closed(); });
   if (polled[1].revents != 0) accept_client();
 }
 
 int Proxy::timeout() const {
-  std::int64_t least = 1'000;
+  std::int64_t min_ms = 1'000;
   for (const auto& link : links_) {
     for (const Flow* flow : {&link->requests, &link->replies}) {
-      if (!flow->queue.empty()) least = std::min(least, flow->queue.front().due - now_ms());
+      if (!flow->queue.empty()) min_ms = std::min(min_ms, flow->queue.front().due - now_ms());
     }
   }
-  return static_cast<int>(std::max<std::int64_t>(least, 0));
+  return static_cast<int>(std::max<std::int64_t>(min_ms, 0));
 }
 
-/// Takes what there is to read and passes on what is due.
+/// Reads available data and forwards the chunks that are due.
 void Proxy::move(Flow& flow, bool readable, bool is_reply) {
   if (readable) {
     std::array<char, 65536> bytes;
     const ssize_t got = ::recv(flow.from->get(), bytes.data(), bytes.size(), 0);
-    const bool thrown_away =
-        now_.mode == Mode::swallow || (now_.mode == Mode::drop_replies && is_reply);
+    const bool discard =
+        current_.mode == Mode::swallow || (current_.mode == Mode::drop_replies && is_reply);
     if (got == 0 || (got < 0 && errno != EAGAIN)) {
       flow.source_ended = true;
-    } else if (got > 0 && thrown_away) {
-      flow.has_hole = true;
+    } else if (got > 0 && discard) {
+      flow.lost_data = true;
     } else if (got > 0) {
-      flow.queue.push_back({now_ms() + now_.delay.count(),
+      flow.queue.push_back({now_ms() + current_.delay.count(),
                             std::string(bytes.data(), static_cast<std::size_t>(got))});
     }
   }
   while (!flow.queue.empty() && flow.queue.front().due <= now_ms()) {
     const std::string& bytes = flow.queue.front().bytes;
-    // A test's messages fit into the socket's buffer; a receiver that is gone has no use for them.
+    // Test messages fit into the socket buffer, and errors from a closed peer do not matter.
     static_cast<void>(::send(flow.to->get(), bytes.data(), bytes.size(), MSG_NOSIGNAL));
     flow.queue.pop_front();
   }

@@ -1,5 +1,4 @@
-// A network between clients and one server that a test can make slow, deaf or dead: a TCP proxy on
-// a port of 127.0.0.1.
+// A TCP proxy on loopback that injects network faults between clients and one server.
 #pragma once
 
 #include <cstddef>
@@ -15,9 +14,8 @@
 
 namespace redlock::test {
 
-/// Runs in a thread of its own until destroyed. Each switch counts for all connections, those that
-/// stand included, from the moment it returns; what is under way by then arrives. A client that
-/// goes away does not take back what it has sent.
+/// Runs in its own thread until destroyed. A mode change applies to new and existing connections
+/// once the call returns. Data already queued is still delivered, even if its sender disconnects.
 class Proxy {
  public:
   explicit Proxy(std::uint16_t target);
@@ -26,42 +24,40 @@ class Proxy {
   ~Proxy();
 
   std::uint16_t port() const { return port_; }
-  /// HOST:PORT, as redlock-run names it.
+  /// HOST:PORT, as in redlock-run's messages.
   std::string name() const;
   std::string url() const;
 
-  /// Passes everything on at once; so does a new proxy. Connections of which bytes were swallowed
-  /// or dropped are cut: their streams have holes.
+  /// Forwards immediately (the initial mode). Resets connections from which bytes were discarded.
   void pass();
-  /// Passes everything on this much later, in both directions.
-  void delay(milliseconds span);
-  /// Accepts connections and reads nothing, as a network that is cut: all that was sent meanwhile
-  /// arrives when it comes back.
+  /// Forwards with a delay in each direction.
+  void delay(milliseconds duration);
+  /// Accepts connections but does not read, like a partition: the data arrives after it ends.
   void freeze();
-  /// Accepts connections, reads everything and passes on nothing.
+  /// Accepts connections and discards all data.
   void swallow();
-  /// Passes on requests, but no replies.
+  /// Forwards requests and discards replies.
   void drop_replies();
-  /// Resets connections, those that stand and those to come.
+  /// Resets existing and new connections.
   void refuse();
 
  private:
   enum class Mode { pass, delay, freeze, swallow, drop_replies, refuse };
   struct Flow;
   struct Link;
-  struct Orders {
+  struct Settings {
     Mode mode = Mode::pass;
     milliseconds delay{0};
     std::uint64_t serial = 0;
   };
 
-  void order(Mode mode, milliseconds delay = milliseconds(0));
+  void set_mode(Mode mode, milliseconds delay = milliseconds(0));
   void serve();
-  void obey(const Orders& orders);
+  void apply(const Settings& settings);
   void accept_client();
-  void turn();
+  void poll_once();
   void move(Flow& flow, bool readable, bool is_reply);
-  bool reads(const Flow& flow) const;
+  bool should_read(const Flow& flow) const;
   int timeout() const;
 
   const std::uint16_t target_;
@@ -70,12 +66,12 @@ class Proxy {
   std::uint16_t port_ = 0;
 
   mutable std::mutex mutex_;
-  Orders wanted_;
-  std::uint64_t obeyed_ = 0;
+  Settings requested_;
+  std::uint64_t applied_serial_ = 0;
   bool stop_ = false;
 
-  // The thread's own.
-  Orders now_;
+  // Accessed only by the proxy thread.
+  Settings current_;
   std::vector<std::unique_ptr<Link>> links_;
   std::thread thread_;
 };

@@ -8,8 +8,8 @@
 namespace redlock::test {
 namespace {
 
-void append(std::vector<std::string>& words, const std::vector<std::string>& more) {
-  words.insert(words.end(), more.begin(), more.end());
+void append(std::vector<std::string>& argv, const std::vector<std::string>& more) {
+  argv.insert(argv.end(), more.begin(), more.end());
 }
 
 }  // namespace
@@ -22,10 +22,10 @@ Quorum::Quorum(std::size_t size, const std::function<Options(std::size_t)>& opti
 }
 
 std::vector<std::string> Quorum::arguments() const {
-  std::vector<std::string> words;
-  for (const std::string& url : urls_) append(words, {"-r", url});
-  if (min_uptime_) append(words, {"--min-uptime", "0"});
-  return words;
+  std::vector<std::string> argv;
+  for (const std::string& url : urls_) append(argv, {"-r", url});
+  if (min_uptime_) append(argv, {"--min-uptime", "0"});
+  return argv;
 }
 
 std::vector<std::optional<std::string>> Quorum::values(const std::string& key) {
@@ -60,22 +60,23 @@ std::string Quorum::keys_left() {
   return left;
 }
 
-void Quorum::each(std::size_t from, std::size_t to, const std::function<void(RedisServer&)>& what) {
-  for (std::size_t i = from; i < to; ++i) what(*servers_.at(i));
+void Quorum::each(std::size_t from, std::size_t to,
+                  const std::function<void(RedisServer&)>& action) {
+  for (std::size_t i = from; i < to; ++i) action(*servers_.at(i));
 }
 
 Launch redlock(const Quorum& quorum, const std::vector<std::string>& args) {
-  std::vector<std::string> words = quorum.arguments();
-  append(words, args);
-  return redlock(words);
+  std::vector<std::string> argv = quorum.arguments();
+  append(argv, args);
+  return redlock(argv);
 }
 
 Launch probe_job(const Quorum& quorum, const std::vector<std::string>& options,
                  const std::vector<std::string>& actions) {
-  std::vector<std::string> words = options;
-  append(words, {"job", probe()});
-  append(words, actions);
-  return redlock(quorum, words);
+  std::vector<std::string> argv = options;
+  append(argv, {"job", probe()});
+  append(argv, actions);
+  return redlock(quorum, argv);
 }
 
 }  // namespace redlock::test

@@ -1,4 +1,4 @@
-// Several servers that know nothing of each other, as one list for redlock-run.
+// Several independent Redis servers, used as a quorum.
 #pragma once
 
 #include <cstddef>
@@ -13,23 +13,22 @@
 
 namespace redlock::test {
 
-/// N fresh servers. By default they vote from their first second on (--min-uptime 0).
+/// N new servers. By default they count towards the quorum immediately (--min-uptime 0).
 class Quorum {
  public:
   explicit Quorum(std::size_t size) : Quorum(size, [](std::size_t) { return Options(); }) {}
 
   using Options = RedisServer::Options;
-  /// With the options that `options_of` names for each index.
+  /// `options_of` returns the options for each server index.
   Quorum(std::size_t size, const std::function<Options(std::size_t)>& options_of);
 
   std::size_t size() const { return servers_.size(); }
-  /// How many have to grant.
   std::size_t majority() const { return size() / 2 + 1; }
-  /// How many may fail.
+  /// The number of servers that may fail.
   std::size_t minority() const { return size() - majority(); }
   RedisServer& operator[](std::size_t index) { return *servers_[index]; }
 
-  /// Sends clients of this server elsewhere, such as to a proxy before it.
+  /// Overrides the URL that clients use for a server, for example to insert a proxy.
   void set_url(std::size_t index, const std::string& url) { urls_[index] = url; }
   /// Leaves --min-uptime at its default.
   void young_servers_do_not_vote() { min_uptime_ = false; }
@@ -37,18 +36,18 @@ class Quorum {
   /// -r for each server, and --min-uptime.
   std::vector<std::string> arguments() const;
 
-  /// What each server has under `key`.
+  /// The value of `key` on each server.
   std::vector<std::optional<std::string>> values(const std::string& key);
-  /// On how many servers `key` has `value`, any value if that is empty.
+  /// The number of servers on which `key` equals `value`, or exists if `value` is empty.
   std::size_t count(const std::string& key, const std::string& value = "");
-  /// The value that a majority has under `key`; empty when there is none.
+  /// The value of `key` on a majority of the servers; empty if there is no majority.
   std::string agreed(const std::string& key);
-  /// All keys but fencing counters, each behind the index of its server.
+  /// All keys except fencing counters and histories, each prefixed with its server's index.
   std::string keys_left();
   bool only_records_left() { return keys_left().empty(); }
 
-  /// `what` for the servers from..to-1.
-  void each(std::size_t from, std::size_t to, const std::function<void(RedisServer&)>& what);
+  /// Calls `action` for the servers in [from, to).
+  void each(std::size_t from, std::size_t to, const std::function<void(RedisServer&)>& action);
 
  private:
   std::vector<std::unique_ptr<RedisServer>> servers_;

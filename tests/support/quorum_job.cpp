@@ -19,9 +19,9 @@ Run QuorumJob::start(const std::vector<std::string>& options,
                        dir.file("go"), "exit", "11"})
                 .under(under)
                 .start();
-  const bool beats =
+  const bool started =
       wait_until([this, &run] { return pids_of(read_log(log), "job").size() == 2 || run.ended(); });
-  REQUIRE_MESSAGE((beats && !run.ended()), "no job: " << run.err());
+  REQUIRE_MESSAGE((started && !run.ended()), "the job did not start: " << run.err());
   return run;
 }
 

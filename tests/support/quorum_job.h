@@ -1,4 +1,4 @@
-// A job that holds its lock on several servers while a test does things to them.
+// A job that holds a lock on several servers while a test injects faults.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,8 @@
 
 namespace redlock::test {
 
-/// Beats until told to go, with exit status 11; so does a child that ignores SIGTERM.
+/// The job logs heartbeats until check_unharmed() makes it exit with 11. Its child also logs
+/// heartbeats, and ignores SIGTERM.
 class QuorumJob {
  public:
   explicit QuorumJob(std::size_t servers) : QuorumJob(Quorum(servers)) {}
@@ -20,7 +21,7 @@ class QuorumJob {
   TempDir dir;
   const std::string log = dir.file("log");
 
-  /// Starts it and waits until it beats.
+  /// Starts the job and waits until both processes have written to the log.
   Run start(const std::vector<std::string>& options, const std::vector<std::string>& under = {});
   /// The token that a majority of servers has; empty when there is none.
   std::string token() { return quorum.agreed(key_); }
@@ -28,13 +29,13 @@ class QuorumJob {
   bool carries(std::size_t index, const std::string& value);
   /// Waits until every server has the token `value`.
   bool all_carry(const std::string& value);
-  /// Waits until every server of from..to-1 has answered requests in so many rounds from now on; of
-  /// the first, part may have been under way.
+  /// Waits until each server in [from, to) has handled `rounds` more renewals. The first may
+  /// already be in flight.
   void see_renewals(std::size_t from, std::size_t to, int rounds = 2);
 
-  /// Lets it go: it must have lived undisturbed until now.
+  /// Checks that the job is still running, then lets it exit normally.
   void check_unharmed(Run& run);
-  /// It must end with 122, and all of it be dead at `deadline` (CLOCK_BOOTTIME ns).
+  /// Checks for exit status 122, and that the whole job was dead by `deadline` (CLOCK_BOOTTIME ns).
   void check_lost(Run& run, std::int64_t deadline);
 
  private:
@@ -43,7 +44,6 @@ class QuorumJob {
   const std::string key_ = "lock:job";
 };
 
-/// The lines of a text.
 std::vector<std::string> lines_of(const std::string& text);
 
 }  // namespace redlock::test

@@ -66,18 +66,18 @@ Reply converted(const redisReply& raw) {
   return reply;
 }
 
-Reply ask(redisContext* connection, const std::vector<std::string>& words) {
+Reply send_command(redisContext* connection, const std::vector<std::string>& args) {
   std::vector<const char*> pointers;
   std::vector<std::size_t> lengths;
-  for (const std::string& word : words) {
-    pointers.push_back(word.data());
-    lengths.push_back(word.size());
+  for (const std::string& arg : args) {
+    pointers.push_back(arg.data());
+    lengths.push_back(arg.size());
   }
-  void* answer = ::redisCommandArgv(connection, static_cast<int>(words.size()), pointers.data(),
-                                    lengths.data());
-  if (answer == nullptr) return {};
-  Reply reply = converted(*static_cast<redisReply*>(answer));
-  ::freeReplyObject(answer);
+  void* raw_reply = ::redisCommandArgv(connection, static_cast<int>(args.size()), pointers.data(),
+                                       lengths.data());
+  if (raw_reply == nullptr) return {};
+  Reply reply = converted(*static_cast<redisReply*>(raw_reply));
+  ::freeReplyObject(raw_reply);
   return reply;
 }
 
@@ -104,7 +104,7 @@ RedisServer::RedisServer(Options options) : options_(std::move(options)), port_(
 }
 
 RedisServer::~RedisServer() {
-  end_process(SIGKILL);
+  terminate(SIGKILL);
 }
 
 void RedisServer::require_start() {
@@ -115,7 +115,7 @@ void RedisServer::require_start() {
   FAIL("redis-server did not start: " << read_file(directory_.file("log")));
 }
 
-/// Writes the configuration, which a Sentinel rewrites, and returns its name.
+/// Writes the configuration file, which Sentinel rewrites at run time, and returns its path.
 std::string RedisServer::sentinel_file() const {
   std::string text = "port " + std::to_string(port_) + "\nbind 127.0.0.1\nprotected-mode no\n" +
                      "unixsocket " + directory_.file("socket") + "\ndir " + directory_.path() +
@@ -126,29 +126,29 @@ std::string RedisServer::sentinel_file() const {
 }
 
 std::vector<std::string> RedisServer::command_line() const {
-  std::vector<std::string> words = options_.under;
+  std::vector<std::string> args = options_.under;
   const char* const program = std::getenv("RR_REDIS_SERVER");
-  words.emplace_back(program == nullptr ? "redis-server" : program);
+  args.emplace_back(program == nullptr ? "redis-server" : program);
   if (!options_.sentinel.empty()) {
-    words.insert(words.end(), {sentinel_file(), "--sentinel"});
-    return words;
+    args.insert(args.end(), {sentinel_file(), "--sentinel"});
+    return args;
   }
-  words.insert(words.end(), {"--port", std::to_string(port_), "--bind"});
-  words.insert(words.end(), options_.addresses.begin(), options_.addresses.end());
-  const auto option = [&words](const std::string& name, const std::string& value) {
-    words.push_back("--" + name);
-    words.push_back(value);
+  args.insert(args.end(), {"--port", std::to_string(port_), "--bind"});
+  args.insert(args.end(), options_.addresses.begin(), options_.addresses.end());
+  const auto option = [&args](const std::string& name, const std::string& value) {
+    args.push_back("--" + name);
+    args.push_back(value);
   };
   option("unixsocket", directory_.file("socket"));
-  option("protected-mode", "no");  // refuses foreign addresses, which those of namespaces are
+  option("protected-mode", "no");  // would reject clients in other network namespaces
   option("save", "");
   option("appendonly", options_.keeps_data ? "yes" : "no");
   option("appendfsync", "always");
   option("dir", directory_.path());
   option("logfile", directory_.file("log"));
   if (!options_.password.empty()) option("requirepass", options_.password);
-  words.insert(words.end(), options_.arguments.begin(), options_.arguments.end());
-  return words;
+  args.insert(args.end(), options_.arguments.begin(), options_.arguments.end());
+  return args;
 }
 
 bool RedisServer::launch() {
@@ -165,29 +165,29 @@ bool RedisServer::launch() {
   if (pid_ == 0) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (::getppid() != parent) ::_exit(99);
-    ::setsid();  // a Ctrl-C for the runner is not one for the server
+    ::setsid();  // Ctrl-C on the test runner must not reach the server
     const int null = ::open("/dev/null", O_RDWR);
     for (const int number : {0, 1, 2}) ::dup2(null, number);
     ::close_range(3, ~0U, 0);
     ::execvp(pointers[0], pointers.data());
     ::_exit(99);
   }
-  // Ready, or dead because somebody else took the port meanwhile; a server of somebody else answers
-  // there too, so the answer has to name ours.
+  // The server exits if another process has bound the port in the meantime. Compare the pid, so
+  // that a reply from a different server is not accepted.
   bool dead = false;
   const bool ready = wait_until([this, &dead] {
     dead = ::waitpid(pid_, nullptr, WNOHANG) == pid_;
     if (dead) return true;
-    // INFO is answered before all data are read.
+    // INFO also works while the dataset is still loading.
     return info("server", "process_id") == std::to_string(pid_) &&
            (!options_.sentinel.empty() || info("persistence", "loading") == "0");
   });
   if (dead) pid_ = -1;
-  if (!ready) end_process(SIGKILL);
+  if (!ready) terminate(SIGKILL);
   return ready && !dead;
 }
 
-void RedisServer::end_process(int signal) {
+void RedisServer::terminate(int signal) {
   connection_.reset();
   if (pid_ <= 0) return;
   note_wait_of(pid_);
@@ -230,10 +230,10 @@ void RedisServer::resume() {
   ::kill(pid_, SIGCONT);
 }
 void RedisServer::kill9() {
-  end_process(SIGKILL);
+  terminate(SIGKILL);
 }
 void RedisServer::stop() {
-  end_process(SIGTERM);
+  terminate(SIGTERM);
 }
 
 void RedisServer::restart() {
@@ -243,15 +243,15 @@ void RedisServer::restart() {
 }
 
 void RedisServer::restart_empty() {
-  // Also what it rewrites from time to time; older versions keep one file instead of a directory.
+  // Remove the AOF including its rewrites. Older versions use a file instead of a directory.
   for (const char* name : {"appendonlydir", "appendonly.aof"}) {
     std::filesystem::remove_all(directory_.file(name));
   }
   restart();
 }
 
-void RedisServer::pause_clients(milliseconds span) {
-  REQUIRE(command({"CLIENT", "PAUSE", std::to_string(span.count()), "ALL"}).text == "OK");
+void RedisServer::pause_clients(milliseconds duration) {
+  REQUIRE(command({"CLIENT", "PAUSE", std::to_string(duration.count()), "ALL"}).text == "OK");
 }
 
 void RedisServer::cut_clients() {
@@ -263,7 +263,7 @@ void RedisServer::cut_clients() {
 
 bool RedisServer::connect() {
   const timeval limit{10, 0};
-  // By the socket: the network between server and clients is what tests cut.
+  // Use the Unix socket, which injected network faults do not affect.
   connection_.reset(::redisConnectUnixWithTimeout(directory_.file("socket").c_str(), limit));
   if (!connection_ || connection_->err != 0) {
     connection_.reset();
@@ -271,14 +271,14 @@ bool RedisServer::connect() {
   }
   ::fcntl(connection_->fd, F_SETFD, FD_CLOEXEC);
   ::redisSetTimeout(connection_.get(), limit);
-  if (!options_.password.empty()) ask(connection_.get(), {"AUTH", options_.password});
+  if (!options_.password.empty()) send_command(connection_.get(), {"AUTH", options_.password});
   return true;
 }
 
-Reply RedisServer::command(const std::vector<std::string>& words) {
+Reply RedisServer::command(const std::vector<std::string>& args) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     if (!connection_ && !connect()) return {};
-    Reply reply = ask(connection_.get(), words);
+    Reply reply = send_command(connection_.get(), args);
     if (reply.kind != Reply::Kind::none) return reply;
     connection_.reset();
   }

@@ -1,6 +1,6 @@
-// A real redis-server of one test: own port on 127.0.0.1, own directory, nothing kept on disk
-// unless asked for. Dies with its RedisServer, and with the runner, however that ends. The program
-// is the one in the environment's RR_REDIS_SERVER, if that is set: another version, or a relative.
+// A redis-server with its own loopback port and directory, and no persistence by default. It is
+// killed when the object is destroyed or the test runner dies. The environment variable
+// RR_REDIS_SERVER selects another executable, such as Valkey.
 #pragma once
 
 #include <sys/types.h>
@@ -18,16 +18,16 @@ struct redisContext;
 
 namespace redlock::test {
 
-/// A reply with its type folded to what tests compare: text for strings, status and errors.
+/// A simplified reply. `text` holds bulk strings, status replies and error messages.
 struct Reply {
   enum class Kind { nil, text, integer, array, error, none };
-  Kind kind = Kind::none;  ///< none: the server did not answer
+  Kind kind = Kind::none;  ///< none: no reply was received
   std::string text;
   long long integer = 0;
   std::vector<Reply> elements;
 };
 
-/// A port of 127.0.0.1 that nobody listens on and nobody else gets while this lives.
+/// A loopback port that is bound but not listening, so connections to it are refused.
 class ReservedPort {
  public:
   ReservedPort();
@@ -36,7 +36,7 @@ class ReservedPort {
   ~ReservedPort();
 
   std::uint16_t number() const { return number_; }
-  /// Gives the port up for somebody who is to listen on it.
+  /// Frees the port so that a server can bind it.
   void release();
 
  private:
@@ -44,23 +44,23 @@ class ReservedPort {
   std::uint16_t number_ = 0;
 };
 
-/// Ready to answer when the constructor returns; a server that does not start fails the test.
+/// The constructor waits until the server is ready, and fails the test if it does not start.
 class RedisServer {
  public:
   struct Options {
-    /// More arguments of redis-server, such as {"--maxmemory", "10mb"}.
+    /// Additional redis-server arguments, such as {"--maxmemory", "10mb"}.
     std::vector<std::string> arguments{};
-    /// Sets requirepass, and is what the own commands of the test log in with.
+    /// Sets requirepass; command() authenticates with it.
     std::string password{};
-    /// A free one by default.
+    /// 0 selects a free port.
     std::uint16_t port = 0;
-    /// Where it listens; clients are sent to the first.
+    /// Bind addresses; url() uses the first.
     std::vector<std::string> addresses{"127.0.0.1"};
-    /// Words before its command line, such as nsenter's.
+    /// Command prefix, such as nsenter.
     std::vector<std::string> under{};
-    /// Of a Sentinel: the lines of its configuration. It knows no keys.
+    /// If not empty, runs a Sentinel, which stores no keys, with these configuration lines.
     std::vector<std::string> sentinel{};
-    /// Writes down every change before it answers, so that restart() finds all of it again.
+    /// Persists every write before replying, so that the data survives restart().
     bool keeps_data = false;
   };
 
@@ -72,33 +72,32 @@ class RedisServer {
 
   std::uint16_t port() const { return port_; }
   pid_t pid() const { return pid_; }
-  /// HOST:PORT, as redlock-run names it.
+  /// HOST:PORT, as in redlock-run's messages.
   std::string name() const;
   /// redis://HOST:PORT, without the password.
   std::string url() const;
-  /// unix:///PATH of the same server, which reaches it from every network namespace.
+  /// unix:///PATH, reachable from every network namespace.
   std::string socket_url() const;
-  /// The same with `userinfo` ("user:password") and `path` ("/3").
+  /// url() with `userinfo` ("user:password") and `path` ("/3").
   std::string url(const std::string& userinfo, const std::string& path = "") const;
 
-  /// SIGSTOP: the kernel still accepts connections, nothing answers.
+  /// Sends SIGSTOP: the kernel still accepts connections, but the server does not reply.
   void pause();
   void resume();
   void kill9();
-  /// SIGTERM, waits for the end.
+  /// Sends SIGTERM and waits for the server to exit.
   void stop();
-  /// Starts again on the same port, with the data if it keeps any, else empty. The server must have
-  /// been stopped or killed.
+  /// Restarts a stopped or killed server on the same port, with its persisted data, if any.
   void restart();
-  /// The same, empty in any case.
+  /// Like restart(), but discards persisted data.
   void restart_empty();
-  /// Leaves the commands of all clients unanswered for so long, the test's own included.
-  void pause_clients(milliseconds span);
-  /// Cuts all connections but the test's own.
+  /// Suspends all clients for `duration`, including the test's own connection.
+  void pause_clients(milliseconds duration);
+  /// Closes all connections except the test's own.
   void cut_clients();
 
-  /// One command on the test's own connection; reconnects when that is broken.
-  Reply command(const std::vector<std::string>& words);
+  /// Sends a command on the test's own connection, reconnecting if necessary.
+  Reply command(const std::vector<std::string>& args);
 
   std::optional<std::string> get(const std::string& key);
   void set(const std::string& key, const std::string& value);
@@ -114,18 +113,18 @@ class RedisServer {
   /// Calls of EVAL, EVALSHA and FCALL together: the requests of lock clients.
   long long script_calls();
   void reset_counters();
-  /// The line `field` of INFO `section`.
+  /// The value of `field` in INFO `section`.
   std::string info(const std::string& section, const std::string& field);
-  /// Replicas that this master knows to have all its data. A replica calls its link up a little
-  /// earlier, when ROLE and WAIT of the master do not count it yet.
+  /// The number of replicas that this master reports as online. A replica reports its link as up
+  /// slightly earlier, before the master counts it in ROLE and WAIT.
   std::size_t online_replicas();
-  /// Clients connected now, the test's own connection not counted.
+  /// The number of connected clients, excluding the test's own connection.
   long long other_clients();
 
  private:
   bool launch();
   void require_start();
-  void end_process(int signal);
+  void terminate(int signal);
   bool connect();
   std::string sentinel_file() const;
   std::vector<std::string> command_line() const;

@@ -1,9 +1,9 @@
 // The main() of every test executable, and the only compilation of doctest itself.
 //
-// A test case that fails while the machine kept it waiting proves nothing: it runs again, with the
-// whole machine, twice at most. What fails on a calm machine has failed.
+// A failure under CPU starvation is inconclusive, so the test case is retried up to twice with no
+// other tests running. A failure on an idle machine is final.
 #define DOCTEST_CONFIG_IMPLEMENT
-// One thread judges. A lock would make a test hang that crashes while its failure is printed.
+// Only one thread asserts. With doctest's mutex, a crash while printing a failure would deadlock.
 #define DOCTEST_CONFIG_NO_MULTITHREADING
 #include <doctest/doctest.h>
 #include <unistd.h>
@@ -23,12 +23,12 @@
 namespace redlock::test {
 namespace {
 
-constexpr int kMostRepeats = 2;
-/// The variable that says how often this has been repeated.
-constexpr const char* kRepeats = "RR_TEST_REPEATS";
-/// Longer than any wait on a calm machine, and so short that a test does not notice the dozen of
-/// them that it takes to start a job.
-constexpr std::chrono::milliseconds kCalm{10};
+constexpr int kMaxRetries = 2;
+/// Environment variable that passes the retry count to the new process.
+constexpr const char* kRetriesVariable = "RR_TEST_REPEATS";
+/// Above any scheduling delay on an idle machine, but small enough that tests tolerate the dozen or
+/// so delays involved in starting a job.
+constexpr std::chrono::milliseconds kMaxIdleDelay{10};
 
 struct Failure {
   std::string test_case;
@@ -36,36 +36,36 @@ struct Failure {
   std::chrono::milliseconds waited;
 };
 
-bool failed_on_calm_machine = false;
-/// The other failures.
-std::vector<Failure> kept_waiting;
+bool failed_on_idle_machine = false;
+/// Failures that occurred under CPU starvation.
+std::vector<Failure> starved_failures;
 
-struct Judge : Listener {
-  explicit Judge(const doctest::ContextOptions&) {}
+struct FailureClassifier : Listener {
+  explicit FailureClassifier(const doctest::ContextOptions&) {}
   void test_case_start(const doctest::TestCaseData& test) override {
     test_ = &test;
-    (void)watch_.longest_wait();
+    (void)monitor_.longest_wait();
     (void)waits_of_started();
   }
   void test_case_end(const doctest::CurrentTestCaseStats& result) override {
-    const std::chrono::milliseconds waited = std::max(watch_.longest_wait(), waits_of_started());
+    const std::chrono::milliseconds waited = std::max(monitor_.longest_wait(), waits_of_started());
     if (result.testCaseSuccess) return;
-    if (waited < kCalm) {
-      failed_on_calm_machine = true;
+    if (waited < kMaxIdleDelay) {
+      failed_on_idle_machine = true;
       return;
     }
     const std::filesystem::path file = test_->m_file.c_str();
-    kept_waiting.push_back({test_->m_name, file.filename(), waited});
+    starved_failures.push_back({test_->m_name, file.filename(), waited});
   }
 
  private:
-  CpuWatch watch_;
+  CpuWatch monitor_;
   const doctest::TestCaseData* test_ = nullptr;
 };
 
-REGISTER_LISTENER("judge", 1, Judge);
+REGISTER_LISTENER("failure_classifier", 1, FailureClassifier);
 
-/// The option that runs just these.
+/// The doctest option that selects exactly these test cases.
 std::string filter(const std::vector<Failure>& failures) {
   std::string option = "--test-case=";
   for (const Failure& failure : failures) {
@@ -78,38 +78,38 @@ std::string filter(const std::vector<Failure>& failures) {
   return option;
 }
 
-/// Runs what was kept waiting again, in a new process. Returns only if that cannot be started.
-void repeat(char** argv, int times) {
+/// Re-executes this program to retry the starved test cases. Returns only if exec fails.
+void retry(char** argv, int times) {
   // scripts/test shows this file.
   std::ofstream repeated(executable_directory() + "/repeated", std::ios::app);
-  for (const Failure& failure : kept_waiting) {
+  for (const Failure& failure : starved_failures) {
     repeated << failure.file << ": \"" << failure.test_case << "\" had to wait "
              << failure.waited.count() << " ms for a CPU" << std::endl;
   }
-  std::string only = filter(kept_waiting);
-  std::vector<char*> words;
-  for (; *argv != nullptr; ++argv) words.push_back(*argv);
-  words.push_back(only.data());
-  words.push_back(nullptr);
-  ::setenv(kRepeats, std::to_string(times).c_str(), 1);
-  ::execv("/proc/self/exe", words.data());
+  std::string only = filter(starved_failures);
+  std::vector<char*> args;
+  for (; *argv != nullptr; ++argv) args.push_back(*argv);
+  args.push_back(only.data());
+  args.push_back(nullptr);
+  ::setenv(kRetriesVariable, std::to_string(times).c_str(), 1);
+  ::execv("/proc/self/exe", args.data());
 }
 
 int run(int argc, char** argv) {
-  const char* const given = std::getenv(kRepeats);
-  const int repeats = given == nullptr ? 0 : std::atoi(given);
-  ::unsetenv(kRepeats);
+  const char* const given = std::getenv(kRetriesVariable);
+  const int retries = given == nullptr ? 0 : std::atoi(given);
+  ::unsetenv(kRetriesVariable);
   share_machine();
-  std::optional<WholeMachine> alone;
-  if (repeats > 0) alone.emplace();
+  std::optional<WholeMachine> exclusive;
+  if (retries > 0) exclusive.emplace();
   const int status = doctest::Context(argc, argv).run();
-  if (status == 0 || failed_on_calm_machine || kept_waiting.empty()) return status;
-  if (repeats == kMostRepeats) {
-    std::cout << "It failed each time, but the machine was never calm." << std::endl;
+  if (status == 0 || failed_on_idle_machine || starved_failures.empty()) return status;
+  if (retries == kMaxRetries) {
+    std::cout << "All attempts failed, each under CPU contention." << std::endl;
     return status;
   }
-  std::cout << "Others had the CPUs: what failed runs again, alone." << std::endl;
-  repeat(argv, repeats + 1);
+  std::cout << "CPU contention detected: retrying the failed tests in isolation." << std::endl;
+  retry(argv, retries + 1);
   return status;
 }
 

@@ -9,22 +9,22 @@
 namespace redlock::test {
 namespace {
 
-/// $1 is our directory. own() puts a directory of ours in the place of one of the machine, which
-/// has all that was there but for what we have ourselves.
+/// $1 is the sandbox directory. overlay() mounts a sandbox directory over a host directory, with
+/// symlinks to all host entries that the sandbox does not override.
 constexpr const char* kSetUp = R"(
 set -e
-own() {
+overlay() {
   mkdir -p "$1/machine$2"
   mount --bind "$2" "$1/machine$2"
-  # Links may be relative, so they are copied; both leave alone what we have.
+  # Copy symlinks, which may be relative. Neither command overwrites the sandbox's files.
   find "$1/machine$2" -maxdepth 1 -type l -exec cp -Pn -t "$1$2" {} + || :
   ln -s -t "$1$2" "$1/machine$2"/* 2> /dev/null || :
   mount -o remount,bind,ro "$1/machine$2"
   mount --bind "$1$2" "$2"
 }
 ip link set lo up
-own "$1" /etc
-own "$1" /usr/sbin
+overlay "$1" /etc
+overlay "$1" /usr/sbin
 mount --bind "$1/usr/local" /usr/local
 mount --bind "$1/srv" /srv
 mount -t tmpfs tmpfs /run
@@ -36,7 +36,7 @@ exec sleep infinity
 constexpr const char* kHosts =
     "127.0.0.1 localhost lock-server\n127.0.0.2 lock-1\n127.0.0.3 lock-2\n127.0.0.4 lock-3\n";
 
-constexpr const char* kStandIn = R"(#!/bin/sh
+constexpr const char* kStubScript = R"(#!/bin/sh
 line="${REDLOCK_NAME-no lock}: ${0##*/}"
 for each in "$@"; do line="$line [$each]"; done
 echo "$line" >> /srv/ran
@@ -57,7 +57,7 @@ Sandbox::Sandbox() {
       Launch({"unshare", "--mount", "--net", "sh", "-c", kSetUp, "sh", dir_.path()}).start());
   const bool ready = wait_until([this] { return exists("/srv/ready") || namespace_->ended(); });
   REQUIRE_MESSAGE((ready && !namespace_->ended()),
-                  "no sandbox; it needs root: " << namespace_->err());
+                  "cannot create the sandbox (requires root): " << namespace_->err());
   server_ = std::make_unique<RedisServer>(server_at("127.0.0.1"));
 }
 
@@ -94,7 +94,7 @@ void Sandbox::write(const std::string& path, const std::string& content, int mod
 }
 
 void Sandbox::stand_in(const std::string& path) const {
-  write(path, kStandIn, 0755);
+  write(path, kStubScript, 0755);
 }
 
 }  // namespace redlock::test

@@ -1,5 +1,5 @@
-// A host on which recipes run as they are written: lock-server is a Redis on its usual port,
-// redlock-run is installed as the README says, and programs of users are stand-ins.
+// An environment in which the documented recipes run verbatim: lock-server is a Redis server on the
+// default port, redlock-run is installed as in the README, and user programs are stubs.
 #pragma once
 
 #include <memory>
@@ -12,8 +12,8 @@
 
 namespace redlock::test {
 
-/// It has a network, /etc, /srv, /usr/local and mail of its own; the rest is the machine's. Needs
-/// root, cmake, ip (iproute2), nsenter and unshare (util-linux).
+/// Has a private network, /etc, /srv, /usr/local and sendmail; the rest is shared with the host.
+/// Requires root, cmake, ip (iproute2), nsenter and unshare (util-linux).
 class Sandbox {
  public:
   Sandbox();
@@ -21,28 +21,26 @@ class Sandbox {
   Sandbox& operator=(const Sandbox&) = delete;
   ~Sandbox();
 
-  /// lock-server, at 127.0.0.1:6379 in there.
+  /// lock-server, at 127.0.0.1:6379 in the sandbox.
   RedisServer& server() { return *server_; }
-  /// Another one, at this address.
+  /// Options for an additional server at `address`.
   RedisServer::Options server_at(const std::string& address) const;
 
-  /// Words to put before a command line, to run it in there.
+  /// Command prefix that runs a program in the sandbox.
   std::vector<std::string> inside() const;
-  /// A program in there, in /srv.
+  /// Prepares a program or a shell script to run in the sandbox, in /srv.
   Launch launch(const std::vector<std::string>& argv) const;
-  /// A shell that runs `script` there.
   Launch shell(const std::string& script) const { return launch({"sh", "-c", script}); }
 
   /// Writes a file in /etc, /srv or /usr/local.
   void write(const std::string& path, const std::string& content, int mode = 0644) const;
   std::string read(const std::string& path) const { return read_file(dir_.path() + path); }
   bool exists(const std::string& path) const { return test::exists(dir_.path() + path); }
-  /// A program that does nothing but say so, see ran().
+  /// Installs a stub program that only logs its invocation; see ran().
   void stand_in(const std::string& path) const;
-  /// What the stand-ins have done: a line "LOCK: PROGRAM [ARGUMENT]..." for each run, where LOCK is
-  /// the name of the lock that it ran under.
+  /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...".
   std::string ran() const { return read("/srv/ran"); }
-  /// Everything that was mailed.
+  /// All input passed to sendmail.
   std::string mail() const { return read("/srv/mail"); }
 
  private:

@@ -7,7 +7,7 @@
 namespace redlock::test {
 namespace {
 
-/// The value behind `field` in a reply of names and values.
+/// The value of `field` in a reply of alternating names and values.
 std::string value_of(const Reply& reply, const std::string& field) {
   for (std::size_t i = 0; i + 1 < reply.elements.size(); i += 2) {
     if (reply.elements[i].text == field) return reply.elements[i + 1].text;
@@ -32,12 +32,12 @@ SentinelGroup::SentinelGroup(Options options) {
     servers_.push_back(std::make_unique<RedisServer>(
         RedisServer::Options{.arguments = arguments, .password = options.password}));
   }
-  // Before the Sentinels: they look for replicas at once, and then every 10 s.
+  // Wait before starting the Sentinels: they discover replicas at startup, then only every 10 s.
   REQUIRE(wait_until([&] { return server(0).online_replicas() == options.replicas; }));
   const std::string name = kName;
   std::vector<std::string> lines{
       "sentinel monitor " + name + " 127.0.0.1 " + std::to_string(server(0).port()) + " 2",
-      "sentinel down-after-milliseconds " + name + " " + std::to_string(kLong.count()),
+      "sentinel down-after-milliseconds " + name + " " + std::to_string(kLongDownAfter.count()),
       "sentinel failover-timeout " + name + " 3000"};
   if (!options.password.empty()) {
     lines.push_back("sentinel auth-pass " + name + " " + options.password);
@@ -61,7 +61,7 @@ std::string SentinelGroup::url(const std::string& userinfo) const {
   return "redis+sentinel://" + (userinfo.empty() ? "" : userinfo + "@") + hosts + "/" + kName;
 }
 
-std::string SentinelGroup::named_by(RedisServer& sentinel) const {
+std::string SentinelGroup::reported_master(RedisServer& sentinel) const {
   const Reply address = sentinel.command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", kName});
   if (address.elements.size() != 2) return {};
   return address.elements[0].text + ":" + address.elements[1].text;
@@ -69,27 +69,28 @@ std::string SentinelGroup::named_by(RedisServer& sentinel) const {
 
 RedisServer& SentinelGroup::master() {
   for (const auto& sentinel : sentinels_) {
-    const std::string named = named_by(*sentinel);
+    const std::string reported = reported_master(*sentinel);
     for (const auto& each : servers_) {
-      if (each->name() == named) return *each;
+      if (each->name() == reported) return *each;
     }
   }
-  FAIL("no Sentinel names a master");
+  FAIL("no Sentinel reports a master");
   return *servers_[0];
 }
 
-void SentinelGroup::set_patience(milliseconds silence) {
+void SentinelGroup::set_down_after(milliseconds timeout) {
   for (const auto& sentinel : sentinels_) {
     const Reply reply = sentinel->command(
-        {"SENTINEL", "SET", kName, "down-after-milliseconds", std::to_string(silence.count())});
+        {"SENTINEL", "SET", kName, "down-after-milliseconds", std::to_string(timeout.count())});
     REQUIRE(reply.text == "OK");
   }
 }
 
 void SentinelGroup::agree_on(const RedisServer& master) {
   REQUIRE(wait_until([&] {
-    return std::all_of(sentinels_.begin(), sentinels_.end(),
-                       [&](const auto& sentinel) { return named_by(*sentinel) == master.name(); });
+    return std::all_of(sentinels_.begin(), sentinels_.end(), [&](const auto& sentinel) {
+      return reported_master(*sentinel) == master.name();
+    });
   }));
 }
 
@@ -99,7 +100,7 @@ RedisServer& SentinelGroup::next_master(const RedisServer& old) {
     RedisServer& now = master();
     return &now != &old && now.info("replication", "role") == "master";
   }));
-  set_patience(kLong);
+  set_down_after(kLongDownAfter);
   return master();
 }
 

@@ -1,4 +1,4 @@
-// One master with replicas, watched by three Sentinels: real ones, with real failovers.
+// A real master with replicas, monitored by three Sentinels.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ class SentinelGroup {
  public:
   struct Options {
     std::size_t replicas = 2;
-    /// Of the master and its replicas.
+    /// Password of the master and its replicas.
     std::string password{};
     std::string sentinel_password{};
   };
@@ -28,27 +28,27 @@ class SentinelGroup {
   std::string url(const std::string& userinfo = "") const;
   RedisServer& server(std::size_t index) { return *servers_[index]; }
   RedisServer& sentinel(std::size_t index) { return *sentinels_[index]; }
-  /// The server that the Sentinels call master now.
+  /// The current master according to the Sentinels.
   RedisServer& master();
-  /// From now on a master that does not answer is replaced. Before that none is, for on a busy
-  /// machine a living one may be silent, too.
-  void allow_failover() { set_patience(kShort); }
-  /// Allows one failover, and waits until another server than `old` is master, promoted.
+  /// Enables automatic failover. It is off initially, since a healthy master can time out under
+  /// load.
+  void allow_failover() { set_down_after(kShortDownAfter); }
+  /// Allows one failover and waits until a server other than `old` has been promoted.
   RedisServer& next_master(const RedisServer& old);
-  /// Waits until no Sentinel calls another one the master.
+  /// Waits until all Sentinels report `master`.
   void agree_on(const RedisServer& master);
 
-  /// The name under which the Sentinels know the master.
+  /// The master name in the Sentinel configuration.
   static constexpr const char* kName = "locks";
 
  private:
-  /// How long a master may be silent.
-  static constexpr milliseconds kShort{700};
-  static constexpr milliseconds kLong{120'000};
+  /// Values of down-after-milliseconds.
+  static constexpr milliseconds kShortDownAfter{700};
+  static constexpr milliseconds kLongDownAfter{120'000};
 
-  void set_patience(milliseconds silence);
-  /// What the Sentinel calls the master.
-  std::string named_by(RedisServer& sentinel) const;
+  void set_down_after(milliseconds timeout);
+  /// HOST:PORT of the master according to `sentinel`.
+  std::string reported_master(RedisServer& sentinel) const;
 
   std::vector<std::unique_ptr<RedisServer>> servers_;
   std::vector<std::unique_ptr<RedisServer>> sentinels_;

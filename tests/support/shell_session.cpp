@@ -17,7 +17,7 @@ Run start(const ShellSession::Shell& shell, const Terminal& terminal, const std:
   Launch launch(shell.argv);
   launch.env("PS1", std::string("[$?") + kPrompt)
       .env("TERM", "xterm")
-      .env("HOME", directory)  // nobody's settings
+      .env("HOME", directory)  // avoids loading user settings
       .env("LESSHISTFILE", "-")
       .env("L", wrapper)
       .env("P", probe())
@@ -33,24 +33,24 @@ ShellSession::ShellSession(const std::string& wrapper, const Shell& shell)
   sees_prompt(0);
 }
 
-void ShellSession::look() {
-  std::string news = terminal_.shown();
-  std::erase(news, '\r');
-  shown_ += news;
+void ShellSession::read_output() {
+  std::string output = terminal_.shown();
+  std::erase(output, '\r');
+  transcript_ += output;
 }
 
 bool ShellSession::shows(const std::string& text) {
-  look();
-  return contains(shown_, text);
+  read_output();
+  return contains(transcript_, text);
 }
 
 void ShellSession::sees(const std::string& text) {
   std::size_t at = std::string::npos;
   waits_for([&] {
-    look();
-    return (at = shown_.find(text, seen_)) != std::string::npos;
+    read_output();
+    return (at = transcript_.find(text, match_end_)) != std::string::npos;
   });
-  seen_ = at + text.size();
+  match_end_ = at + text.size();
 }
 
 void ShellSession::sees_prompt(int status) {
@@ -93,23 +93,24 @@ void ShellSession::waits_for_end(const std::vector<pid_t>& pids) {
   waits_for([&pids] { return std::none_of(pids.begin(), pids.end(), is_running); });
 }
 
-void ShellSession::waits_for(const std::function<bool()>& fact) {
-  const bool came = wait_until(fact);
-  look();
-  REQUIRE_MESSAGE(came, "last seen at " << seen_ << " of:\n" << shown_);
+void ShellSession::waits_for(const std::function<bool()>& condition) {
+  const bool satisfied = wait_until(condition);
+  read_output();
+  REQUIRE_MESSAGE(satisfied, "timed out; last match ended at offset " << match_end_ << " of:\n"
+                                                                      << transcript_);
 }
 
-void ShellSession::note(const std::string& fact) {
-  look();
-  shown_ += "(" + fact + ")";
+void ShellSession::note(const std::string& text) {
+  read_output();
+  transcript_ += "(" + text + ")";
 }
 
 std::string ShellSession::screen() {
   static const std::regex own_line("redlock-run: [^\n]*\n");
   static const std::regex started("\\[([0-9]+)\\] [0-9]+\n");
   static const std::regex current("\\[([0-9]+)\\][+ -]? ");
-  look();
-  std::string screen = std::regex_replace(shown_, own_line, "");
+  read_output();
+  std::string screen = std::regex_replace(transcript_, own_line, "");
   screen = std::regex_replace(screen, started, "[$1] PID\n");
   return std::regex_replace(screen, current, "[$1]");
 }
@@ -124,19 +125,19 @@ std::vector<pid_t> ShellSession::processes(const std::string& name) const {
 }
 
 std::string locked(const RedisServer& server, const std::vector<std::string>& options) {
-  std::string words = binary() + " -r " + server.url();
-  for (const std::string& option : options) words += " " + option;
-  return words + " job --";
+  std::string prefix = binary() + " -r " + server.url();
+  for (const std::string& option : options) prefix += " " + option;
+  return prefix + " job --";
 }
 
 void side_by_side(const std::function<void(ShellSession&)>& user,
                   const std::vector<std::string>& options, const ShellSession::Shell& shell) {
-  ShellSession alone("", shell);
-  user(alone);
+  ShellSession direct("", shell);
+  user(direct);
   RedisServer server;
   ShellSession under_lock(locked(server, options), shell);
   user(under_lock);
-  CHECK(under_lock.screen() == alone.screen());
+  CHECK(under_lock.screen() == direct.screen());
 }
 
 }  // namespace redlock::test

@@ -12,7 +12,7 @@
 namespace redlock::test {
 namespace {
 
-/// Nothing while somebody who was traced has not ended.
+/// Returns an empty vector until all traced processes have exited.
 std::vector<Traced> parsed(const std::string& content) {
   std::vector<Traced> calls;
   std::set<pid_t> alive;
@@ -20,9 +20,9 @@ std::vector<Traced> parsed(const std::string& content) {
   std::istringstream lines(content);
   for (std::string line; std::getline(lines, line);) {
     Traced call;
-    std::istringstream words(line);
-    if (!(words >> call.pid)) continue;
-    std::getline(words >> std::ws, call.text);
+    std::istringstream args(line);
+    if (!(args >> call.pid)) continue;
+    std::getline(args >> std::ws, call.text);
     if (call.text.rfind("+++", 0) == 0) {
       alive.erase(call.pid);
       calls.push_back(call);
@@ -51,12 +51,12 @@ std::vector<Traced> parsed(const std::string& content) {
 
 Launch under_strace(Launch launch, const std::string& log,
                     const std::vector<std::string>& options) {
-  // Where its tracer needs more than 3 s to attach, strace -D ends itself by SIGALRM.
-  std::vector<std::string> words{"env", "--ignore-signal=ALRM", "strace", "-D", "-f", "-q", "-o",
-                                 log};
-  words.insert(words.end(), options.begin(), options.end());
-  words.insert(words.end(), {"env", "--default-signal=ALRM"});
-  return launch.under(words);
+  // strace -D is killed by SIGALRM if its tracer takes more than 3 s to attach.
+  std::vector<std::string> args{"env", "--ignore-signal=ALRM", "strace", "-D", "-f", "-q", "-o",
+                                log};
+  args.insert(args.end(), options.begin(), options.end());
+  args.insert(args.end(), {"env", "--default-signal=ALRM"});
+  return launch.under(args);
 }
 
 std::vector<Traced> read_strace(const std::string& log) {
@@ -65,7 +65,7 @@ std::vector<Traced> read_strace(const std::string& log) {
     calls = parsed(read_file(log));
     return !calls.empty();
   });
-  REQUIRE_MESSAGE(complete, "strace (is it there?) wrote no complete record: " << read_file(log));
+  REQUIRE_MESSAGE(complete, "incomplete trace (is strace installed?): " << read_file(log));
   return calls;
 }
 

@@ -1,5 +1,4 @@
-// A program under strace(1): what it asks of the kernel, in order, and what the kernel is made to
-// answer. Needs strace.
+// System call tracing and fault injection. Requires strace(1).
 #pragma once
 
 #include <sys/types.h>
@@ -11,20 +10,20 @@
 
 namespace redlock::test {
 
-/// The program keeps its pid and its parent; strace is nobody's relative. It writes to `log`.
+/// strace runs detached, so the program keeps its pid and parent. The trace is written to `log`.
 Launch under_strace(Launch launch, const std::string& log, const std::vector<std::string>& options);
 
-/// One system call as strace shows it; without a name, a signal that arrived ("--- SIGTERM ...") or
-/// an end ("+++ exited ...").
+/// A system call or, if `name` is empty, a signal ("--- SIGTERM ...") or an exit ("+++ exited
+/// ...").
 struct Traced {
   pid_t pid = 0;
   std::string name;
-  std::string text;  ///< the whole line, after the pid; a call in two parts stands where it began
-  /// Its process was killed meanwhile: what strace writes when a call returns is missing.
+  std::string text;  ///< the line after the pid; a resumed call is merged into its first part
+  /// The process was killed during the call, so the result is missing.
   bool unfinished = false;
 };
 
-/// What `log` of a run with -f says, once all that was traced has ended.
+/// Waits until all traced processes have exited, then parses `log` (strace -f format).
 std::vector<Traced> read_strace(const std::string& log);
 
 }  // namespace redlock::test

@@ -69,9 +69,9 @@ std::string SystemdHost::property(const std::string& unit, const std::string& na
 void SystemdHost::waits_for(const std::string& unit, const std::string& name,
                             const std::string& value) const {
   std::string seen;
-  const bool came = wait_until([&] { return (seen = property(unit, name)).starts_with(value); });
-  REQUIRE_MESSAGE(
-      came, unit << ": " << name << " is '" << seen << "', not '" << value << "'; " << run_.out());
+  const bool matched = wait_until([&] { return (seen = property(unit, name)).starts_with(value); });
+  REQUIRE_MESSAGE(matched, unit << ": " << name << " is '" << seen << "', not '" << value << "'; "
+                                << run_.out());
 }
 
 }  // namespace redlock::test

@@ -1,4 +1,4 @@
-// One of several hosts in a Sandbox, with systemd.
+// A simulated host that runs systemd. Several can share one Sandbox.
 #pragma once
 
 #include <string>
@@ -10,18 +10,18 @@
 
 namespace redlock::test {
 
-/// A host whose init is the machine's systemd. Its units are those of /etc/systemd/system, of
-/// /usr/local/lib/systemd/system, and targets that there are everywhere.
+/// Runs the installed systemd as init, with stubs for the standard targets and the units in
+/// /etc/systemd/system and /usr/local/lib/systemd/system.
 class SystemdHost {
  public:
   explicit SystemdHost(const Sandbox& sandbox);
 
-  /// A shell in there that runs `script`.
+  /// Prepares a shell script to run on this host.
   Launch shell(const std::string& script) const;
-  /// `systemctl` with these arguments; fails the test if it fails.
+  /// Runs systemctl and returns its output; fails the test on error.
   std::string systemctl(const std::string& arguments) const;
   std::string property(const std::string& unit, const std::string& name) const;
-  /// Waits until a property begins with `value`; fails the test when it does not come to that.
+  /// Waits until a property starts with `value`; fails the test on timeout.
   void waits_for(const std::string& unit, const std::string& name, const std::string& value) const;
 
  private:

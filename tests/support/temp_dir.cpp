@@ -19,7 +19,7 @@ TempDir::TempDir() {
 }
 
 TempDir::~TempDir() {
-  std::error_code ignored;  // a destructor has nobody to tell
+  std::error_code ignored;  // a destructor must not throw
   std::filesystem::remove_all(path_, ignored);
 }
 

@@ -1,11 +1,11 @@
-// A directory of one test, and small files in it.
+// Temporary directories and file helpers.
 #pragma once
 
 #include <string>
 
 namespace redlock::test {
 
-/// Removed with everything in it when it goes out of scope.
+/// Removed recursively by the destructor.
 class TempDir {
  public:
   TempDir();
@@ -14,7 +14,7 @@ class TempDir {
   ~TempDir();
 
   const std::string& path() const { return path_; }
-  /// The path of `name` in here, whether or not it exists.
+  /// The path of `name` in this directory; the file need not exist.
   std::string file(const std::string& name) const { return path_ + "/" + name; }
   /// Writes a file with these permissions; returns its path.
   std::string write(const std::string& name, const std::string& content, int mode = 0644) const;
@@ -24,7 +24,7 @@ class TempDir {
 };
 
 bool exists(const std::string& path);
-/// Creates an empty file, the sign a waiting process looks for.
+/// Creates an empty file if none exists; used to synchronize with other processes.
 void touch(const std::string& path);
 /// The whole file; empty when it cannot be read.
 std::string read_file(const std::string& path);

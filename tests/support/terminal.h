@@ -1,4 +1,4 @@
-// A pseudo-terminal, with the test at the keyboard.
+// A pseudo-terminal whose master side is controlled by the test.
 #pragma once
 
 #include <sys/types.h>
@@ -15,22 +15,22 @@ class Terminal {
 
   /// The device, for Launch::on_terminal().
   const std::string& path() const { return path_; }
-  /// Presses keys; "\x03" is Ctrl-C.
+  /// Sends keystrokes; "\x03" is Ctrl-C.
   void type(const std::string& keys) const;
-  /// What the programs on it have written since the last call; never blocks.
+  /// The output since the previous call; never blocks.
   std::string shown() const;
-  /// True when typed characters are shown and lines can be edited, as a shell wants it.
+  /// True if echo and canonical mode are enabled.
   bool is_sane() const;
-  /// Its modes in words, as far as programs change them.
+  /// The commonly changed terminal modes, in stty notation.
   std::string modes() const;
-  /// The process group in its foreground; 0 when there is none.
+  /// The foreground process group; 0 if there is none.
   pid_t foreground() const;
   void resize(unsigned short rows, unsigned short columns) const;
-  /// Takes it away, as closing the window or losing the connection does.
-  void hang_up() { keyboard_.reset(); }
+  /// Closes the master side, as closing the window or losing the connection does.
+  void hang_up() { master_.reset(); }
 
  private:
-  UniqueFd keyboard_;
+  UniqueFd master_;
   std::string path_;
 };
 

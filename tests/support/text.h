@@ -1,4 +1,4 @@
-// Questions about texts that tests ask all the time.
+// String helpers for tests.
 #pragma once
 
 #include <string>

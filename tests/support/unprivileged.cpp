@@ -20,7 +20,7 @@ std::string copied(const std::string& program, const std::string& to) {
 }  // namespace
 
 Unprivileged::Unprivileged() {
-  REQUIRE_MESSAGE(::geteuid() == 0, "to run a program as somebody else, a test has to be root");
+  REQUIRE_MESSAGE(::geteuid() == 0, "running a program as another user requires root");
   REQUIRE(::chmod(dir_.path().c_str(), 0755) == 0);
   REQUIRE(::chown(dir_.path().c_str(), kUser, kUser) == 0);
   probe_ = copied(test::probe(), dir_.file("probe"));

@@ -1,4 +1,4 @@
-// Somebody who is not root.
+// Runs programs as an unprivileged user.
 #pragma once
 
 #include <sys/types.h>
@@ -12,8 +12,8 @@
 
 namespace redlock::test {
 
-/// A user without any rights, with a directory that they may write to, and in it copies of our
-/// programs, which may stand where only root can go. Needs root and setpriv (util-linux).
+/// Provides a directory owned by that user, with copies of redlock-run and the probe, because the
+/// build directory may be accessible only to root. Requires root and setpriv (util-linux).
 class Unprivileged {
  public:
   static constexpr uid_t kUser = 65534;
@@ -23,12 +23,12 @@ class Unprivileged {
   /// A file in the directory.
   std::string file(const std::string& name) const { return dir_.file(name); }
   const std::string& probe() const { return probe_; }
-  /// A copy of the probe that is root's and has the setuid bit.
+  /// A setuid-root copy of the probe.
   std::string setuid_probe() const;
-  /// One that they may run but not read: others cannot look into its processes.
+  /// An execute-only copy of the probe; other processes cannot inspect it through /proc.
   std::string closed_probe() const;
 
-  /// A program that they run.
+  /// Prepares a program to run as that user.
   Launch launch(const std::vector<std::string>& argv) const;
   /// redlock-run with -r for `server`, `options`, the name "job" and `command`.
   Launch job(const RedisServer& server, const std::vector<std::string>& options,

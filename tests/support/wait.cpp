@@ -7,34 +7,33 @@
 namespace redlock::test {
 namespace {
 
-/// Until the next look: short at first, since most facts come at once, and then longer, for many
-/// tests look at the same time.
-milliseconds until_next_look(milliseconds waited) {
+/// Starts short because most conditions hold quickly, then grows because many tests poll at once.
+milliseconds poll_interval(milliseconds waited) {
   return std::clamp(waited / 16, milliseconds(1), milliseconds(10));
 }
 
 }  // namespace
 
-bool wait_until(const std::function<bool()>& fact, milliseconds limit) {
+bool wait_until(const std::function<bool()>& condition, milliseconds timeout) {
   const Stopwatch watch;
   do {
-    if (fact()) return true;
-    std::this_thread::sleep_for(until_next_look(watch.elapsed()));
-  } while (watch.elapsed() < limit);
-  return fact();
+    if (condition()) return true;
+    std::this_thread::sleep_for(poll_interval(watch.elapsed()));
+  } while (watch.elapsed() < timeout);
+  return condition();
 }
 
-bool holds_for(milliseconds span, const std::function<bool()>& fact) {
+bool holds_for(milliseconds duration, const std::function<bool()>& condition) {
   const Stopwatch watch;
   do {
-    if (!fact()) return false;
-    std::this_thread::sleep_for(until_next_look(watch.elapsed()));
-  } while (watch.elapsed() < span);
+    if (!condition()) return false;
+    std::this_thread::sleep_for(poll_interval(watch.elapsed()));
+  } while (watch.elapsed() < duration);
   return true;
 }
 
-void pace(milliseconds span) {
-  std::this_thread::sleep_for(span);
+void pace(milliseconds duration) {
+  std::this_thread::sleep_for(duration);
 }
 
 std::int64_t boottime_ns() {

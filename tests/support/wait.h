@@ -1,6 +1,4 @@
-// Waiting for facts instead of for time, and the two clocks of the tests. Refuses to sleep for
-// luck: pace() is for input that has to be spread over time, never for "it will have happened by
-// then".
+// Polling and clock helpers. Synchronize with wait_until(), never with a fixed sleep.
 #pragma once
 
 #include <chrono>
@@ -11,19 +9,20 @@ namespace redlock::test {
 
 using std::chrono::milliseconds;
 
-/// How long a fact may take to become true on a loaded machine before its test fails.
+/// Long enough for a heavily loaded machine.
 constexpr milliseconds kPatience{20'000};
 
-/// Asks every few milliseconds. False when `fact` did not become true within `limit`.
-[[nodiscard]] bool wait_until(const std::function<bool()>& fact, milliseconds limit = kPatience);
+/// Polls every few milliseconds. Returns false if `condition` is not true within `timeout`.
+[[nodiscard]] bool wait_until(const std::function<bool()>& condition,
+                              milliseconds timeout = kPatience);
 
-/// True when `fact` held at every look during `span`.
-[[nodiscard]] bool holds_for(milliseconds span, const std::function<bool()>& fact);
+/// True if `condition` holds at every poll during `duration`.
+[[nodiscard]] bool holds_for(milliseconds duration, const std::function<bool()>& condition);
 
-/// Lets `span` go by, as part of what a test does.
-void pace(milliseconds span);
+/// Sleeps. Use only where the passage of time is part of the scenario.
+void pace(milliseconds duration);
 
-/// Nanoseconds on CLOCK_BOOTTIME, the clock of all stamps.
+/// Nanoseconds on CLOCK_BOOTTIME, the clock of the job log.
 std::int64_t boottime_ns();
 
 /// Time since construction.

@@ -1,15 +1,14 @@
-// How much of a long search a test makes.
+// Selects between the full and the quick version of a long test.
 #pragma once
 
 #include <cstdlib>
 
 namespace redlock::test {
 
-/// `whole` where RR_WHOLE is set, as in .ci/run; otherwise `part`, which finds what is broken
-/// outright.
+/// Returns `full` if RR_WHOLE is set, as in .ci/run; otherwise `quick`, for a smoke test.
 template <class T>
-T whole_or(T whole, T part) {
-  return std::getenv("RR_WHOLE") != nullptr ? whole : part;
+T whole_or(T full, T quick) {
+  return std::getenv("RR_WHOLE") != nullptr ? full : quick;
 }
 
 }  // namespace redlock::test
