@@ -1,4 +1,4 @@
-// The lease's inputs, and what all its phases share.
+// Input handlers of the lease, and helpers shared by all phases.
 #include "core/lease.h"
 
 #include <algorithm>
@@ -22,10 +22,10 @@ LeaseEffects Lease::step(TimePoint now, const LeaseInput& input) {
   RR_ASSERT(now >= now_);
   now_ = now;
   effects_.clear();
-  // An expired lease is lost before the input is looked at, so that no late answer revives it.
-  if (state_ == State::held) judge_lease(valid_until());
+  // Check for expiry before handling the input, so that a late reply cannot revive the lease.
+  if (state_ == State::held) evaluate_lease(valid_until());
   if (state_ != State::ended) {
-    std::visit([this](const auto& what) { on(what); }, input);
+    std::visit([this](const auto& event) { on(event); }, input);
   }
   return std::exchange(effects_, {});
 }
@@ -39,51 +39,51 @@ void Lease::on(const Begin&) {
 void Lease::on(const NodeLink& link) {
   NodeState& node = nodes_.at(link.node.get());
   node.up = link.up;
-  node.doubtful = link.doubtful;
+  node.suspect = link.suspect;
   if (!link.up) {
-    forget_line(node);
-    // A request that does not fail with the connection leaves by the next one.
-    if (node.question) node.question->on_wire = TimePoint::never();
-    // The server may have restarted and lost the key: the sooner we know, the sooner it is healed.
-    const bool idle = node.holds && !node.question && node.ask_again_at.is_never();
-    if (state_ == State::held && idle) ask_again_later(node);
+    drop_queue_entry(node);
+    // A request that does not fail with this connection is sent on the next one.
+    if (node.pending) node.pending->written_at = TimePoint::never();
+    // The server may have restarted and lost the key: renew early, so that it is healed early.
+    const bool idle = node.holds && !node.pending && node.retry_at.is_never();
+    if (state_ == State::held && idle) schedule_retry(node);
     return;
   }
-  // What was queued while connecting leaves now.
-  for (std::optional<Flight>* flight : {&node.question, &node.giving_back}) {
-    if (!flight->has_value() || !(*flight)->on_wire.is_never()) continue;
-    (*flight)->on_wire = now_;
+  // Requests buffered while connecting are sent now.
+  for (std::optional<PendingRequest>* request : {&node.pending, &node.pending_release}) {
+    if (!request->has_value() || !(*request)->written_at.is_never()) continue;
+    (*request)->written_at = now_;
     node.report.silent = false;
-    note_on_wire(node, **flight);
+    record_written(node, **request);
   }
 }
 
-/// From here on the server may execute it, whatever becomes of the answer.
-void Lease::note_on_wire(NodeState& node, const Flight& flight) {
-  if (!sets_key(flight.kind)) return;
-  node.may_carry = true;
-  node.carried = flight.attempt;
+/// From now on the server may execute the request, even if no reply arrives.
+void Lease::record_written(NodeState& node, const PendingRequest& request) {
+  if (!sets_key(request.kind)) return;
+  node.may_have_key = true;
+  node.key_attempt = request.attempt;
 }
 
-void Lease::on(const NodeAnswer& answer) {
-  const std::size_t index = answer.node.get();
+void Lease::on(const NodeAnswer& reply) {
+  const std::size_t index = reply.node.get();
   NodeState& node = nodes_.at(index);
-  if (node.giving_back && node.giving_back->id == answer.request) {
-    const Flight flight = *std::exchange(node.giving_back, std::nullopt);
-    note_release_answer(node, flight, answer.outcome);
+  if (node.pending_release && node.pending_release->id == reply.request) {
+    const PendingRequest request = *std::exchange(node.pending_release, std::nullopt);
+    handle_release_reply(node, request, reply.outcome);
   } else {
-    RR_ASSERT(node.question && node.question->id == answer.request);
-    const Flight flight = *std::exchange(node.question, std::nullopt);
-    switch (flight.kind) {
+    RR_ASSERT(node.pending && node.pending->id == reply.request);
+    const PendingRequest request = *std::exchange(node.pending, std::nullopt);
+    switch (request.kind) {
       case RequestKind::acquire:
       case RequestKind::heal:
-        note_acquire_answer(index, flight, answer.outcome);
+        handle_acquire_reply(index, request, reply.outcome);
         break;
       case RequestKind::renew:
-        note_renew_answer(node, flight, answer.outcome);
+        handle_renew_reply(node, request, reply.outcome);
         break;
       case RequestKind::queue:
-        note_queue_answer(node, answer.outcome);
+        handle_queue_reply(node, reply.outcome);
         break;
       case RequestKind::release:
         RR_ASSERT(false);
@@ -92,52 +92,52 @@ void Lease::on(const NodeAnswer& answer) {
   }
   switch (state_) {
     case State::acquiring:
-      ask_acquire(index);
-      judge_attempt();
+      send_acquire(index);
+      evaluate_attempt();
       break;
-    case State::clearing:
-      if (nothing_to_wait_for()) finish_clearing();
+    case State::rolling_back:
+      if (releases_settled()) finish_rollback();
       break;
     case State::releasing:
-      if (nothing_to_wait_for()) finish_releasing();
+      if (releases_settled()) finish_releasing();
       break;
     case State::held:
-      keep_up();
+      renew_and_heal();
       break;
     case State::pausing:
-      // The server still owed this answer when the pause began: it may have no place for us yet.
-      ask_to_queue(index);
+      // A request was still pending when the pause began, so we may not be queued here yet.
+      send_queue(index);
       break;
     case State::idle:
-    case State::aside:
+    case State::suspended:
     case State::lost:
     case State::ended:
       break;
   }
 }
 
-void Lease::on(const GiveBack& give_back) {
+void Lease::on(const GiveBack& release) {
   if (state_ == State::releasing) return;
-  const bool stays = give_back.keep_until.is_never();
-  if (state_ == State::held || stays) keep_until_ = give_back.keep_until;
+  const bool left_to_expire = release.keep_until.is_never();
+  if (state_ == State::held || left_to_expire) keep_until_ = release.keep_until;
   // The key may have outlasted a lease that could not be renewed.
-  const bool expired = state_ == State::lost && std::ranges::none_of(nodes_, &NodeState::denies);
-  if (expired && !stays) keep_until_ = std::min(give_back.keep_until, hold_until_);
-  end_ = give_back.end;
+  const bool expired = state_ == State::lost && std::ranges::none_of(nodes_, &NodeState::lost_key);
+  if (expired && !left_to_expire) keep_until_ = std::min(release.keep_until, hold_until_);
+  end_ = release.end;
   if (end_) end_->lost_lock = state_ == State::lost && end_->verdict.ending != Ending::lost;
   state_ = State::releasing;
   handing_over_ = true;
-  // After a long job the release may wait a little longer for servers that are late.
-  const Duration worked = (now_ - attempt_began_) / 10;
-  begin_giving_back(now_ + give_back.limit, std::min(worked, patience_most()));
-  if (nothing_to_wait_for()) finish_releasing();
+  // After a long job the release can afford to wait slightly longer for slow servers.
+  const Duration elapsed = (now_ - attempt_began_) / 10;
+  begin_releases(now_ + release.limit, std::min(elapsed, max_linger()));
+  if (releases_settled()) finish_releasing();
 }
 
 void Lease::on(const TryAgain&) {
-  if (state_ == State::aside) {
-    // The wait may have run out while this process was stopped.
+  if (state_ == State::suspended) {
+    // --wait may have expired while this process was stopped.
     if (config_.wait == Duration()) start_budget();
-    if (give_up_at_ <= now_) return finish_clearing();
+    if (give_up_at_ <= now_) return finish_rollback();
     return begin_attempt();
   }
   RR_ASSERT(state_ == State::held || state_ == State::lost);
@@ -148,37 +148,37 @@ void Lease::on(const Abandon&) {
   finish_releasing();
 }
 
-/// Requests under way count as sent that much earlier. A lease that is held is not shortened, since
-/// somebody may only have set the clock: the servers know better, and are asked at once.
-void Lease::on(const TimeSlipped& slip) {
+/// Backdates the pending requests. A held lease is not shortened, because the clock may only have
+/// been set; an immediate renewal checks it against the servers instead.
+void Lease::on(const TimeSlipped& jump) {
   for (NodeState& node : nodes_) {
-    if (node.question) node.question->sent = node.question->sent - slip.missed;
-    if (state_ == State::acquiring) node.lease_end = node.lease_end - slip.missed;
+    if (node.pending) node.pending->sent = node.pending->sent - jump.missed;
+    if (state_ == State::acquiring) node.lease_end = node.lease_end - jump.missed;
   }
   if (state_ != State::held) return;
   next_round_at_ = now_;
-  keep_up();
+  renew_and_heal();
 }
 
 void Lease::on(const RenewNow&) {
   if (state_ != State::held) return;
-  next_round_at_ = std::min(next_round_at_, std::max(now_, round_began_ + least_between_rounds()));
-  keep_up();
+  next_round_at_ = std::min(next_round_at_, std::max(now_, round_began_ + min_round_interval()));
+  renew_and_heal();
 }
 
-void Lease::on(const StandBack& stand_back) {
+void Lease::on(const Suspend& suspend) {
   switch (state_) {
     case State::acquiring:
-    case State::clearing:
+    case State::rolling_back:
     case State::pausing:
-      standing_back_ = true;
+      suspending_ = true;
       handing_over_ = true;
-      state_ = State::clearing;
-      begin_giving_back(now_ + stand_back.limit, Duration());
-      if (nothing_to_wait_for()) finish_clearing();
+      state_ = State::rolling_back;
+      begin_releases(now_ + suspend.limit, Duration());
+      if (releases_settled()) finish_rollback();
       break;
     case State::idle:
-    case State::aside:
+    case State::suspended:
     case State::held:
     case State::lost:
     case State::releasing:
@@ -190,35 +190,35 @@ void Lease::on(const StandBack& stand_back) {
 void Lease::on(const Tick&) {
   switch (state_) {
     case State::acquiring:
-      mark_silent();
+      mark_overdue();
       if (give_up_at_ <= now_) {
-        // An attempt that is cut short does not change the verdict of the one before.
+        // An aborted attempt keeps the result of the previous one.
         fail_attempt(last_refusal_, Retry::never);
       } else {
-        judge_attempt();
+        evaluate_attempt();
       }
       break;
     case State::pausing:
       if (phase_end_ <= now_) {
-        if (give_up_at_ <= now_) return finish_clearing();
+        if (give_up_at_ <= now_) return finish_rollback();
         begin_attempt();
       } else {
-        give_back_due();
+        send_due_releases();
       }
       break;
-    case State::clearing:
-      give_back_due();
-      if (phase_end_ <= now_ || nothing_to_wait_for()) finish_clearing();
+    case State::rolling_back:
+      send_due_releases();
+      if (phase_end_ <= now_ || releases_settled()) finish_rollback();
       break;
     case State::releasing:
-      give_back_due();
-      if (phase_end_ <= now_ || nothing_to_wait_for()) finish_releasing();
+      send_due_releases();
+      if (phase_end_ <= now_ || releases_settled()) finish_releasing();
       break;
     case State::held:
-      keep_up();
+      renew_and_heal();
       break;
-    case State::aside:
-      give_back_due();
+    case State::suspended:
+      send_due_releases();
       break;
     case State::idle:
     case State::lost:
@@ -236,52 +236,54 @@ TimePoint Lease::valid_until() const {
 
 void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   NodeState& node = nodes_[index];
-  // If a silent server executes our acquire late, the release behind it has to call the next
-  // waiter: we may be gone by then.
-  const bool behind = node.question && sets_key(node.question->kind);
-  const bool matters = node.in_line || nodes_.size() == 1;
-  const Flight flight{
+  // If a slow server executes our acquire late, the release that follows it must notify the next
+  // waiter, because we may have exited by then.
+  const bool follows_acquire = node.pending && sets_key(node.pending->kind);
+  const bool may_have_waiters = node.in_queue || nodes_.size() == 1;
+  const PendingRequest request{
       .id = RequestId(next_request_++),
       .kind = kind,
       .attempt = attempt,
       .fence = fence_,
       .sent = now_,
-      .on_wire = node.up ? now_ : TimePoint::never(),
-      .hand_over = kind == RequestKind::release && (handing_over_ || (behind && matters))};
-  std::optional<Flight>& place = kind == RequestKind::release ? node.giving_back : node.question;
-  RR_ASSERT(!place);  // keeps (2)
-  place = flight;
-  if (node.up) note_on_wire(node, flight);
-  if (kind == RequestKind::queue) node.in_line = node.queued = true;
-  const bool wants_answer = kind != RequestKind::release && node.report.wanting_since.is_never();
-  if (wants_answer) node.report.wanting_since = now_;
+      .written_at = node.up ? now_ : TimePoint::never(),
+      .hand_over =
+          kind == RequestKind::release && (handing_over_ || (follows_acquire && may_have_waiters))};
+  std::optional<PendingRequest>& pending =
+      kind == RequestKind::release ? node.pending_release : node.pending;
+  RR_ASSERT(!pending);  // invariant (2)
+  pending = request;
+  if (node.up) record_written(node, request);
+  if (kind == RequestKind::queue) node.in_queue = node.queue_requested = true;
+  const bool starts_waiting = kind != RequestKind::release && node.report.wanting_since.is_never();
+  if (starts_waiting) node.report.wanting_since = now_;
   const bool ends = kind == RequestKind::release && attempt == attempt_;
   const Duration life = kind == RequestKind::release ? Duration() : min_key_life();
   effects_.emplace_back(Send{NodeIndex(index),
-                             {.id = flight.id,
+                             {.id = request.id,
                               .kind = kind,
                               .attempt = attempt,
                               .fence = fence_,
-                              .place = kind == RequestKind::queue ? place_ : 0,
-                              .hand_over = flight.hand_over,
+                              .place = kind == RequestKind::queue ? ticket_ : 0,
+                              .hand_over = request.hand_over,
                               .keep = ends ? kept_for() : life,
                               .end = ends ? end_ : std::nullopt}});
 }
 
-/// How long the key of a lease that ends stays taken from now on.
+/// How much longer the lock stays taken after the release.
 Duration Lease::kept_for() const {
   if (keep_until_.is_never()) return Duration::infinite();
   return std::max(keep_until_ - now_, Duration());
 }
 
-/// What is left of min_hold. With several servers it is applied only after the grant, because a key
-/// that a lost vote leaves behind would block other hosts for that long.
+/// The remainder of min_hold. With several servers it applies only after the grant, because a key
+/// orphaned by a failed attempt would block other hosts for that long.
 Duration Lease::min_key_life() const {
   if (state_ == State::held) return std::max(hold_until_, now_) - now_;
   return nodes_.size() == 1 ? config_.min_hold : Duration();
 }
 
-void Lease::note_said(NodeState& node, const Outcome& outcome) const {
+void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
   NodeReport& report = node.report;
   report.answer = outcome.answer;
   report.remaining = outcome.remaining;
@@ -313,7 +315,7 @@ void Lease::note_said(NodeState& node, const Outcome& outcome) const {
   }
 }
 
-std::optional<std::size_t> Lease::twin_of(std::size_t index) const {
+std::optional<std::size_t> Lease::find_duplicate(std::size_t index) const {
   const std::string& server = nodes_[index].server;
   for (std::size_t i = 0; i < nodes_.size() && !server.empty(); ++i) {
     if (i != index && nodes_[i].server == server) return i;
@@ -321,8 +323,8 @@ std::optional<std::size_t> Lease::twin_of(std::size_t index) const {
   return std::nullopt;
 }
 
-/// The pause after an error or silence: short, but out of step with rivals, and long enough that a
-/// short outage does not cause a busy loop.
+/// The delay after an error or a timeout: randomized to desynchronize contenders, and just long
+/// enough to avoid a busy loop during a short outage.
 Duration Lease::retry_pause() const {
   const Duration ttl = config_.timing.ttl;
   return random_between(random_, std::min(Duration::milliseconds(100), ttl / 50),
@@ -334,10 +336,10 @@ TimePoint Lease::wakeup() const {
     case State::acquiring:
       return acquiring_wakeup();
     case State::pausing:
-    case State::aside:
-    case State::clearing:
+    case State::suspended:
+    case State::rolling_back:
     case State::releasing:
-      return giving_back_wakeup();
+      return release_wakeup();
     case State::held:
       return held_wakeup();
     case State::idle:

@@ -1,147 +1,148 @@
-// Giving back: after a failed attempt, and at the end.
+// Releasing keys, both to roll back a failed attempt and at the end of the run.
 #include <algorithm>
 
 #include "core/lease.h"
 
 namespace redlock::core {
 
-void Lease::begin_giving_back(TimePoint end, Duration patience) {
+void Lease::begin_releases(TimePoint end, Duration linger) {
   phase_end_ = end;
-  patient_until_ = now_ + patience;
+  linger_until_ = now_ + linger;
   for (NodeState& node : nodes_) {
-    node.ask_again_at = now_;
-    node.try_failed = false;
+    node.retry_at = now_;
+    node.release_failed = false;
   }
-  give_back_due();
+  send_due_releases();
 }
 
-/// Whether the server may hold our key, or has yet to get a request that sets it, or to hear how
-/// the run ended, or we have to leave its waiting line.
+/// Whether the server may have our key, has a pending request that sets it, still needs the run's
+/// result, or has a wait queue entry to remove.
 bool Lease::needs_release(const NodeState& node) const {
-  return node.may_carry || (node.question && sets_key(node.question->kind)) ||
-         (end_ && node.has_record) || (handing_over_ && node.in_line);
+  return node.may_have_key || (node.pending && sets_key(node.pending->kind)) ||
+         (end_ && node.has_record) || (handing_over_ && node.in_queue);
 }
 
-void Lease::give_back_due() {
+void Lease::send_due_releases() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     const NodeState& node = nodes_[i];
-    if (!needs_release(node) || node.hopeless || node.giving_back) continue;
-    const bool behind = node.question && sets_key(node.question->kind);
-    const Attempt attempt = behind ? node.question->attempt : node.carried;
-    if (node.ask_again_at <= now_) send(i, RequestKind::release, attempt);
+    if (!needs_release(node) || node.release_refused || node.pending_release) continue;
+    const bool follows_acquire = node.pending && sets_key(node.pending->kind);
+    const Attempt attempt = follows_acquire ? node.pending->attempt : node.key_attempt;
+    if (node.retry_at <= now_) send(i, RequestKind::release, attempt);
   }
 }
 
-void Lease::note_release_answer(NodeState& node, const Flight& flight, const Outcome& outcome) {
-  // Leaving the line is tried once: a waiter that is gone does not hear its call, and is passed
-  // over.
-  if (flight.hand_over) node.in_line = false;
-  // After a late answer the server may have the key of a later attempt.
-  const bool of_what_it_carries = flight.attempt == node.carried;
+void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
+                                 const Outcome& outcome) {
+  // Leaving the queue is not retried: the server skips a waiter that is no longer subscribed.
+  if (request.hand_over) node.in_queue = false;
+  // After a late reply the server may have the key of a later attempt.
+  const bool same_attempt = request.attempt == node.key_attempt;
   switch (outcome.answer) {
     case Answer::granted:
-      if (of_what_it_carries) node.may_carry = node.has_record = false;
+      if (same_attempt) node.may_have_key = node.has_record = false;
       break;
     case Answer::held:
     case Answer::foreign:
     case Answer::gone:
-      if (of_what_it_carries) node.may_carry = node.has_record = false;
-      // An earlier try whose answer was lost may have deleted the key: that is no sign of a rival.
-      // A key that is to be kept is never deleted.
+      if (same_attempt) node.may_have_key = node.has_record = false;
+      // A missing key proves no loss if an earlier release, whose reply was lost, may have deleted
+      // it. That exception does not apply to a kept lock, whose key is never deleted.
       if (node.holds &&
-          (!node.try_failed || (kept_for() > Duration() && outcome.answer == Answer::gone))) {
+          (!node.release_failed || (kept_for() > Duration() && outcome.answer == Answer::gone))) {
         untouched_ = false;
-        if (state_ == State::releasing) note_said(node, outcome);
+        if (state_ == State::releasing) record_reply(node, outcome);
         node.holds = false;
-        node.denies = true;
+        node.lost_key = true;
         node.foreign = outcome.answer != Answer::gone;
       }
-      note_last_holder(outcome);
+      record_last_holder(outcome);
       break;
     case Answer::young:
     case Answer::failed:
     case Answer::unknown:
-      note_said(node, outcome);
-      node.try_failed = true;
-      node.ask_again_at = now_ + retry_pause();
-      if (state_ == State::acquiring && has_other_slot(node)) node.answered = true;
+      record_reply(node, outcome);
+      node.release_failed = true;
+      node.retry_at = now_ + retry_pause();
+      if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
       break;
     case Answer::refused:
     case Answer::misconfigured:
     case Answer::misplaced:
-      note_said(node, outcome);
-      node.hopeless = true;
-      if (state_ == State::acquiring && has_other_slot(node)) node.answered = true;
+      record_reply(node, outcome);
+      node.release_refused = true;
+      if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
       break;
   }
 }
 
-/// A waiter that leaves the line learns here who holds the lock: its last look may be old.
-void Lease::note_last_holder(const Outcome& outcome) {
-  if (state_ != State::clearing || outcome.holder.empty()) return;
-  NodeState asked;
-  note_said(asked, outcome);
-  last_held_ = asked.report;
+/// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
+void Lease::record_last_holder(const Outcome& outcome) {
+  if (state_ != State::rolling_back || outcome.holder.empty()) return;
+  NodeState scratch;
+  record_reply(scratch, outcome);
+  last_held_ = scratch.report;
 }
 
-/// Once the lock is free on a quorum, the other servers get this long to answer.
-Duration Lease::patience_most() const {
+/// Once the lock is free on a quorum, the other servers get this long to reply.
+Duration Lease::max_linger() const {
   return std::min(Duration::milliseconds(200), config_.timing.node_timeout);
 }
 
-/// Whether the server need not be waited for once the lock is free: its release stands behind an
-/// unanswered request and will be executed without us, or no request of ours has ever reached it,
-/// or its time is up.
-bool Lease::is_laggard(const NodeState& node) const {
-  if (!node.giving_back) return node.try_failed;
-  if (node.giving_back->sent + patience_most() <= now_) return true;
-  return node.giving_back->on_wire.is_never() ? !node.may_carry : node.question.has_value();
+/// Whether the server can be ignored once the lock is free: its release failed or timed out, or
+/// follows a pending request and will execute after we exit, or it never received a request.
+bool Lease::is_lagging(const NodeState& node) const {
+  if (!node.pending_release) return node.release_failed;
+  if (node.pending_release->sent + max_linger() <= now_) return true;
+  return node.pending_release->written_at.is_never() ? !node.may_have_key
+                                                     : node.pending.has_value();
 }
 
-bool Lease::nothing_to_wait_for() const {
+bool Lease::releases_settled() const {
   std::size_t free = 0;
-  bool all_laggards = true;
+  bool all_lagging = true;
   bool waiting = false;
   for (const NodeState& node : nodes_) {
     // Only a server that has the key can keep the lock taken.
-    if (!node.may_carry && (node.holds || kept_for() == Duration())) ++free;
-    if (!needs_release(node) || node.hopeless) continue;
+    if (!node.may_have_key && (node.holds || kept_for() == Duration())) ++free;
+    if (!needs_release(node) || node.release_refused) continue;
     waiting = true;
-    all_laggards = all_laggards && is_laggard(node);
+    all_lagging = all_lagging && is_lagging(node);
   }
-  return !waiting || (free >= quorum() && all_laggards && patient_until_ <= now_);
+  return !waiting || (free >= quorum() && all_lagging && linger_until_ <= now_);
 }
 
 void Lease::finish_releasing() {
   state_ = State::ended;
   const auto free = static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [](const NodeState& node) { return !node.may_carry; }));
+      nodes_.begin(), nodes_.end(), [](const NodeState& node) { return !node.may_have_key; }));
   effects_.emplace_back(Released{.everywhere = free == nodes_.size(),
                                  .free = free >= quorum(),
                                  .untouched = untouched_,
-                                 .loss = unnoticed_loss()});
+                                 .loss = loss_found_on_release()});
 }
 
-/// Why a granted lease was already over when it was released; nullopt if it was not.
-std::optional<Loss> Lease::unnoticed_loss() const {
-  const auto count = [this](const auto& fact) {
-    return static_cast<std::size_t>(std::count_if(nodes_.begin(), nodes_.end(), fact));
+/// Why a granted lease was already lost when it was released; nullopt if it was not.
+std::optional<Loss> Lease::loss_found_on_release() const {
+  const auto count = [this](const auto& predicate) {
+    return static_cast<std::size_t>(std::count_if(nodes_.begin(), nodes_.end(), predicate));
   };
   const std::size_t holding = count([](const NodeState& node) { return node.holds; });
   if (untouched_ || fence_ == FencingToken() || holding >= quorum()) return std::nullopt;
-  const bool foreign = count([](const NodeState& node) { return node.denies && node.foreign; }) > 0;
+  const bool foreign =
+      count([](const NodeState& node) { return node.lost_key && node.foreign; }) > 0;
   return foreign ? Loss::foreign : Loss::gone;
 }
 
-TimePoint Lease::giving_back_wakeup() const {
+TimePoint Lease::release_wakeup() const {
   TimePoint when = phase_end_;
-  if (patient_until_ > now_) when = std::min(when, patient_until_);
+  if (linger_until_ > now_) when = std::min(when, linger_until_);
   for (const NodeState& node : nodes_) {
-    if (!needs_release(node) || node.hopeless) continue;
-    if (!node.giving_back) {
-      when = std::min(when, node.ask_again_at);
-    } else if (!is_laggard(node)) {
-      when = std::min(when, node.giving_back->sent + patience_most());
+    if (!needs_release(node) || node.release_refused) continue;
+    if (!node.pending_release) {
+      when = std::min(when, node.retry_at);
+    } else if (!is_lagging(node)) {
+      when = std::min(when, node.pending_release->sent + max_linger());
     }
   }
   return when;

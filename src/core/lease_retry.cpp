@@ -15,7 +15,7 @@ constexpr Duration kBudgetGrace = Duration::milliseconds(250);
 constexpr Duration kConnectWait = Duration::seconds(1);
 /// The longest pause of a run that waits for servers and not for a holder.
 constexpr Duration kMaxRetryPause = Duration::milliseconds(500);
-/// The winner of a tie skips its pause this many times; the keys in its way may be stale.
+/// The winner of a tie skips its pause at most this often, because the blocking keys may be stale.
 constexpr int kMaxQuickTies = 3;
 /// Bounds for the round trip on which the pause after a lost tie is based. Below the minimum,
 /// scheduling delays dominate; above the maximum, it was a stall.
@@ -35,32 +35,32 @@ Duration Lease::connect_limit() const {
   return leased ? config_.timing.connect_limit() : config_.timing.initial_connect_limit();
 }
 
-void Lease::mark_silent() {
+void Lease::mark_overdue() {
   for (NodeState& node : nodes_) {
-    if (silent_at(node) <= now_) node.report.silent = true;
+    if (overdue_at(node) <= now_) node.report.silent = true;
   }
 }
 
-/// When the server's reply becomes overdue; never() if none is due. The default timeout adapts to
-/// the server's distance, as far as a lease can accommodate it.
-TimePoint Lease::silent_at(const NodeState& node) const {
-  const std::optional<Flight>& owed = node.question ? node.question : node.giving_back;
-  if (!owed || node.report.silent) return TimePoint::never();
+/// When the server's reply becomes overdue; never() if none is expected. The default timeout adapts
+/// to the observed latency, up to the renewal interval.
+TimePoint Lease::overdue_at(const NodeState& node) const {
+  const std::optional<PendingRequest>& awaited = node.pending ? node.pending : node.pending_release;
+  if (!awaited || node.report.silent) return TimePoint::never();
   const Timing& timing = config_.timing;
-  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &NodeState::answered)) {
+  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &NodeState::replied)) {
     // A new attempt could not do better. This one ends just before the connection is replaced, so
     // that the release follows the acquire on it.
-    return owed->on_wire + connect_limit() * 19 / 20;
+    return awaited->written_at + connect_limit() * 19 / 20;
   }
   const auto timeout = [&timing](Duration observed) {
     if (timing.strict_node_timeout) return timing.node_timeout;
     return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
   };
-  if (!owed->on_wire.is_never()) return owed->on_wire + timeout(node.report.round_trip);
+  if (!awaited->written_at.is_never()) return awaited->written_at + timeout(node.report.round_trip);
   // A contender may need the servers that this run holds while it connects to the others.
-  if (held_by_one() > 0) return owed->sent + timeout(node.report.latency);
+  if (max_held_by_other() > 0) return awaited->sent + timeout(node.report.latency);
   if (timing.strict_node_timeout) return TimePoint::never();
-  return owed->sent + std::max(timeout(node.report.latency), kConnectWait);
+  return awaited->sent + std::max(timeout(node.report.latency), kConnectWait);
 }
 
 Lease::Retry Lease::retry_for(Refusal why) const {
@@ -70,14 +70,14 @@ Lease::Retry Lease::retry_for(Refusal why) const {
   std::size_t failing = 0;
   for (const NodeState& node : nodes_) {
     const NodeReport& report = node.report;
-    if (!node.answered) {
+    if (!node.replied) {
       const bool timed_out = config_.timing.strict_node_timeout && report.silent && node.up;
       if (!timed_out) ++expected;
     } else if (report.answer == Answer::granted || report.answer == Answer::held) {
       ++expected;
     } else if (report.answer == Answer::failed || report.answer == Answer::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.
-      const bool orphan = report.answer == Answer::unknown && node.may_carry;
+      const bool orphan = report.answer == Answer::unknown && node.may_have_key;
       ++(report.transient || orphan ? expected : failing);
     }
   }
@@ -93,10 +93,10 @@ void Lease::plan_retry(Retry retry) {
     skips_pause_ = ++ties_ <= kMaxQuickTies && wins_tie();
     return;
   }
-  // Hosts that a stall has delayed stay in step, so that a short job is not over before the last of
-  // them has seen its lock.
-  skips_pause_ = last_refusal_ == Refusal::unavailable && holding() == 0 &&
-                 !config_.timing.strict_node_timeout && verdict_took_ >= kMaxRetryPause;
+  // Keep hosts that the same stall has delayed synchronized, so that a short job does not finish
+  // before the last of them has seen its lock.
+  skips_pause_ = last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
+                 !config_.timing.strict_node_timeout && vote_duration_ >= kMaxRetryPause;
 }
 
 /// Once the lock has had a holder, the wait queue determines the order instead.
@@ -106,8 +106,8 @@ bool Lease::breaks_tie() const {
 
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
-  return holding() > 0 && std::ranges::none_of(nodes_, [this](const NodeState& node) {
-           return node.answered && node.report.answer == Answer::held &&
+  return grant_count() > 0 && std::ranges::none_of(nodes_, [this](const NodeState& node) {
+           return node.replied && node.report.answer == Answer::held &&
                   node.report.holder_id < config_.id;
          });
 }

@@ -1,6 +1,6 @@
-// Between two attempts. A waiter stands in the waiting line of each server that somebody else
-// holds, and sleeps until it is called. Nothing relies on the call: the waiter also tries again
-// when the lease in its way expires, and from time to time.
+// Between two attempts. A waiter joins the wait queue of each server that has another holder, and
+// sleeps until it is notified. Notifications may be lost, so it also retries when the holder's
+// lease expires, and polls periodically.
 #include <algorithm>
 #include <utility>
 
@@ -9,76 +9,75 @@
 namespace redlock::core {
 namespace {
 
-/// The key of a holder that died is gone this long after its ttl at the latest.
-constexpr Duration kAfterExpiry = Duration::milliseconds(1);
-/// Rivals that are in no line and wait for the same instant spread over this span.
-constexpr Duration kSpread = Duration::milliseconds(20);
-/// A wait that has run out leaves this much time for leaving the line.
-constexpr Duration kLeaving = Duration::milliseconds(60);
-/// The last attempt of a wait begins this long before its end: twice as long as the attempt before
-/// took, within these bounds. So nobody gives up on old news.
-constexpr Duration kLastAttemptLeast = Duration::milliseconds(20);
-constexpr Duration kLastAttemptMost = Duration::milliseconds(500);
-/// A waiter that can be called polls after this time, multiplied by its place in the line
-/// (kPatientMost at most), so that waiters do not keep the server busy.
-constexpr Duration kRestLeast = Duration::seconds(5);
-constexpr Duration kRestMost = Duration::seconds(10);
-constexpr std::int64_t kPatientMost = 6;
-/// How long a called waiter has to come before it is the next one's turn.
-constexpr Duration kTurn = Duration::milliseconds(200);
-/// The servers do not call at the same moment: after the first call a waiter gives the others as
-/// long as its last verdict took, within these bounds.
-constexpr Duration kCallsLeast = Duration::milliseconds(2);
-constexpr Duration kCallsMost = Duration::milliseconds(50);
-/// Limits how many waiters a server says are ahead of us, since it may answer with any number.
-constexpr std::int64_t kAheadMost = 1000;
-/// After so many hurried attempts in a row a waiter pauses: the lock was called free, and was not.
-constexpr int kHurriesMost = 5;
+/// A dead holder's key has expired at most this long after its TTL.
+constexpr Duration kExpiryMargin = Duration::milliseconds(1);
+/// Spreads the attempts of unqueued contenders that wait for the same expiry.
+constexpr Duration kMaxExpiryJitter = Duration::milliseconds(20);
+/// Time allowed for leaving the queues after --wait has expired.
+constexpr Duration kLeaveQueueTimeout = Duration::milliseconds(60);
+/// To avoid giving up on stale data, a final attempt begins shortly before --wait expires. The lead
+/// time is twice the duration of the previous attempt, within these bounds.
+constexpr Duration kMinFinalAttemptLead = Duration::milliseconds(20);
+constexpr Duration kMaxFinalAttemptLead = Duration::milliseconds(500);
+/// Poll interval of a waiter that can be notified. To limit server load, it is multiplied by the
+/// queue position, up to kMaxPollFactor.
+constexpr Duration kMinQueuedPoll = Duration::seconds(5);
+constexpr Duration kMaxQueuedPoll = Duration::seconds(10);
+constexpr std::int64_t kMaxPollFactor = 6;
+/// How long a notified waiter has to acquire the lock before the next one tries.
+constexpr Duration kTurnDuration = Duration::milliseconds(200);
+/// Servers do not notify simultaneously. After the first notification, wait for the others for the
+/// duration of the previous attempt, within these bounds.
+constexpr Duration kMinNotificationWait = Duration::milliseconds(2);
+constexpr Duration kMaxNotificationWait = Duration::milliseconds(50);
+/// Caps the number of waiters ahead of us, which is untrusted server input.
+constexpr std::int64_t kMaxAhead = 1000;
+/// Consecutive rapid attempts before a forced pause, in case the lock is falsely reported free.
+constexpr int kMaxRapidAttempts = 5;
 
-/// When a lease expires, a waiter waits this long for each one ahead of it.
+/// After a lease expires, a waiter delays its attempt by this much for each waiter ahead of it.
 Duration turn_after_expiry(Duration ttl) {
   return std::clamp(ttl / 10, Duration::milliseconds(100), Duration::seconds(1));
 }
 
 }  // namespace
 
-void Lease::finish_clearing() {
-  // Answers may have come after the verdict, as when this process was stopped until its wait ran
-  // out.
+void Lease::finish_rollback() {
+  // Replies may arrive after the attempt has failed, e.g. if this process was stopped past --wait.
   if (is_held()) seen_held_ = true;
-  if (standing_back_) return stand_aside();
+  if (suspending_) return finish_suspending();
   const bool final = last_refusal_ == Refusal::denied || last_refusal_ == Refusal::misconfigured;
   const bool waiting = config_.wait > Duration();
-  // Another slot was reported free a moment ago. Trying that one decides: the lock may be ours, or
-  // its error is the reason. After a split vote, all contenders would move to it in step.
-  const bool at_once = (sees_free_slot() && !is_hurried() && !breaks_tie()) || skips_pause_;
+  // If another slot was just reported free, try it now: that yields the lock or the error to
+  // report. Not after a split vote, because all contenders would move to that slot together.
+  const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_pause_;
   const bool try_again = now_ < give_up_at_ && (waiting || (!seen_held_ && !retry_by_.is_never()));
-  if (!final && try_again) return at_once ? begin_attempt() : begin_pause();
-  const bool in_line =
-      std::any_of(nodes_.begin(), nodes_.end(), [](const NodeState& node) { return node.in_line; });
-  if (in_line && !handing_over_) return leave_lines();
+  if (!final && try_again) return immediate ? begin_attempt() : begin_pause();
+  const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(),
+                                    [](const NodeState& node) { return node.in_queue; });
+  if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   const bool held = !final && seen_held_;
   effects_.emplace_back(GaveUp{.why = held ? Refusal::held : last_refusal_,
                                .seen_held = last_held_ && last_held_->may_be_held(now_)});
 }
 
-bool Lease::is_hurried() const {
-  return hurries_ >= kHurriesMost;
+bool Lease::is_throttled() const {
+  return rapid_attempts_ >= kMaxRapidAttempts;
 }
 
-void Lease::leave_lines() {
+void Lease::leave_queues() {
   handing_over_ = true;
-  state_ = State::clearing;
-  begin_giving_back(std::max(now_, std::min(now_, give_up_at_) + kLeaving), Duration());
-  if (nothing_to_wait_for()) finish_clearing();
+  state_ = State::rolling_back;
+  begin_releases(std::max(now_, std::min(now_, give_up_at_) + kLeaveQueueTimeout), Duration());
+  if (releases_settled()) finish_rollback();
 }
 
-void Lease::stand_aside() {
-  standing_back_ = false;
-  state_ = State::aside;
+void Lease::finish_suspending() {
+  suspending_ = false;
+  state_ = State::suspended;
   phase_end_ = TimePoint::never();
-  effects_.emplace_back(StoodBack{});
+  effects_.emplace_back(Suspended{});
 }
 
 void Lease::begin_pause() {
@@ -86,91 +85,93 @@ void Lease::begin_pause() {
   handing_over_ = false;
   paused_at_ = now_;
   pause_ = next_pause();
-  unhurried_at_ = is_hurried() ? now_ + retry_pause() : now_;
-  rest_ = random_between(random_, kRestLeast, kRestMost);
-  jitter_ = random_between(random_, Duration(), kSpread);
-  called_for_ = TimePoint::never();
-  stand_by_until_ = TimePoint::never();
+  throttled_until_ = is_throttled() ? now_ + retry_pause() : now_;
+  queued_pause_ = random_between(random_, kMinQueuedPoll, kMaxQueuedPoll);
+  jitter_ = random_between(random_, Duration(), kMaxExpiryJitter);
+  notified_attempt_at_ = TimePoint::never();
+  standby_until_ = TimePoint::never();
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i].called = false;
-    nodes_[i].queued = false;
+    nodes_[i].notified = false;
+    nodes_[i].queue_requested = false;
     nodes_[i].standing = {};
-    ask_to_queue(i);
+    send_queue(i);
   }
   plan_next_attempt();
 }
 
-/// Asks for a place in line if somebody else holds the server and we have none yet. A server that
-/// is free, or did not answer, has no reason to call us.
-void Lease::ask_to_queue(std::size_t index) {
+/// Joins the server's wait queue, once per pause, if it reported another holder. A server that is
+/// free or did not reply would send no notification.
+void Lease::send_queue(std::size_t index) {
   const NodeState& node = nodes_[index];
-  const bool held = node.answered && node.report.answer == Answer::held;
-  if (!config_.lines || config_.wait == Duration() || !held || node.queued) return;
-  if (node.up && !node.question && !node.giving_back) send(index, RequestKind::queue, attempt_);
+  const bool held = node.replied && node.report.answer == Answer::held;
+  if (!config_.use_queue || config_.wait == Duration() || !held || node.queue_requested) return;
+  if (node.up && !node.pending && !node.pending_release) send(index, RequestKind::queue, attempt_);
 }
 
-void Lease::note_queue_answer(NodeState& node, const Outcome& outcome) {
-  note_said(node, outcome);
-  const bool said = outcome.answer == Answer::held || outcome.answer == Answer::gone;
-  if (!said) return;
+void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
+  record_reply(node, outcome);
+  const bool valid = outcome.answer == Answer::held || outcome.answer == Answer::gone;
+  if (!valid) return;
   node.standing = outcome.standing;
-  place_ = std::max(place_, outcome.standing.place);
+  ticket_ = std::max(ticket_, outcome.standing.place);
   if (outcome.answer == Answer::held) last_held_ = node.report;
   if (state_ == State::pausing) plan_next_attempt();
 }
 
-/// A server does not call waiters whose connection is gone.
-void Lease::forget_line(NodeState& node) {
-  node.in_line = false;
+/// A server does not notify disconnected waiters.
+void Lease::drop_queue_entry(NodeState& node) {
+  node.in_queue = false;
   if (!std::exchange(node.standing, {}).listening || state_ != State::pausing) return;
-  // All who waited there notice the broken connection at once: a random pause spreads them.
+  // All waiters on this server see the disconnect at once; a random delay spreads their retries.
   paused_at_ = now_;
   pause_ = std::min(pause_, retry_pause());
   plan_next_attempt();
 }
 
-void Lease::on(const Called& call) {
-  // A call during an attempt was sent before it, and the attempt's answers are newer.
+void Lease::on(const Called& notification) {
+  // A notification received during an attempt is superseded by the attempt's replies.
   if (state_ != State::pausing) return;
-  called_slot_ = call.slot;
-  NodeState& node = nodes_.at(call.node.get());
-  if (call.turns > 0) {
-    // By then the waiters that were called before us have had their turns.
-    stand_by_until_ = now_ + kTurn * call.turns;
+  notified_slot_ = notification.slot;
+  NodeState& node = nodes_.at(notification.node.get());
+  if (notification.turns > 0) {
+    // By then the waiters notified ahead of us have had their turns.
+    standby_until_ = now_ + kTurnDuration * notification.turns;
   } else {
-    node.called = true;
-    const auto calls = static_cast<std::size_t>(std::count_if(
-        nodes_.begin(), nodes_.end(), [](const NodeState& one) { return one.called; }));
-    const Duration others = std::clamp(verdict_took_, kCallsLeast, kCallsMost);
-    called_for_ = std::min(called_for_, calls >= quorum() ? now_ : now_ + others);
+    node.notified = true;
+    const auto notifications = static_cast<std::size_t>(std::count_if(
+        nodes_.begin(), nodes_.end(), [](const NodeState& one) { return one.notified; }));
+    const Duration others = std::clamp(vote_duration_, kMinNotificationWait, kMaxNotificationWait);
+    notified_attempt_at_ =
+        std::min(notified_attempt_at_, notifications >= quorum() ? now_ : now_ + others);
   }
   plan_next_attempt();
 }
 
 void Lease::plan_next_attempt() {
-  std::size_t callers = 0;
-  std::size_t owing = 0;
+  std::size_t notifiers = 0;
+  std::size_t awaited = 0;
   for (const NodeState& node : nodes_) {
-    if (node.standing.listening && node.report.calls_next) ++callers;
-    if (node.up && node.question && node.question->kind == RequestKind::queue) ++owing;
+    if (node.standing.listening && node.report.calls_next) ++notifiers;
+    if (node.up && node.pending && node.pending->kind == RequestKind::queue) ++awaited;
   }
   const bool held = last_refusal_ == Refusal::held;
-  const bool in_line = held && callers >= quorum();
+  const bool in_queue = held && notifiers >= quorum();
   const std::int64_t before_us = ahead();
-  TimePoint next =
-      paused_at_ + (in_line ? rest_ : pause_) * std::min<std::int64_t>(before_us + 1, kPatientMost);
+  TimePoint next = paused_at_ + (in_queue ? queued_pause_ : pause_) *
+                                    std::min<std::int64_t>(before_us + 1, kMaxPollFactor);
   if (held) {
     const Duration turn = turn_after_expiry(config_.timing.ttl) * before_us;
-    next = std::min(next, quorum_free_at() + turn + (in_line ? Duration() : jitter_));
+    next = std::min(next, quorum_free_at() + turn + (in_queue ? Duration() : jitter_));
   }
-  next = std::min({next, called_for_, stand_by_until_});
-  // The servers' answers say whether the lock is free by now, and who is ahead of us.
-  const bool too_early = nodes_.size() - owing < quorum();
+  next = std::min({next, notified_attempt_at_, standby_until_});
+  // Wait for the queue replies: they report whether the lock is now free, and our position.
+  const bool too_early = nodes_.size() - awaited < quorum();
   if (too_early) next = std::max(next, paused_at_ + config_.timing.node_timeout);
-  next = std::max(next, unhurried_at_);
+  next = std::max(next, throttled_until_);
   if (!give_up_at_.is_never()) {
-    const Duration took = std::clamp(verdict_took_ * 2, kLastAttemptLeast, kLastAttemptMost);
-    const TimePoint last = give_up_at_ - took;
+    const Duration lead_time =
+        std::clamp(vote_duration_ * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
+    const TimePoint last = give_up_at_ - lead_time;
     if (paused_at_ < last) next = std::min(next, last);
   }
   phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
@@ -181,7 +182,7 @@ std::int64_t Lease::ahead() const {
   std::vector<std::int64_t> all;
   for (const NodeState& node : nodes_) {
     const std::uint64_t ahead = node.standing.ahead;
-    all.push_back(static_cast<std::int64_t>(std::min<std::uint64_t>(ahead, kAheadMost)));
+    all.push_back(static_cast<std::int64_t>(std::min<std::uint64_t>(ahead, kMaxAhead)));
   }
   const auto nth = all.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
   std::nth_element(all.begin(), nth, all.end());
@@ -189,18 +190,18 @@ std::int64_t Lease::ahead() const {
 }
 
 bool Lease::may_be_next() const {
-  const auto listens = [](const NodeState& node) { return node.standing.listening; };
-  const bool in_line = std::any_of(nodes_.begin(), nodes_.end(), listens);
-  return state_ == State::pausing && in_line && ahead() <= 1;
+  const auto is_subscribed = [](const NodeState& node) { return node.standing.listening; };
+  const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(), is_subscribed);
+  return state_ == State::pausing && in_queue && ahead() <= 1;
 }
 
-/// When enough of the keys in the way have expired for a quorum to be free.
+/// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
   for (const NodeState& node : nodes_) {
     const NodeReport& report = node.report;
-    const bool in_the_way = node.answered && report.answer == Answer::held;
-    free.push_back(in_the_way ? report.said + report.remaining + kAfterExpiry : report.said);
+    const bool blocking = node.replied && report.answer == Answer::held;
+    free.push_back(blocking ? report.said + report.remaining + kExpiryMargin : report.said);
   }
   const auto nth = free.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
   std::nth_element(free.begin(), nth, free.end());

@@ -1,5 +1,4 @@
-// The requests of the lease to a server, and the server's answers, as plain data. This is all that
-// the lease knows of Redis.
+// The lease's requests and the servers' replies as plain data: the core's only interface to Redis.
 #pragma once
 
 #include <cstdint>
@@ -13,14 +12,14 @@
 
 namespace redlock::core {
 
-/// Counts the requests of one run; an answer names the request it belongs to.
+/// Sequence number of a request within one run; matches a reply to its request.
 using RequestId = Strong<struct RequestIdTag, std::uint64_t>;
-/// Counts the attempts of one run from 1. Together with the run-id it makes the token, so that a
-/// late release of one attempt cannot touch the key of a later one.
+/// Numbers the attempts of one run from 1. The token consists of the run ID and this number, so a
+/// late release for one attempt cannot delete the key of a later one.
 using Attempt = Strong<struct AttemptTag, std::uint32_t>;
 
-/// A lock may have several slots, each a key of its own that one run at a time can hold. The number
-/// of an attempt determines its slot, so that no late request can reach the wrong one.
+/// A lock may have several slots, each a separate key with one holder at a time. The attempt number
+/// determines the slot, so a late request cannot reach the wrong one.
 constexpr std::uint32_t slot_of(Attempt attempt, std::uint32_t slots) {
   return (attempt.get() + slots - 1) % slots;
 }
@@ -31,90 +30,88 @@ constexpr Attempt next_attempt(Attempt last, std::uint32_t slot, std::uint32_t s
 }
 
 enum class RequestKind {
-  acquire,  ///< set the key if it is free, or carries an earlier attempt of this very run
-  heal,     ///< the same while the lease is held; done even by a server too young to vote
-  renew,    ///< give the key a full ttl again and raise the fencing counter, if it is ours
+  acquire,  ///< set the key if it is free or belongs to an earlier attempt of this run
+  heal,     ///< the same while the lease is held; accepted even below minimum uptime
+  renew,    ///< reset the TTL and raise the fencing counter, if the key is ours
   release,  ///< delete the key if it is ours
-  queue,    ///< stand in the waiting line, and be told when it is our turn
+  queue,    ///< join the wait queue and subscribe to notifications
 };
 
-/// One question to one server.
 struct Request {
   RequestId id = {};
   RequestKind kind = RequestKind::acquire;
   Attempt attempt = {};
   /// heal, renew: the counter on the server is raised to at least this.
   FencingToken fence = {};
-  /// queue: the place that we had before; 0: the end of the line.
+  /// queue: our previous ticket; 0 joins at the tail.
   std::uint64_t place = 0;
-  /// release: leave the line as well, and if the lock is free then, call the next.
+  /// release: also leave the wait queue and, if the lock is then free, notify the next waiter.
   bool hand_over = false;
-  /// release: how long the key stays taken afterwards; zero: the lock is free at once; infinite:
-  /// the key is left as it is, and only `end` is noted.
-  /// acquire, heal, renew: the key expires after this time if it is longer than the ttl.
+  /// release: how long the lock stays taken. Zero frees it immediately; infinite leaves the key
+  /// unchanged and only records `end`.
+  /// acquire, heal, renew: the key's lifetime, if longer than the TTL.
   Duration keep = {};
-  /// release: how the run ended; nullopt: COMMAND never ran, and no trace of the attempt is to
-  /// stay.
+  /// release: how the run ended; nullopt if COMMAND never ran, which discards the attempt's record.
   std::optional<RunEnd> end = {};
 };
 
-/// What the server said. `failed` and `unknown` leave open what it has stored: a request that was
-/// sent may have been executed, and a proxy's error says little about the server behind it.
+/// After `failed` and `unknown` the server's state is uncertain: a request that was sent may have
+/// been executed, and an error may come from a proxy rather than from the server.
 enum class Answer {
-  granted,        ///< acquire, heal: the key is ours; renew: it has a full ttl; release: deleted
-  held,           ///< acquire, heal, queue: somebody else has it
-  foreign,        ///< renew, release: it carries another token; said by a master
-  gone,           ///< renew, release, queue: there is no such key; said by a master
+  granted,        ///< acquire, heal: the key is ours; renew: TTL reset; release: deleted
+  held,           ///< acquire, heal, queue: there is another holder
+  foreign,        ///< renew, release: a master reports a different token
+  gone,           ///< renew, release, queue: a master reports that the key does not exist
   young,          ///< acquire: started too recently to vote; nothing was stored
-  failed,         ///< the server answered that it cannot do this now; worth another try
-  refused,        ///< credentials or rights are missing; another try gives the same
-  misconfigured,  ///< not a server that can hold a lock (no such database, not Redis)
-  misplaced,      ///< a Sentinel, which certainly does not belong in the list of servers
-  unknown,        ///< no answer: connection refused or broken, name not resolved, given up
+  failed,         ///< retryable error reply
+  refused,        ///< authentication or permission error; not retryable
+  misconfigured,  ///< the server cannot hold a lock (no such database, not Redis)
+  misplaced,      ///< a Sentinel, which is never valid in the server list
+  unknown,        ///< no reply: connection error, name resolution failure or timeout
 };
 
-/// Where we stand in a server's waiting line.
-struct Standing {
-  /// The line goes by this number, the smallest first.
+/// Our entry in a server's wait queue.
+struct QueueEntry {
+  /// Sort key of the queue; the smallest is served first.
   std::uint64_t place = 0;
-  /// How many stand before us.
+  /// Number of waiters ahead of us.
   std::uint64_t ahead = 0;
-  /// The server can call us. It may give us a place in line and yet forbid us to listen.
+  /// Whether we can be notified. A server may allow queueing but deny Pub/Sub.
   bool listening = false;
 };
 
-/// One server's answer to one request.
+/// The parsed reply to one request. Member comments name the requests and replies they apply to.
 struct Outcome {
   Answer answer = Answer::unknown;
-  /// acquire, heal, granted: the server's fencing counter after it. renew, granted:
-  /// `raised` says whether the counter has reached the number asked for.
+  /// acquire, heal, granted: the resulting fencing counter.
+  /// renew, granted: `raised` is set if the counter has reached the requested value.
   FencingToken fence;
   bool raised = false;
-  /// held: time until the key expires; infinite when it has no ttl.
+  /// held: time until the key expires; infinite if it has no TTL.
   Duration remaining;
   /// held, foreign: the holder's token text. Empty when the key is not a plain string.
   std::string holder;
-  /// held: identifies the holder; the same for its keys of all attempts.
+  /// held: identifies the holder across all of its attempts.
   std::string holder_id;
   /// acquire, heal, held: for a lock with several slots, the holder_id of each, empty for a free
   /// one. `remaining` and `holder` are then those of the slot that expires first.
   std::vector<std::string> slots;
-  /// held: a holder that calls the next one when it is done.
+  /// held: the holder notifies the next waiter when it releases.
   bool calls_next = false;
   /// held: the holder is a redlock-run whose COMMAND may be running.
   bool runs = false;
   /// held: the holder's COMMAND has ended, and the lock is kept on purpose.
   bool finished = false;
-  /// failed, unknown: the cause usually passes by itself, as a timeout, LOADING or a failover do.
+  /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
-  /// queue: set when the answer is held or gone.
-  Standing standing;
-  /// acquire, granted or held: identifies the server; empty when it did not say.
+  /// queue: set if the reply is held or gone.
+  QueueEntry standing;
+  /// acquire, granted or held: identifies the server; empty if not reported.
   std::string server;
-  /// acquire: we have no right to ask the server how long it has been up.
+  /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
-  /// young, failed, refused, misconfigured, unknown, and where a server cannot call us: its or the
-  /// system's words, without any secret.
+  /// below_min_uptime, failed, refused, misconfigured, unknown, or notifications unavailable: the
+  /// error text of the server or the system. Never contains a secret.
   std::string reason;
 };
 

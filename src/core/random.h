@@ -10,27 +10,25 @@
 
 namespace redlock::core {
 
-/// Gives 64 uniformly distributed bits at each call.
+/// Returns 64 uniformly distributed bits per call.
 using Random = std::function<std::uint64_t()>;
 
-/// A span between `least` and `most`, both included, as good as uniform.
-inline Duration random_between(const Random& random, Duration least, Duration most) {
-  RR_ASSERT(least <= most);
-  const auto width = static_cast<std::uint64_t>((most - least).ns()) + 1;
-  return least + Duration::nanoseconds(static_cast<std::int64_t>(random() % width));
+/// A nearly uniform duration in [min, max].
+inline Duration random_between(const Random& random, Duration min, Duration max) {
+  RR_ASSERT(min <= max);
+  const auto width = static_cast<std::uint64_t>((max - min).ns()) + 1;
+  return min + Duration::nanoseconds(static_cast<std::int64_t>(random() % width));
 }
 
-/// Pauses between attempts: random so that rivals drift apart, growing so that a long wait costs
-/// the server little, capped so that a free lock is noticed soon. The cap follows the ttl: short
-/// leases tend to change hands often, and a rival that begins its next job at once leaves the lock
-/// free only for a moment.
+/// Delays between attempts: randomized to desynchronize contenders, growing to limit server load,
+/// and capped so that a free lock is noticed soon. The cap scales with the TTL: short leases tend
+/// to change holder often, and back-to-back jobs leave the lock free only briefly.
 class Backoff {
  public:
   explicit Backoff(Duration ttl)
       : cap_(std::clamp(ttl / 10, Duration::milliseconds(200), Duration::seconds(2))) {}
 
-  /// The next pause: base 100 ms, half as much again each time up to a tenth of the ttl (200 ms to
-  /// 2 s), each +-50 %.
+  /// Starts at 100 ms and grows by 1.5x up to TTL/10 (200 ms to 2 s), with +-50 % jitter.
   Duration next(const Random& random) {
     const Duration base = base_;
     base_ = std::min(base_ + base_ / 2, cap_);

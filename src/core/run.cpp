@@ -24,10 +24,10 @@ RunEffects Run::step(TimePoint now, const RunInput& input) {
   now_ = now;
   effects_.clear();
   std::visit(
-      [this](const auto& what) {
-        using T = std::decay_t<decltype(what)>;
-        if constexpr (is_one_of<T, LeaseInput>) feed_lease(what);
-        if constexpr (is_one_of<T, SupervisionInput>) feed_supervision(what);
+      [this](const auto& event) {
+        using T = std::decay_t<decltype(event)>;
+        if constexpr (is_one_of<T, LeaseInput>) feed_lease(event);
+        if constexpr (is_one_of<T, SupervisionInput>) feed_supervision(event);
       },
       input);
   return std::exchange(effects_, {});
@@ -36,10 +36,10 @@ RunEffects Run::step(TimePoint now, const RunInput& input) {
 void Run::feed_lease(const LeaseInput& input) {
   for (const LeaseEffect& effect : lease_.step(now_, input)) {
     std::visit(
-        [this](const auto& what) {
-          using T = std::decay_t<decltype(what)>;
-          effects_.emplace_back(what);
-          if constexpr (is_one_of<T, SupervisionInput>) feed_supervision(what);
+        [this](const auto& event) {
+          using T = std::decay_t<decltype(event)>;
+          effects_.emplace_back(event);
+          if constexpr (is_one_of<T, SupervisionInput>) feed_supervision(event);
         },
         effect);
   }
@@ -48,12 +48,12 @@ void Run::feed_lease(const LeaseInput& input) {
 void Run::feed_supervision(const SupervisionInput& input) {
   for (const SupervisionEffect& effect : supervision_.step(now_, input)) {
     std::visit(
-        [this](const auto& what) {
-          using T = std::decay_t<decltype(what)>;
+        [this](const auto& event) {
+          using T = std::decay_t<decltype(event)>;
           if constexpr (is_one_of<T, LeaseInput>) {
-            feed_lease(what);
+            feed_lease(event);
           } else {
-            effects_.emplace_back(what);
+            effects_.emplace_back(event);
           }
         },
         effect);

@@ -1,5 +1,5 @@
-// One whole run: the lease and the supervision of COMMAND, joined. The program and the simulator
-// drive exactly this object: inputs in, effects out, and Tick after every turn.
+// One run: connects the lease to the supervision of COMMAND. Both the program and the simulator
+// drive this class: they pass inputs, perform the effects and send Tick after each loop iteration.
 #pragma once
 
 #include <variant>
@@ -24,7 +24,7 @@ using RunInput =
 /// The caller performs the effects up to Finish; the others only report what has happened.
 using RunEffect = std::variant<Send, Spawn, Publish, StopJob, Forward, Gather, EndLeftovers,
                                KillGuard, KillTree, SuspendSelf, Finish, Granted, Extended, Lost,
-                               Retaken, GaveUp, Released, StoodBack>;
+                               Retaken, GaveUp, Released, Suspended>;
 using RunEffects = std::vector<RunEffect>;
 
 class Run {

@@ -8,49 +8,48 @@
 namespace redlock::core {
 namespace {
 
-// A fork that was under way when SIGKILL fell shows up within microseconds. What is left after many
-// rounds is being torn down by the kernel, which more signals do not speed up.
+// A child forked concurrently with SIGKILL appears within microseconds. Processes that remain after
+// many rounds are being torn down by the kernel, which more signals do not speed up.
 constexpr int kQuickRounds = 50;
 constexpr Duration kQuickRound = Duration::microseconds(200);
 constexpr Duration kSlowRound = Duration::milliseconds(5);
-// The last processes of a job often end a moment after COMMAND; those do not count as left behind.
-constexpr Duration kStragglers = Duration::milliseconds(10);
-/// Most leftovers end sooner: only after this do we report that we wait for them.
-constexpr Duration kWorthAWord = Duration::seconds(1);
+// Processes that exit this soon after COMMAND, as is common, do not count as leftovers.
+constexpr Duration kLeftoverDelay = Duration::milliseconds(10);
+/// Waiting for leftovers is reported only after this delay, because most of them exit sooner.
+constexpr Duration kWaitReportDelay = Duration::seconds(1);
 
 }  // namespace
 
-/// SIGKILL falls no later than this.
-TimePoint StopSchedule::kill_line(const Deadlines& deadlines) const {
-  return deadlines.kill.is_never() ? deadlines.kill : deadlines.kill - longer_;
+TimePoint StopSchedule::kill_deadline(const Deadlines& deadlines) const {
+  return deadlines.kill.is_never() ? deadlines.kill : deadlines.kill - kill_lead_time_;
 }
 
 TimePoint StopSchedule::unkillable_from_now() const {
-  return now_ + patience_ + longer_ * 2;
+  return now_ + kill_timeout_ + kill_lead_time_ * 2;
 }
 
 StopEffects StopSchedule::step(TimePoint now, const StopInput& input) {
   now_ = now;
   effects_.clear();
   if (state_ != State::over) {
-    std::visit([this](const auto& what) { on(what); }, input);
+    std::visit([this](const auto& event) { on(event); }, input);
   }
   return std::exchange(effects_, {});
 }
 
 void StopSchedule::on(const GuardTick& tick) {
-  const bool crosses_now = !past_stop_line_ && tick.deadlines.stop <= now_;
+  const bool crosses_now = !past_stop_deadline_ && tick.deadlines.stop <= now_;
   if (crosses_now) {
-    past_stop_line_ = true;
+    past_stop_deadline_ = true;
     effects_.push_back(StopEffect::report_stop_line);
-    stop_by(kill_line(tick.deadlines));
+    stop_by(kill_deadline(tick.deadlines));
   }
   switch (state_) {
     case State::guarding:
     case State::ending_leftovers:
     case State::stopping:
-      // A published kill deadline counts even when a longer grace is running for another reason.
-      if (std::min(kill_at_, kill_line(tick.deadlines)) <= now_) {
+      // A published kill deadline applies even during a longer grace period for another reason.
+      if (std::min(kill_at_, kill_deadline(tick.deadlines)) <= now_) {
         unkillable_at_ = unkillable_from_now();
         state_ = State::killing;
         kill(StopEffect::kill_tree);
@@ -62,7 +61,7 @@ void StopSchedule::on(const GuardTick& tick) {
       break;
     case State::killing:
       if (unkillable_at_ <= now_) {
-        call_unkillable();
+        report_unkillable();
       } else if (next_round_ <= now_) {
         kill(StopEffect::kill_tree);
       }
@@ -72,18 +71,18 @@ void StopSchedule::on(const GuardTick& tick) {
   }
 }
 
-/// SIGKILL for the leftovers, when their grace is over.
+/// Kills the leftover processes once their grace period has ended.
 void StopSchedule::end_leftovers() {
   if (leftovers_kill_at_ > now_) return;
   if (unkillable_at_.is_never()) unkillable_at_ = unkillable_from_now();
   if (unkillable_at_ <= now_) {
-    call_unkillable();
+    report_unkillable();
   } else if (next_round_.is_never() || next_round_ <= now_) {
     kill(StopEffect::kill_job);
   }
 }
 
-void StopSchedule::call_unkillable() {
+void StopSchedule::report_unkillable() {
   state_ = State::over;
   effects_.push_back(StopEffect::report_unkillable);
 }
@@ -91,39 +90,38 @@ void StopSchedule::call_unkillable() {
 void StopSchedule::on(const StopJob& stop) {
   if (state_ == State::killing) return;
   stop_by(stop.kill);
-  // Without a grace it is SIGKILL at once, and nothing before it.
+  // With a zero grace period only SIGKILL is sent.
   if (stop.signal && stop.kill > now_) effects_.push_back(StopEffect::signal_tree);
 }
 
 void StopSchedule::on(const RunnerGone&) {
   if (state_ == State::killing) return;
-  if (!past_stop_line_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
+  if (!past_stop_deadline_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
   stop_by(now_ + grace_);
 }
 
-void StopSchedule::on(const Census& census) {
-  // Killed processes need CPU time to end: they get as much as this round took before the next.
+void StopSchedule::on(const Census& status) {
+  // Killed processes need CPU time to exit, so delay the next round by the duration of this one.
   if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
     next_round_ = std::max(next_round_, now_ + (now_ - began));
   }
-  // Once anything has to be stopped, COMMAND's own end is not enough: what it left behind would
-  // outlive the lease.
-  const bool by_itself = state_ == State::guarding || state_ == State::ending_leftovers;
-  if (by_itself ? census.main_ended && census.job_empty : census.tree_empty) {
+  // Once a stop has begun the whole tree must exit; any remaining process could outlive the lease.
+  const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
+  if (normal_exit ? status.main_ended && status.job_empty : status.tree_empty) {
     finish();
-  } else if (state_ == State::guarding && census.main_ended) {
-    note_left();
+  } else if (state_ == State::guarding && status.main_ended) {
+    handle_leftovers();
   }
 }
 
-void StopSchedule::on(const Crowd& crowd) {
-  longer_ = crowd.longer;
+void StopSchedule::on(const Crowd& lead_time) {
+  kill_lead_time_ = lead_time.duration;
 }
 
-void StopSchedule::note_left() {
-  if (left_since_.is_never()) left_since_ = now_;
-  const Duration patience = leftover_ == Leftover::wait ? kWorthAWord : kStragglers;
-  if (now_ - left_since_ < patience || std::exchange(left_reported_, true)) return;
+void StopSchedule::handle_leftovers() {
+  if (leftovers_since_.is_never()) leftovers_since_ = now_;
+  const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
+  if (now_ - leftovers_since_ < delay || std::exchange(leftovers_reported_, true)) return;
   effects_.push_back(StopEffect::report_left);
   switch (leftover_) {
     case Leftover::wait:
@@ -138,7 +136,7 @@ void StopSchedule::note_left() {
 }
 
 void StopSchedule::on(const EndLeftovers&) {
-  if (state_ == State::guarding && !left_since_.is_never()) begin_ending_leftovers();
+  if (state_ == State::guarding && !leftovers_since_.is_never()) begin_ending_leftovers();
 }
 
 void StopSchedule::begin_ending_leftovers() {
@@ -157,24 +155,24 @@ void StopSchedule::stop_by(TimePoint kill) {
   kill_at_ = std::min(kill_at_, kill);
 }
 
-void StopSchedule::kill(StopEffect whom) {
+void StopSchedule::kill(StopEffect effect) {
   next_round_ = now_ + (rounds_ < kQuickRounds ? kQuickRound : kSlowRound);
   round_began_ = now_;
   ++rounds_;
-  effects_.push_back(whom);
+  effects_.push_back(effect);
 }
 
 TimePoint StopSchedule::wakeup(const Deadlines& deadlines) const {
   switch (state_) {
     case State::guarding:
-      return std::min(deadlines.stop, kill_line(deadlines));
+      return std::min(deadlines.stop, kill_deadline(deadlines));
     case State::ending_leftovers: {
       const TimePoint next = next_round_.is_never() ? leftovers_kill_at_ : next_round_;
-      return std::min({deadlines.stop, kill_line(deadlines), next, unkillable_at_});
+      return std::min({deadlines.stop, kill_deadline(deadlines), next, unkillable_at_});
     }
     case State::stopping: {
-      const TimePoint kill = std::min(kill_at_, kill_line(deadlines));
-      return past_stop_line_ ? kill : std::min(kill, deadlines.stop);
+      const TimePoint kill = std::min(kill_at_, kill_deadline(deadlines));
+      return past_stop_deadline_ ? kill : std::min(kill, deadlines.stop);
     }
     case State::killing:
       return std::min(next_round_, unkillable_at_);

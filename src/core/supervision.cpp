@@ -9,8 +9,8 @@
 namespace redlock::core {
 namespace {
 
-constexpr Duration kReleaseLimit = Duration::seconds(2);
-constexpr Duration kKeepLimit = Duration::seconds(10);
+constexpr Duration kReleaseTimeout = Duration::seconds(2);
+constexpr Duration kKeepTimeout = Duration::seconds(10);
 
 Ending ending_of(Refusal why) {
   switch (why) {
@@ -35,7 +35,7 @@ SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& inpu
   now_ = now;
   effects_.clear();
   if (state_ != State::done) {
-    std::visit([this](const auto& what) { on(what); }, input);
+    std::visit([this](const auto& event) { on(event); }, input);
   }
   return std::exchange(effects_, {});
 }
@@ -56,7 +56,7 @@ bool Supervision::has_command() const {
 }
 
 void Supervision::on(const Granted& granted) {
-  if (state_ != State::waiting) return;  // a signal ended the wait: keeps (1)
+  if (state_ != State::waiting) return;  // a signal ended the wait: invariant (1)
   state_ = State::running;
   granted_at_ = now_;
   valid_until_ = granted.valid_until;
@@ -68,14 +68,14 @@ void Supervision::on(const Granted& granted) {
 }
 
 void Supervision::on(const Extended& extended) {
-  // After a loss the deadlines stand still; the guard would not take later ones either.
+  // After a loss the deadlines are frozen; the guard would ignore later ones anyway.
   if (!has_command() || lost_) return;
   valid_until_ = extended.valid_until;
   if (!config_.outlives_lease) {
     const Deadlines fresh = deadlines_for(extended.valid_until, config_.timing);
-    const bool nearer = fresh.stop < deadlines_.stop;
+    const bool earlier = fresh.stop < deadlines_.stop;
     deadlines_ = fresh;
-    effects_.emplace_back(Publish{deadlines_, nearer});
+    effects_.emplace_back(Publish{deadlines_, earlier});
   }
   perform_pending();
 }
@@ -85,8 +85,8 @@ void Supervision::on(const Lost& lost) {
   if (!has_command() || lost_ || config_.outlives_lease) return;
   lost_ = true;
   if (state_ == State::running) state_ = State::stopping;
-  // Expired leases have crossed the guard's deadlines already. A proven loss means that somebody
-  // else may run now, so there is nothing to wait for but the grace.
+  // On expiry the guard's deadlines have already passed. After a proven loss another run may hold
+  // the lock, so stop the job now and allow only the grace period.
   if (lost.why == Loss::expired) return;
   deadlines_.stop = now_;
   deadlines_.kill = std::min(deadlines_.kill, now_ + config_.timing.kill_after);
@@ -96,9 +96,8 @@ void Supervision::on(const Lost& lost) {
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
   const Ending ending = ending_of(gave_up.why);
-  const bool out_of_order = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
-  if (!out_of_order || gave_up.seen_held || !config_.runs_unlocked)
-    return finish({.ending = ending});
+  const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
+  if (!unusable || gave_up.seen_held || !config_.runs_unlocked) return finish({.ending = ending});
   state_ = State::running;
   unlocked_ = true;
   effects_.emplace_back(Spawn{});
@@ -111,21 +110,21 @@ void Supervision::on(const Released&) {
 void Supervision::on(const Started&) {
   if (!has_command()) return;
   started_ = true;
-  // A guard that was told to stop the job before there was one does so now.
-  if (!stop_kill_.is_never()) stop_kill_ = std::max(stop_kill_, now_);
+  // A stop requested before COMMAND started takes effect in the guard only now.
+  if (!requested_kill_at_.is_never()) requested_kill_at_ = std::max(requested_kill_at_, now_);
   max_run_at_ = now_ + config_.max_run;
 }
 
 void Supervision::on(const ExecFailed& failed) {
   if (has_command()) {
-    release({.ending = Ending::not_executable, .value = failed.error}, kReleaseLimit);
+    release({.ending = Ending::not_executable, .value = failed.error}, kReleaseTimeout);
   }
 }
 
 void Supervision::on(const StartDeclined&) {
   if (!has_command()) return;
-  if (asked_to_end_ != 0) {
-    release({.ending = Ending::interrupted, .value = asked_to_end_}, kShortReleaseLimit);
+  if (early_signal_ != 0) {
+    release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
     return;
   }
   // Nothing ran, so nothing was lost.
@@ -138,29 +137,30 @@ void Supervision::on(const StartDeclined&) {
 
 void Supervision::on(const StartFailed& failed) {
   if (has_command()) {
-    release({.ending = Ending::not_started, .value = failed.error}, kReleaseLimit);
+    release({.ending = Ending::not_started, .value = failed.error}, kReleaseTimeout);
   }
 }
 
 void Supervision::on(const CommandEnded& ended) {
   if (!has_command()) return;
   status_ = ended.status;
-  // The kernel sends HUP to the others when the session's leader ends, but it waits for them.
+  // The kernel sends HUP to the other processes when the session leader exits, but here the leader
+  // waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::job});
 }
 
 void Supervision::on(const JobOver&) {
   if (!has_command()) return;
   if (lost_) {
-    release({.ending = Ending::lost}, kShortReleaseLimit);
+    release({.ending = Ending::lost}, kShortReleaseTimeout);
   } else if (max_run_reached_) {
-    release({.ending = Ending::max_run}, kReleaseLimit);
+    release({.ending = Ending::max_run}, kReleaseTimeout);
   } else {
     RR_ASSERT(status_);
     release({.ending = status_->signalled ? Ending::command_killed : Ending::command_exited,
              .value = status_->value,
              .dumped_core = status_->dumped_core},
-            kReleaseLimit);
+            kReleaseTimeout);
   }
 }
 
@@ -171,7 +171,7 @@ void Supervision::on(const StopLineCrossed&) {
 }
 
 void Supervision::on(const Unkillable&) {
-  if (has_command()) release({.ending = Ending::survivors}, kShortReleaseLimit);
+  if (has_command()) release({.ending = Ending::survivors}, kShortReleaseTimeout);
 }
 
 void Supervision::on(const GuardDied&) {
@@ -195,36 +195,35 @@ void Supervision::on(const Tick&) {
   stop_job(true);
 }
 
-/// After the kill line of a lease the guard has half of the margin to wake up and kill; the other
-/// half is ours. After a stop for another reason it has until it must report survivors.
+/// After the lease's kill deadline the guard has half of the margin to kill the job; the other half
+/// is for the runner. After a stop for any other reason it has until survivors must be reported.
 TimePoint Supervision::guard_overdue_at() const {
   if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
   return std::min(deadlines_.kill + config_.timing.kill_margin / 2,
-                  stop_kill_ + config_.timing.kill_margin + kGuardOverdue);
+                  requested_kill_at_ + config_.timing.kill_margin + kGuardTimeout);
 }
 
 void Supervision::stop_job(bool signal) {
   const TimePoint kill = now_ + config_.timing.kill_after;
-  stop_kill_ = std::min(stop_kill_, kill);
+  requested_kill_at_ = std::min(requested_kill_at_, kill);
   effects_.emplace_back(StopJob{.kill = kill, .signal = signal});
 }
 
 void Supervision::release(Verdict verdict, Duration limit) {
   if (unlocked_) return finish(verdict);
   verdict_ = verdict;
-  // If a signal ended the run, it was the first one, and the next one abandons the release.
+  // A signal that interrupted the run counts as the first, so the next one abandons the release.
   signalled_in_release_ = verdict.ending == Ending::interrupted;
   state_ = State::releasing;
-  // Where the lock is to stay taken, a server that is away for a moment gets more time.
+  // If the lock is to stay taken, allow more time for a briefly unavailable server.
   const TimePoint kept = keep_until();
-  if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepLimit;
-  // The result is retried for as long as the lease lasts, to get through a restart or a failover.
+  if (kept > now_ && verdict.ending == Ending::command_exited) limit = kKeepTimeout;
+  // Retry storing the result for as long as the lease is valid, to survive a restart or a failover.
   const bool urgent = lost_ || stop_requested_ || verdict.ending == Ending::interrupted ||
                       verdict.ending == Ending::survivors;
   if (!urgent) limit = std::max(limit, valid_until_ - now_);
-  // Who looks at the history wants to know of a COMMAND that cannot be run, but not of one that a
-  // signal forestalled.
+  // The history records a COMMAND that failed to start, but not one that a signal cancelled.
   std::optional<RunEnd> end;
   if (verdict.ending != Ending::interrupted) end = {.verdict = verdict, .took = now_ - granted_at_};
   effects_.emplace_back(GiveBack{limit, kept, end});
@@ -232,7 +231,7 @@ void Supervision::release(Verdict verdict, Duration limit) {
 
 /// Until when the lock stays taken. If COMMAND never ran, its work is still to be done.
 TimePoint Supervision::keep_until() const {
-  // What could not be killed may still work: the key stays until its ttl, keeps (2).
+  // Surviving processes may still be running, so the key is left to expire: invariant (2).
   if (verdict_.ending == Ending::survivors) return TimePoint::never();
   if (!started_) return TimePoint::past();
   const bool succeeded = verdict_.ending == Ending::command_exited && verdict_.value == 0;

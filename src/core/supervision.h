@@ -1,14 +1,14 @@
-// Supervises COMMAND: starts it when the lease is granted, forwards signals, stops it when the
-// lease or its own time is up, and decides how the whole run has ended. Pure, like the lease. The
-// guard's StopSchedule enforces the deadlines by itself, even while this process hangs; this class
-// learns of that afterwards and never overrules it.
+// Supervises COMMAND: starts it when the lease is granted, forwards signals, stops it on lease loss
+// or --max-run, and determines the result of the run. Like Lease, it performs no I/O. The guard's
+// StopSchedule enforces the deadlines independently, even while the runner hangs; this class is
+// informed afterwards and never overrides it.
 //
 // Invariants
 // (1) COMMAND is spawned only after Granted, or without a lock if that is allowed (runs_unlocked),
 //     and never after a signal has ended the wait.
-// (2) The lock is not released while a process of COMMAND that has to be dead may live.
-// (3) A loss is final: no later success, exit status or signal turns it into anything but 122, and
-//     only a survivor (123) outranks it.
+// (2) The lock is not released while a process that has to terminate first may still be alive.
+// (3) A loss is final: the exit status is 122 regardless of any later success, exit status or
+//     signal. Only a surviving process (123) takes precedence.
 #pragma once
 
 #include <optional>
@@ -25,31 +25,30 @@ namespace redlock::core {
 
 struct SupervisionConfig {
   Timing timing;
-  /// Infinite: COMMAND may run as long as it likes.
   Duration max_run = Duration::infinite();
   /// The lock stays taken for at least this long after its acquisition, however COMMAND ends.
   Duration min_hold = {};
   /// After a success the lock stays taken for 0.9 of this period: by then every host has tried for
   /// this period, and none for the next. Zero: it is released at once.
   Duration once_per = {};
-  /// COMMAND goes on when the lease is lost.
+  /// COMMAND keeps running if the lease is lost.
   bool outlives_lease = false;
-  /// COMMAND runs without a lock if the servers are unavailable or refuse us.
+  /// COMMAND runs without a lock if the servers are unavailable or deny access.
   bool runs_unlocked = false;
-  /// --kill-after was given explicitly: KILL also follows a signal that was only passed on.
+  /// --kill-after was given explicitly: SIGKILL also follows a forwarded termination signal.
   bool kill_after_signal = false;
-  /// COMMAND shares our process group and terminal: the kernel gives it ^C and the like itself.
+  /// COMMAND shares our process group and terminal, so it receives ^C etc. from the kernel.
   bool shares_terminal = false;
 };
 
-// Inputs, beside the lease's Granted, Extended, Lost, GaveUp and Released.
+// Inputs, in addition to the effects of the lease.
 /// COMMAND runs: exec succeeded.
 struct Started {};
 /// exec failed; `error` is its errno.
 struct ExecFailed {
   int error = 0;
 };
-/// COMMAND was not run: the lease had nearly run out before exec, or a signal came first.
+/// COMMAND was not run: the lease had nearly expired before exec, or a signal arrived first.
 struct StartDeclined {};
 /// COMMAND or the guard could not be forked.
 struct StartFailed {
@@ -60,29 +59,29 @@ struct CommandEnded {
 };
 /// No process is left for which the lease has to be kept.
 struct JobOver {};
-/// The guard crossed the stop line.
+/// The guard reached the stop deadline.
 struct StopLineCrossed {};
-/// SIGKILL did not end everything.
+/// A process survived SIGKILL.
 struct Unkillable {};
-/// The guard ended without having said that the job is over.
+/// The guard exited without reporting the end of the job.
 struct GuardDied {};
-/// COMMAND was stopped, by the terminal or by hand: TSTP, TTIN, TTOU or STOP.
+/// COMMAND was stopped by TSTP, TTIN, TTOU or STOP.
 struct CommandStopped {
   int signal = 0;
 };
 struct CommandContinued {};
-/// This process goes on after SuspendSelf.
+/// The runner continues after SuspendSelf.
 struct Resumed {};
 /// A signal to this process.
 struct SignalArrived {
   int number = 0;
   bool from_kernel = false;     ///< from the terminal, its hang-up, or a timer
-  bool command_has_it = false;  ///< the kernel gave it to COMMAND, too
+  bool command_has_it = false;  ///< the kernel also delivered it to COMMAND
   bool from_tree = false;       ///< sent by a process COMMAND started
 };
 
 using SupervisionInput =
-    std::variant<Granted, Extended, Lost, GaveUp, Released, StoodBack, Started, ExecFailed,
+    std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
                  StartDeclined, StartFailed, CommandEnded, JobOver, StopLineCrossed, Unkillable,
                  GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
 
@@ -92,10 +91,10 @@ struct Spawn {
   Attempt attempt;
   FencingToken fence;
   Deadlines deadlines;
-  /// COMMAND has to run by then, or not at all.
+  /// COMMAND must not start after this time.
   TimePoint start_by = TimePoint::never();
 };
-/// New deadlines for the guard; `urgent` when they are nearer than before.
+/// New deadlines for the guard; `urgent` if they are earlier than before.
 struct Publish {
   Deadlines deadlines;
   bool urgent = false;
@@ -109,17 +108,17 @@ struct Forward {
   int signal = 0;
   Recipient to = Recipient::job;
 };
-/// COMMAND is asked to end: all its present descendants belong to its job now, whatever their
-/// session. su(1) and the like leave theirs behind when they are ended.
+/// Adds all current descendants of COMMAND to the job, regardless of session, before a termination
+/// signal is forwarded. Programs such as su(1) orphan their children when terminated.
 struct Gather {};
-/// The guard has failed: at the stop line it still hangs between fork and exec (a dead file
-/// system), or the job has outlived the kill line (the guard was stopped). Its death ends COMMAND,
-/// too, unless that hangs in the kernel, and leaves the other processes to us.
+/// The guard has failed: it is still blocked between fork and exec at the stop deadline (a hung
+/// file system), or the job has outlived the kill deadline (the guard was stopped). Killing it also
+/// kills COMMAND, unless that is blocked in the kernel; the runner inherits the other processes.
 struct KillGuard {};
-/// The guard is gone: kill what it guarded, from here, until JobOver or Unkillable.
+/// The guard has died: the runner kills the process tree itself, until JobEnded or Unkillable.
 struct KillTree {};
-/// Stop this process by `signal`, as COMMAND was stopped or as it would be, so that the shell gets
-/// its prompt. To be followed by Resumed.
+/// Stop the runner with `signal`, mirroring COMMAND, so that the shell regains the terminal. The
+/// caller must follow this with Resumed.
 struct SuspendSelf {
   int signal = 0;
 };
@@ -129,7 +128,7 @@ struct Finish {
 
 using SupervisionEffect =
     std::variant<Spawn, Publish, StopJob, Forward, Gather, EndLeftovers, KillGuard, KillTree,
-                 SuspendSelf, RenewNow, StandBack, TryAgain, GiveBack, Abandon, Finish>;
+                 SuspendSelf, RenewNow, Suspend, TryAgain, GiveBack, Abandon, Finish>;
 using SupervisionEffects = std::vector<SupervisionEffect>;
 
 class Supervision {
@@ -137,8 +136,8 @@ class Supervision {
   enum class State {
     waiting,    ///< for the lease
     running,    ///< the guard runs COMMAND
-    stopping,   ///< it has to end: lease lost or --max-run reached
-    killing,    ///< the guard is gone and we kill
+    stopping,   ///< the job must stop: lease lost or --max-run reached
+    killing,    ///< the guard has died and the runner kills the job
     releasing,  ///< COMMAND has ended; the lease is being released
     done,
   };
@@ -153,15 +152,15 @@ class Supervision {
   bool started() const { return started_; }
 
  private:
-  /// For a release after a loss or a signal: the ttl does the rest.
-  static constexpr Duration kShortReleaseLimit = Duration::seconds(1);
+  /// Applies after a loss or a signal; keys that are not released in time expire.
+  static constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 
   void on(const Granted& granted);
   void on(const Extended& extended);
   void on(const Lost& lost);
   void on(const GaveUp& gave_up);
   void on(const Released&);
-  void on(const StoodBack&);
+  void on(const Suspended&);
   void on(const Started&);
   void on(const ExecFailed& failed);
   void on(const StartDeclined&);
@@ -177,14 +176,14 @@ class Supervision {
   void on(const SignalArrived& signal);
   void on(const Tick&);
 
-  /// An action that waits for a renewal, but not for long.
+  /// An action deferred until the next renewal, or `until` at the latest.
   struct Pending {
-    enum class What {
-      nothing,
-      suspend,  ///< this process is to be stopped by `signal`
-      go_on,    ///< COMMAND is to be continued
+    enum class Action {
+      none,
+      suspend,  ///< stop the runner with `signal`
+      resume,   ///< continue COMMAND
     };
-    What what = What::nothing;
+    Action action = Action::none;
     int signal = 0;
     TimePoint until = TimePoint::never();
   };
@@ -192,11 +191,11 @@ class Supervision {
   bool has_command() const;
   /// When a guard that has not reported the end of the job is to be killed.
   TimePoint guard_overdue_at() const;
-  void pass_on(const SignalArrived& signal);
-  void pass_on_to_leftovers(const SignalArrived& signal);
+  void forward_signal(const SignalArrived& signal);
+  void forward_to_leftovers(const SignalArrived& signal);
   void on_signal_while_waiting(int signal);
-  void continued_by(const SignalArrived& signal);
-  void after_renewal(Pending::What what, int signal);
+  void handle_sigcont(const SignalArrived& signal);
+  void after_renewal(Pending::Action action, int signal);
   void perform_pending();
   void stop_job(bool signal);
   void release(Verdict verdict, Duration limit);
@@ -223,13 +222,13 @@ class Supervision {
   /// We stopped the whole job, since ^Z does not reach COMMAND's process group.
   bool job_stopped_ = false;
   bool hung_up_ = false;
-  /// COMMAND has to run by then, however long the lease is renewed meanwhile.
+  /// Deadline for starting COMMAND; renewals do not extend it.
   TimePoint start_by_ = TimePoint::never();
   Pending pending_;
-  /// The kill line of --max-run or of a signal that was passed on.
-  TimePoint stop_kill_ = TimePoint::never();
-  /// A signal that would end COMMAND came before its exec: forwarding it may have reached nobody.
-  int asked_to_end_ = 0;
+  /// The kill deadline set by --max-run or by a forwarded signal.
+  TimePoint requested_kill_at_ = TimePoint::never();
+  /// A terminating signal that arrived before exec, when there may have been no process to get it.
+  int early_signal_ = 0;
   std::optional<CommandStatus> status_;
   Verdict verdict_;
   SupervisionEffects effects_;

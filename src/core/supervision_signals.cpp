@@ -1,4 +1,4 @@
-// The supervision's part for signals and for suspending this process.
+// Supervision: signal handling and job control.
 #include <csignal>
 #include <utility>
 
@@ -7,16 +7,16 @@
 namespace redlock::core {
 namespace {
 
-/// How long suspending this process, or continuing COMMAND, waits for a renewal at most.
-constexpr Duration kRenewalPatience = Duration::milliseconds(200);
+/// Maximum wait for a renewal before suspending the runner or continuing COMMAND.
+constexpr Duration kMaxRenewalWait = Duration::milliseconds(200);
 
-/// Whether the signal asks a program to end, by convention. The others are messages to COMMAND.
-bool asks_to_end(int signal) {
+/// Whether the signal conventionally requests termination; COMMAND defines what the others mean.
+bool requests_termination(int signal) {
   return signal == SIGTERM || signal == SIGINT || signal == SIGQUIT;
 }
 
-/// Whether the signal ends a process without a handler; not PIPE, which is about our messages.
-bool ends_by_default(int signal) {
+/// Whether the default action terminates a process. Excludes PIPE, which our own output can raise.
+bool terminates_by_default(int signal) {
   switch (signal) {
     case SIGCHLD:
     case SIGCONT:
@@ -36,9 +36,8 @@ bool ends_by_default(int signal) {
 
 void Supervision::on(const CommandStopped& stopped) {
   command_stopped_ = true;
-  // If COMMAND has a process group of its own, the terminal did not stop it, and no shell waits for
-  // us to stop.
-  if (config_.shares_terminal) after_renewal(Pending::What::suspend, stopped.signal);
+  // If COMMAND has its own process group, the terminal did not stop it and no shell is waiting.
+  if (config_.shares_terminal) after_renewal(Pending::Action::suspend, stopped.signal);
 }
 
 void Supervision::on(const CommandContinued&) {
@@ -54,10 +53,10 @@ void Supervision::on(const Resumed&) {
   }
 }
 
-void Supervision::on(const StoodBack&) {
+void Supervision::on(const Suspended&) {
   if (state_ != State::waiting) return;
   const int signal = std::exchange(pending_, {}).signal;
-  // 0: continued meanwhile.
+  // 0: SIGCONT has cancelled the suspension.
   if (signal != 0) {
     effects_.emplace_back(SuspendSelf{signal});
   } else {
@@ -65,23 +64,23 @@ void Supervision::on(const StoodBack&) {
   }
 }
 
-/// Renews the lease first: it has to last while we are stopped, and for a COMMAND that goes on.
-void Supervision::after_renewal(Pending::What what, int signal) {
+/// Renews first, because the lease must cover the suspension or the resumed COMMAND.
+void Supervision::after_renewal(Pending::Action action, int signal) {
   if (state_ != State::running || lost_) return;
-  pending_ = {.what = what, .signal = signal, .until = now_ + kRenewalPatience};
+  pending_ = {.action = action, .signal = signal, .until = now_ + kMaxRenewalWait};
   effects_.emplace_back(RenewNow{});
 }
 
 void Supervision::perform_pending() {
   const Pending pending = std::exchange(pending_, {});
   if (state_ != State::running || lost_) return;
-  switch (pending.what) {
-    case Pending::What::nothing:
+  switch (pending.action) {
+    case Pending::Action::none:
       break;
-    case Pending::What::suspend:
+    case Pending::Action::suspend:
       effects_.emplace_back(SuspendSelf{pending.signal});
       break;
-    case Pending::What::go_on: {
+    case Pending::Action::resume: {
       const bool all = std::exchange(job_stopped_, false);
       effects_.emplace_back(Forward{SIGCONT, all ? Recipient::job : Recipient::main});
       break;
@@ -95,16 +94,16 @@ void Supervision::on(const SignalArrived& signal) {
       on_signal_while_waiting(signal.number);
       break;
     case State::running:
-      pass_on(signal);
+      forward_signal(signal);
       break;
     case State::releasing:
       // COMMAND has ended: the first signal is ignored, and the second one abandons the release.
-      if (!asks_to_end(signal.number) && signal.number != SIGHUP) break;
+      if (!requests_termination(signal.number) && signal.number != SIGHUP) break;
       if (std::exchange(signalled_in_release_, true)) effects_.emplace_back(Abandon{});
       break;
     case State::stopping:
-      // After --max-run COMMAND still gets signals during its grace; after a loss it does not.
-      if (!lost_) pass_on(signal);
+      // Signals are forwarded during the grace period of --max-run, but not after a loss.
+      if (!lost_) forward_signal(signal);
       break;
     case State::killing:
     case State::done:
@@ -115,40 +114,40 @@ void Supervision::on(const SignalArrived& signal) {
 void Supervision::on_signal_while_waiting(int signal) {
   if (signal == SIGTSTP) {
     // A stopped process must not keep others waiting.
-    pending_ = {.what = Pending::What::suspend, .signal = signal};
-    effects_.emplace_back(StandBack{kShortReleaseLimit});
+    pending_ = {.action = Pending::Action::suspend, .signal = signal};
+    effects_.emplace_back(Suspend{kShortReleaseTimeout});
   } else if (signal == SIGCONT) {
     pending_ = {};
-  } else if (ends_by_default(signal)) {
-    release({.ending = Ending::interrupted, .value = signal}, kShortReleaseLimit);
+  } else if (terminates_by_default(signal)) {
+    release({.ending = Ending::interrupted, .value = signal}, kShortReleaseTimeout);
   }
 }
 
 /// We may have been stopped: renews the lease, then continues COMMAND unless the shell has done so.
-void Supervision::continued_by(const SignalArrived& signal) {
+void Supervision::handle_sigcont(const SignalArrived& signal) {
   if (command_stopped_ && !signal.from_kernel && !signal.from_tree) {
-    after_renewal(Pending::What::go_on, 0);
+    after_renewal(Pending::Action::resume, 0);
   } else if (state_ == State::running) {
     effects_.emplace_back(RenewNow{});
   }
 }
 
-void Supervision::pass_on(const SignalArrived& signal) {
-  if (signal.number == SIGCONT) return continued_by(signal);
-  // What COMMAND sends to us is not bounced back to it.
+void Supervision::forward_signal(const SignalArrived& signal) {
+  if (signal.number == SIGCONT) return handle_sigcont(signal);
+  // Do not echo a signal back to the job that sent it.
   if (signal.from_tree) return;
-  if (asks_to_end(signal.number)) stop_requested_ = true;
-  if (status_) return pass_on_to_leftovers(signal);
-  // Noted even if the kernel gave it to COMMAND as well: the start may still be declined.
-  if (!started_ && ends_by_default(signal.number)) asked_to_end_ = signal.number;
-  if (started_ && asks_to_end(signal.number)) effects_.emplace_back(Gather{});
+  if (requests_termination(signal.number)) stop_requested_ = true;
+  if (status_) return forward_to_leftovers(signal);
+  // Recorded even if the kernel also delivered it to COMMAND: the start may still be declined.
+  if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
+  if (started_ && requests_termination(signal.number)) effects_.emplace_back(Gather{});
   if (signal.command_has_it) return;
   switch (signal.number) {
     case SIGTERM:
     case SIGINT:
     case SIGQUIT:
-      // StopJob goes first, or a COMMAND that ends at once would save the others. Everything that
-      // SIGKILL will follow, not only the job, gets the signal before it.
+      // StopJob comes first; otherwise the other processes would escape it if COMMAND exits
+      // immediately. Every process that SIGKILL would reach gets the signal, not only the job.
       if (config_.kill_after_signal) stop_job(false);
       effects_.emplace_back(
           Forward{signal.number, config_.kill_after_signal ? Recipient::all : Recipient::job});
@@ -158,8 +157,8 @@ void Supervision::pass_on(const SignalArrived& signal) {
       effects_.emplace_back(Forward{signal.number, Recipient::main});
       break;
     case SIGTSTP:
-      // In a process group of its own COMMAND has no terminal that could stop it. Only a SIGTSTP
-      // that a process sent is passed on.
+      // In its own process group COMMAND is not subject to terminal job control, so forward only a
+      // SIGTSTP sent by a process.
       if (!config_.shares_terminal && signal.from_kernel) break;
       job_stopped_ = signal.from_kernel && started_;
       effects_.emplace_back(job_stopped_ ? Forward{SIGSTOP, Recipient::job}
@@ -169,7 +168,7 @@ void Supervision::pass_on(const SignalArrived& signal) {
     case SIGTTOU:
     case SIGPIPE:
     case SIGURG:
-      // The kernel sends them to us for what we do ourselves, so COMMAND has no use for them.
+      // When the kernel sends these, they result from the runner's own I/O.
       if (!signal.from_kernel) effects_.emplace_back(Forward{signal.number, Recipient::main});
       break;
     case SIGCHLD:
@@ -180,16 +179,16 @@ void Supervision::pass_on(const SignalArrived& signal) {
   }
 }
 
-/// The processes that COMMAND left behind hold up the prompt now. Those that a shell started in the
-/// background ignore INT and QUIT.
-void Supervision::pass_on_to_leftovers(const SignalArrived& signal) {
-  const bool key = signal.from_kernel && config_.shares_terminal;
-  const bool asks = asks_to_end(signal.number);
-  if (asks && (key || config_.kill_after_signal)) {
+/// COMMAND has exited, and its leftover processes keep the shell waiting. Forwarding ^C is not
+/// enough, because processes that a shell started in the background ignore INT and QUIT.
+void Supervision::forward_to_leftovers(const SignalArrived& signal) {
+  const bool from_terminal = signal.from_kernel && config_.shares_terminal;
+  const bool terminates = requests_termination(signal.number);
+  if (terminates && (from_terminal || config_.kill_after_signal)) {
     effects_.emplace_back(EndLeftovers{});
-  } else if (key && signal.number == SIGTSTP) {
-    after_renewal(Pending::What::suspend, signal.number);
-  } else if (asks || signal.number == SIGHUP) {
+  } else if (from_terminal && signal.number == SIGTSTP) {
+    after_renewal(Pending::Action::suspend, signal.number);
+  } else if (terminates || signal.number == SIGHUP) {
     effects_.emplace_back(Forward{signal.number, Recipient::job});
   }
 }

@@ -36,8 +36,9 @@ Duration least_ttl(const Timing& timing) {
 }
 
 Duration longer_to_kill(std::size_t processes, Duration kill_margin) {
-  // Half of the margin is for waking up late.
-  return std::max(kKillEach * static_cast<std::int64_t>(processes) - kill_margin / 2, Duration());
+  // Half of the margin is reserved for scheduling latency.
+  return std::max(kKillTimePerProcess * static_cast<std::int64_t>(processes) - kill_margin / 2,
+                  Duration());
 }
 
 TimingFault check(const Timing& timing) {

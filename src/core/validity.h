@@ -1,5 +1,5 @@
-// The arithmetic of a lease over N servers. One rule covers acquiring, renewing, partial renewals,
-// late answers and N = 1: the lease is valid until the Q-th largest of the servers' lease ends.
+// The validity of a lease on N servers. One rule covers acquiring, renewing, partial renewals, late
+// replies and N = 1: the lease is valid until the Q-th largest of the servers' lease ends.
 #pragma once
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 
 namespace redlock::core {
 
-/// How many of n servers make a majority: floor(n/2) + 1. Any two majorities share a server.
+/// The size of a majority. Any two majorities share a server.
 constexpr std::size_t quorum_of(std::size_t nodes) {
   return nodes / 2 + 1;
 }
@@ -33,7 +33,7 @@ inline TimePoint valid_until(std::vector<TimePoint> ends) {
   return *nth;
 }
 
-/// What a valid_until means for the job: signal at stop, SIGKILL no later than kill.
+/// The job gets the stop signal at `stop`, and SIGKILL no later than `kill`.
 struct Deadlines {
   TimePoint stop = TimePoint::never();
   TimePoint kill = TimePoint::never();

@@ -1,4 +1,4 @@
-// How a run ended, and how that is told to others.
+// The result of a run, and its name in reports.
 #pragma once
 
 #include "base/time.h"
@@ -12,20 +12,19 @@ struct CommandStatus {
   bool dumped_core = false;
 };
 
-/// What a run amounted to.
 enum class Ending {
   command_exited,  ///< value: its exit status
-  command_killed,  ///< value: the signal it died of
+  command_killed,  ///< value: the terminating signal
   held,            ///< the lock is held elsewhere
-  unavailable,     ///< no quorum of servers, or nobody won their vote
-  denied,          ///< credentials or rights refused
+  unavailable,     ///< no quorum of servers, or a split vote
+  denied,          ///< authentication or permission error
   misconfigured,   ///< the servers cannot hold a lock
-  interrupted,     ///< value: the signal that ended us before COMMAND started
+  interrupted,     ///< value: the signal that ended the run before COMMAND started
   not_executable,  ///< value: errno of exec
   not_started,     ///< value: errno of fork
   max_run,         ///< --max-run reached
-  lost,            ///< lease lost while COMMAND ran, or the guard died; everything is dead
-  survivors,       ///< something of COMMAND could not be killed
+  lost,            ///< lease lost while COMMAND ran, or the guard died; no process is left
+  survivors,       ///< a process of the job could not be killed
 };
 
 struct Verdict {
@@ -34,20 +33,18 @@ struct Verdict {
   bool dumped_core = false;
 };
 
-/// One word: success, failure, killed, held, unavailable, denied, misconfigured, interrupted,
-/// not_started, max_run, lost, survivors.
+/// Returns one of kOutcomes.
 const char* outcome_of(const Verdict& verdict);
-/// All words that outcome_of() gives.
 inline constexpr const char* kOutcomes[] = {
     "success",       "failure",     "killed",      "held",    "unavailable", "denied",
     "misconfigured", "interrupted", "not_started", "max_run", "lost",        "survivors"};
 
-/// The end of a run, for the history that servers keep.
+/// The result of a run as stored in the servers' history.
 struct RunEnd {
   Verdict verdict;
-  /// From the acquisition until nothing of COMMAND was left.
+  /// From the acquisition until the job's last process exited.
   Duration took;
-  /// The lease had been lost, and COMMAND went on.
+  /// The lease was lost, but COMMAND kept running.
   bool lost_lock = false;
 };
 

@@ -1,4 +1,4 @@
-// Searches in words.
+// Formats traces and search results.
 #include <array>
 #include <cstdio>
 #include <string>
@@ -8,21 +8,21 @@
 namespace redlock::model {
 namespace {
 
-constexpr std::array<const char*, 4> kAsks = {"acquire", "heal", "renew", "release"};
-constexpr std::array<const char*, 10> kAnswers = {"granted",   "held",   "foreign", "gone",
-                                                  "young",     "failed", "refused", "misconfigured",
-                                                  "misplaced", "unknown"};
+constexpr std::array<const char*, 4> kOperationNames = {"acquire", "heal", "renew", "release"};
+constexpr std::array<const char*, 10> kReplyNames = {
+    "granted", "held",    "foreign",       "gone",        "below_min_uptime",
+    "failed",  "refused", "misconfigured", "is_sentinel", "unknown"};
 
-std::string request(const Message& message) {
-  std::string text = kAsks.at(static_cast<std::size_t>(message.kind));
-  if (message.kind == Ask::renew && message.fence > 0) {
+std::string describe_request(const Message& message) {
+  std::string text = kOperationNames.at(static_cast<std::size_t>(message.kind));
+  if (message.kind == Operation::renew && message.fence > 0) {
     text += " and raise to " + std::to_string(message.fence);
   }
   return text;
 }
 
-std::string answer(const Message& message) {
-  std::string text = request(message) + ": " + kAnswers.at(message.answer);
+std::string describe_reply(const Message& message) {
+  std::string text = describe_request(message) + ": " + kReplyNames.at(message.reply_code);
   if (message.number > 0) text += " " + std::to_string(message.number);
   return text;
 }
@@ -35,7 +35,7 @@ Message first_in(const Link& link, Stage stage) {
   return {};
 }
 
-/// The message behind those that were replies already.
+/// The reply to the request that was just executed.
 Message executed(const Link& before, const Link& after) {
   for (std::size_t i = 0; i < before.messages.size(); ++i) {
     if (before.messages[i].stage == Stage::wire) return after.messages[i];
@@ -49,48 +49,48 @@ std::string milliseconds(std::int64_t ns) {
   return text.data();
 }
 
-std::string what(const Action& action, const State& before, const State& after) {
-  const Link& link = before.places[action.node].links[action.client];
-  const Link& then = after.places[action.node].links[action.client];
+std::string describe_action(const Action& action, const State& before, const State& after) {
+  const Link& link = before.sites[action.node].links[action.client];
+  const Link& then = after.sites[action.node].links[action.client];
   switch (action.kind) {
     case Action::begin:
       return "begins" + (action.arg > 0 ? ", its clock at " + std::to_string(action.arg) : "");
     case Action::serve:
-      return "executes " + answer(executed(link, then));
+      return "executes " + describe_reply(executed(link, then));
     case Action::reply:
-      return "hears " + answer(first_in(link, Stage::reply));
-    case Action::serve_ghost: {
-      const Ghost& ghost = before.places[action.node].server.ghosts[action.arg];
-      return std::string("executes what outlived its connection: ") +
-             kAsks.at(static_cast<std::size_t>(ghost.kind));
+      return "receives " + describe_reply(first_in(link, Stage::reply));
+    case Action::serve_orphan: {
+      const Orphan& orphan = before.sites[action.node].server.orphans[action.arg];
+      return std::string("executes an orphaned request: ") +
+             kOperationNames.at(static_cast<std::size_t>(orphan.kind));
     }
     case Action::tick:
       return "wakes up";
-    case Action::give_back:
-      return "is told to give back";
+    case Action::release:
+      return "begins to release";
     case Action::crash:
       return "is killed";
-    case Action::cut:
+    case Action::disconnect:
       return "loses its connection";
     case Action::connect:
       return "is connected";
-    case Action::no_connect:
-      return "gets no connection";
-    case Action::notice:
+    case Action::fail_connect:
+      return "fails to connect";
+    case Action::detect_restart:
       return "notices the restart";
     case Action::restart:
-      return "restarts without memory";
+      return "restarts with data loss";
     case Action::expire:
       return "lets the key expire";
-    case Action::pass:
+    case Action::advance_time:
       return milliseconds(after.clients[0].lease != 0
                               ? after.clients[0].age - before.clients[0].age
                               : after.clients[1].age - before.clients[1].age) +
              " pass";
     case Action::pause:
-      return "stands still";
+      return "is paused";
     case Action::resume:
-      return "goes on";
+      return "resumes";
   }
   return "";
 }
@@ -98,50 +98,49 @@ std::string what(const Action& action, const State& before, const State& after) 
 }  // namespace
 
 std::string describe(const Action& action, const State& before, const State& after,
-                     const Turn& turn) {
-  const std::string client = (action.client == 0) != turn.swapped ? "A" : "B";
-  const std::string server = "server " + std::to_string(turn.order[action.node] + 1);
+                     const Symmetry& symmetry) {
+  const std::string client = (action.client == 0) != symmetry.swapped ? "A" : "B";
+  const std::string server = "server " + std::to_string(symmetry.order[action.node] + 1);
   std::string text;
   switch (action.kind) {
     case Action::begin:
     case Action::tick:
-    case Action::give_back:
+    case Action::release:
     case Action::crash:
     case Action::pause:
     case Action::resume:
       text = client + " ";
       break;
     case Action::reply:
-    case Action::cut:
+    case Action::disconnect:
     case Action::connect:
-    case Action::no_connect:
-    case Action::notice:
+    case Action::fail_connect:
+    case Action::detect_restart:
       text = client + " at " + server + " ";
       break;
     case Action::serve:
       text = server + " for " + client + " ";
       break;
-    case Action::serve_ghost:
+    case Action::serve_orphan:
     case Action::restart:
     case Action::expire:
       text = server + " ";
       break;
-    case Action::pass:
+    case Action::advance_time:
       break;
   }
-  return text + what(action, before, after);
+  return text + describe_action(action, before, after);
 }
 
 void report(const std::string& title, const Rules& rules, const Result& result) {
   std::printf("%s\n", title.c_str());
   std::printf(
-      "  at most: %d runs a client, %d attempts a run, %d rounds of renewals, %d slow messages, %d "
-      "breaks, "
-      "%d restarts without memory, %d pauses, %d kills\n",
-      rules.runs, rules.attempts, rules.rounds, rules.delays, rules.breaks, rules.restarts,
+      "  at most: %d runs per client, %d attempts per run, %d renewal rounds, %d delayed messages, "
+      "%d disconnects, %d restarts with data loss, %d pauses, %d kills\n",
+      rules.runs, rules.attempts, rules.rounds, rules.delays, rules.disconnects, rules.restarts,
       rules.pauses, rules.crashes);
   std::printf(
-      "  %llu states (up to names), %llu transitions, depth %u, %zu leases, %zu steps of the "
+      "  %llu states (up to symmetry), %llu transitions, depth %u, %zu leases, %zu steps of the "
       "core, %.1f s: %s\n",
       static_cast<unsigned long long>(result.states),
       static_cast<unsigned long long>(result.transitions), result.depth, result.leases,
@@ -150,7 +149,7 @@ void report(const std::string& title, const Rules& rules, const Result& result) 
       : result.complete ? "exhaustive within these bounds"
                         : "bounded to this depth, not exhaustive");
   if (!result.violation) return;
-  std::printf("  the shortest way, %zu actions:\n", result.trace.size() - 1);
+  std::printf("  shortest trace, %zu actions:\n", result.trace.size() - 1);
   for (const std::string& line : result.trace) std::printf("    %s\n", line.c_str());
 }
 

@@ -1,4 +1,4 @@
-// The lease with clocks, and something that breaks.
+// The timed model with injected faults.
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
@@ -6,34 +6,34 @@
 namespace redlock::model {
 namespace {
 
-/// Requests that failed are repeated after 50 ms, the most there is at this ttl, not after 10.
+/// Makes the retry delay 50 ms, the maximum at this TTL, instead of 10 ms.
 constexpr std::uint64_t kLongPauses = 40'000'000;
 
-TEST_CASE("a server that restarts without memory costs nobody the exclusion, and is healed") {
+TEST_CASE("a server restart with data loss preserves mutual exclusion and is healed") {
   Rules rules = with_clocks();
   rules.restarts = 1;
-  rules.chance = kLongPauses;
-  check_sound("World B: a restart without memory", rules);
+  rules.random_bits = kLongPauses;
+  check_sound("Timed: a restart with data loss", rules);
 }
 
-TEST_CASE("a connection that breaks, with what was under way executed late or never") {
+TEST_CASE("a lost connection is safe whether its requests execute late or never") {
   Rules rules = with_clocks();
-  rules.breaks = 1;
-  check_sound("World B: a connection breaks", rules);
+  rules.disconnects = 1;
+  check_sound("Timed: a connection is lost", rules);
 }
 
-TEST_CASE("a client that stands still does not believe when it goes on") {
+TEST_CASE("a paused client does not rely on an expired lease after resuming") {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.pauses = 1;
-  check_sound("World B: a client stands still", rules);
+  check_sound("Timed: a paused client", rules);
 }
 
-TEST_CASE("a client that is killed keeps the lock no longer than its ttl") {
+TEST_CASE("a killed client keeps the lock no longer than its TTL") {
   Rules rules = with_clocks();
   rules.delays = 1;
   rules.crashes = 1;
-  check_sound("World B: a client is killed", rules);
+  check_sound("Timed: a client is killed", rules);
 }
 
 }  // namespace

@@ -1,8 +1,8 @@
-// Fencing without any clock: messages in any order, keys that expire at any moment, even under
-// their holder, processes that end while what they sent is still under way. Numbers must be unique;
-// whoever begins its attempt after a grant gets a larger one; and at every server that two grants
-// counted the order of the keys is the order of the numbers. (The order of the grants themselves is
-// none: a client may hear of its own after it has lost it. With clocks it is: lease_test.cpp.)
+// Fencing in the untimed model: messages arrive in any order, keys expire at any moment, and
+// processes exit with requests in flight. Tokens must be unique, an attempt begun after a grant
+// must get a larger token, and key order must match token order on every server shared by two
+// grants. Grant order is not checked, because a client may receive its grant after the keys have
+// expired; lease_test.cpp checks it in the timed model.
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
@@ -10,36 +10,36 @@
 namespace redlock::model {
 namespace {
 
-TEST_CASE("two rivals, clocks of any difference: fencing numbers follow the keys") {
+TEST_CASE("fencing tokens are ordered for two contenders with any clock skew") {
   Rules rules = without_clocks();
   rules.floors = {0, 5};
-  rules.patience = Patience::any;
-  rules.follow_order = true;
-  check_sound("World A: two rivals, at most one slow clock apart", rules);
+  rules.time_advance = TimeAdvance::any;
+  rules.track_order = true;
+  check_sound("Untimed: two contenders with clock skew", rules);
 }
 
-TEST_CASE("rivals that come again: fencing numbers follow the keys") {
+TEST_CASE("fencing tokens are ordered across repeated runs") {
   Rules rules = without_clocks();
   rules.runs = 2;
-  rules.runs_in_all = 3;
-  rules.patience = Patience::still;
-  rules.follow_order = true;
-  check_sound("World A: three runs of two rivals", rules);
+  rules.total_runs = 3;
+  rules.time_advance = TimeAdvance::none;
+  rules.track_order = true;
+  check_sound("Untimed: three runs of two contenders", rules);
 }
 
-TEST_CASE("rivals that try again: fencing numbers follow the keys") {
+TEST_CASE("fencing tokens are ordered across repeated attempts") {
   Rules rules = without_clocks();
   rules.attempts = 2;
-  rules.patience = Patience::still;
-  check_sound("World A: two attempts of two rivals", rules);
+  rules.time_advance = TimeAdvance::none;
+  check_sound("Untimed: two attempts of two contenders", rules);
 }
 
-TEST_CASE("rivals whose connections break or who are killed: fencing numbers follow the keys") {
+TEST_CASE("fencing tokens are ordered despite lost connections and killed clients") {
   Rules rules = without_clocks();
-  rules.breaks = 1;
+  rules.disconnects = 1;
   rules.crashes = 1;
-  rules.follow_order = true;
-  check_sound("World A: a connection breaks, a process is killed", rules);
+  rules.track_order = true;
+  check_sound("Untimed: a connection is lost, a process is killed", rules);
 }
 
 }  // namespace

@@ -1,5 +1,5 @@
-// 128 bits that tell states apart: MurmurHash3 (x64, 128 bit; public domain, A. Appleby) over whole
-// words. Among ten million states the chance that any two are taken for one is below 10^-24.
+// State fingerprints: MurmurHash3 (x64, 128 bit; public domain, A. Appleby) over whole blocks. The
+// probability of a collision among ten million states is below 10^-24.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ struct Fingerprint {
 
 namespace detail {
 
-constexpr std::uint64_t turn(std::uint64_t x, int by) {
+constexpr std::uint64_t rotate_left(std::uint64_t x, int by) {
   return (x << by) | (x >> (64 - by));
 }
 
@@ -28,7 +28,7 @@ constexpr std::uint64_t finish(std::uint64_t x) {
 
 }  // namespace detail
 
-/// A last part of less than 16 bytes counts as filled up with zeros.
+/// A final block of less than 16 bytes is padded with zeros.
 inline Fingerprint fingerprint(const void* data, std::size_t size) {
   constexpr std::uint64_t kFirst = 0x87c37b91114253d5ULL;
   constexpr std::uint64_t kSecond = 0x4cf5ad432745937fULL;
@@ -37,10 +37,10 @@ inline Fingerprint fingerprint(const void* data, std::size_t size) {
   for (std::size_t at = 0; at < size; at += 16) {
     std::uint64_t word[2] = {0, 0};
     std::memcpy(word, bytes + at, size - at < 16 ? size - at : 16);
-    sum.low ^= detail::turn(word[0] * kFirst, 31) * kSecond;
-    sum.low = (detail::turn(sum.low, 27) + sum.high) * 5 + 0x52dce729;
-    sum.high ^= detail::turn(word[1] * kSecond, 33) * kFirst;
-    sum.high = (detail::turn(sum.high, 31) + sum.low) * 5 + 0x38495ab5;
+    sum.low ^= detail::rotate_left(word[0] * kFirst, 31) * kSecond;
+    sum.low = (detail::rotate_left(sum.low, 27) + sum.high) * 5 + 0x52dce729;
+    sum.high ^= detail::rotate_left(word[1] * kSecond, 33) * kFirst;
+    sum.high = (detail::rotate_left(sum.high, 31) + sum.low) * 5 + 0x38495ab5;
   }
   sum.low ^= size;
   sum.high ^= size;

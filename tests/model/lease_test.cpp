@@ -1,5 +1,5 @@
-// Acquire, renew, heal and release with clocks that are right, a ttl of half a second and as little
-// room in it as the core allows. Everything in rules.h is checked.
+// Acquire, renew, heal and release with accurate clocks, a TTL of 500 ms and the smallest margins
+// that the core allows. Checks every property in rules.h.
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
@@ -7,44 +7,44 @@
 namespace redlock::model {
 namespace {
 
-TEST_CASE("two slow messages take nobody's lock away") {
+TEST_CASE("the lease is safe with two delayed messages") {
   Rules rules = with_clocks();
   rules.delays = 2;
-  check_sound("World B: two slow messages", rules);
+  check_sound("Timed: two delayed messages", rules);
 }
 
-TEST_CASE("a slow message through two rounds of renewals takes nobody's lock away") {
+TEST_CASE("the lease is safe with a delayed message across two renewal rounds") {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 1;
-  check_sound("World B: a slow message, two rounds", rules);
+  check_sound("Timed: a delayed message, two rounds", rules);
 }
 
-TEST_CASE("with other chances drawn it is the same") {
+TEST_CASE("the lease is safe with different random delays") {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 1;
-  rules.chance = 0x9E37'79B9'7F4A'7C15ULL;
-  check_sound("World B: other chances", rules);
+  rules.random_bits = 0x9E37'79B9'7F4A'7C15ULL;
+  check_sound("Timed: different random delays", rules);
 }
 
-TEST_CASE("rivals that come again exclude each other and leave nothing behind") {
+TEST_CASE("repeated runs are mutually exclusive and leave no keys") {
   Rules rules = with_clocks();
   rules.runs = 2;
-  check_sound("World B: two runs each", rules);
+  check_sound("Timed: two runs each", rules);
 }
 
-TEST_CASE("an attempt after a failed one leaves nothing behind either") {
+TEST_CASE("a retry after a failed attempt leaves no keys") {
   Rules rules = with_clocks();
   rules.attempts = 2;
   rules.delays = 1;
-  check_sound("World B: two attempts each", rules);
+  check_sound("Timed: two attempts each", rules);
 }
 
-TEST_CASE("giving back while still waiting leaves nothing behind") {
+TEST_CASE("a release while still waiting leaves no keys") {
   Rules rules = with_clocks();
-  rules.gives_back_early = true;
-  check_sound("World B: told to give back at any time", rules);
+  rules.releases_early = true;
+  check_sound("Timed: release at any time", rules);
 }
 
 TEST_CASE("an explicit node timeout, which ends attempts earlier, is safe too") {
@@ -52,7 +52,7 @@ TEST_CASE("an explicit node timeout, which ends attempts earlier, is safe too") 
   rules.lease.timing.strict_node_timeout = true;
   rules.attempts = 2;
   rules.delays = 1;
-  check_sound("World B: strict node timeout", rules);
+  check_sound("Timed: strict node timeout", rules);
 }
 
 }  // namespace

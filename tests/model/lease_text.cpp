@@ -35,61 +35,62 @@ void write(std::string& text, TimePoint when, TimePoint now) {
   }
 }
 
-/// Of a time that is only compared with the present: all that are over are one.
+/// For a time that is only compared with `now`: all elapsed values are equivalent.
 void write_until(std::string& text, TimePoint when, TimePoint now) {
   write(text, when <= now ? TimePoint::past() : when, now);
 }
 
-/// Of a time that is only compared with another which never goes back.
-void write_since(std::string& text, TimePoint when, TimePoint least, TimePoint now) {
-  write(text, when < least ? TimePoint::past() : when, now);
+/// For a time that is only compared with the non-decreasing `min`.
+void write_since(std::string& text, TimePoint when, TimePoint min, TimePoint now) {
+  write(text, when < min ? TimePoint::past() : when, now);
 }
 
-bool gives_back(LeaseState state) {
-  return state == LeaseState::clearing || state == LeaseState::pausing ||
+bool sends_releases(LeaseState state) {
+  return state == LeaseState::rolling_back || state == LeaseState::pausing ||
          state == LeaseState::releasing;
 }
 
 bool votes_count(LeaseState state) {
-  return state == LeaseState::acquiring || state == LeaseState::clearing;
+  return state == LeaseState::acquiring || state == LeaseState::rolling_back;
 }
 
 }  // namespace
 
-void LeaseText::write(std::string& text, const Flight& flight, TimePoint now) {
-  const auto& [id, kind, attempt, fence, sent, on_wire, hand_over] = flight;
-  (void)id;         // known by its place
-  (void)hand_over;  // to others that wait, of whom the model has none
+void LeaseText::write(std::string& text, const PendingRequest& request, TimePoint now) {
+  const auto& [id, kind, attempt, fence, sent, written_at, hand_over] = request;
+  (void)id;         // implied by the server and the request kind
+  (void)hand_over;  // affects only wait queues, which are not modelled
   write_enum(text, kind);
   model::write(text, attempt.get());
   model::write(text, fence.get());
   model::write(text, sent, now);
-  model::write(text, on_wire, now);
+  model::write(text, written_at, now);
 }
 
-// The bindings name every member: one that is added to the core does not compile here until it is
-// decided upon.
+// The structured bindings list every member in declaration order, so adding a member to the core
+// breaks compilation until it is handled here.
 
 std::string LeaseText::common(const core::Lease& lease) {
-  const auto& [config, draw, state, now, nodes, next_request, attempt, attempt_began, hurries,
-               unhurried, stragglers, fence, paused_at, pause, rest, jitter, called_for,
-               stand_by_until, called_slot, verdict_took, place, handing_over, hold_until,
-               keep_until, end, backoff, round, round_began, next_round, retake_until, give_up,
-               retry_by, failing_since, ties, phase_end, patient, last_refusal, skips_pause,
-               seen_held, standing_back, untouched, last_held, effects] = lease;
+  const auto& [config, random, state, now, nodes, next_request, phase_end, effects, attempt, fence,
+               attempt_began, stragglers, vote_duration, backoff, give_up, retry_by, failing_since,
+               last_held, last_refusal, rapid_attempts, ties, seen_held, skips_pause, suspending,
+               paused_at, pause, queued_pause, jitter, throttled_until, notified_attempt_at,
+               standby_until, notified_slot, ticket, round, round_began, next_round, retake_until,
+               hold_until, keep_until, end, linger_until, handing_over, untouched] = lease;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
-  // The end of a pause is planned once where there are no lines.
-  RR_ASSERT(place == 0 && called_for.is_never() && stand_by_until.is_never() && !called_slot);
-  (void)std::tie(paused_at, pause, rest, jitter, verdict_took, handing_over);
+  // Without wait queues the end of a pause is computed only once.
+  RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
+            !notified_slot);
+  (void)std::tie(paused_at, pause, queued_pause, jitter, vote_duration, handing_over);
   RR_ASSERT(!end && keep_until == TimePoint::past() &&
-            retake_until == TimePoint::past());             // the others are to get in
-  RR_ASSERT(!standing_back && state != LeaseState::aside);  // nobody suspends a client there
+            retake_until == TimePoint::past());              // kept locks are not modelled
+  RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
   RR_ASSERT(hold_until == TimePoint::past());
   RR_ASSERT(ties == 0);  // clients have no id, which only changes the length of pauses
-  // Who waits for ever does not care until when a vote would be undecided.
+  // The retry deadlines have no effect with an infinite wait.
   if (config.wait.is_infinite()) {
     RR_ASSERT(give_up.is_never());
   } else {
@@ -100,28 +101,28 @@ std::string LeaseText::common(const core::Lease& lease) {
   }
   model::write(text, attempt.get());
   model::write(text, fence.get());
-  model::write(text, static_cast<std::uint64_t>(hurries));
-  if (state == LeaseState::pausing) write_until(text, unhurried, now);
+  model::write(text, static_cast<std::uint64_t>(rapid_attempts));
+  if (state == LeaseState::pausing) write_until(text, throttled_until, now);
   if (state == LeaseState::acquiring) {
     model::write(text, attempt_began, now);
     write_until(text, stragglers, now);
   } else if (state != LeaseState::releasing) {
-    // Giving back is patient for a tenth of the time worked, but never longer than node_timeout.
+    // A release lingers for a tenth of the elapsed time, but at most node_timeout.
     const TimePoint long_ago = now - config.timing.node_timeout * 10;
     model::write(text, std::max(attempt_began, long_ago), now);
   }
   core::Backoff next_pause = backoff;
   model::write(text, static_cast<std::uint64_t>(next_pause.next([] { return 0U; }).ns()));
   model::write(text, round);
-  if (state == LeaseState::held || gives_back(state)) {
+  if (state == LeaseState::held || sends_releases(state)) {
     model::write(text, round_began, now);
     write_until(text, next_round, now);
   }
-  if (gives_back(state)) {
+  if (sends_releases(state)) {
     model::write(text, phase_end, now);
-    write_until(text, patient, now);
+    write_until(text, linger_until, now);
   }
-  if (state == LeaseState::clearing) {
+  if (state == LeaseState::rolling_back) {
     write_enum(text, last_refusal);
     write_flags(text, {skips_pause});
   }
@@ -134,32 +135,32 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   std::string text;
   if (state == LeaseState::ended) return text;
   const TimePoint now = lease.now_;
-  const auto& [up, doubtful, question, giving_back, holds, may_carry, has_record, carried, answered,
-               denies, foreign, hopeless, try_failed, counter, raise_asked, end, confirmed, missing,
-               renewed_in, healed_in, errors, ask_again, in_line, queued, called, standing, server,
-               report] = lease.nodes_[node];
-  (void)has_record;  // no run has an end to be told
-  RR_ASSERT(!in_line && !queued && !called && !standing.listening);
-  write_flags(text, {up, doubtful, holds, may_carry, denies, foreign, renewed_in < lease.round_,
+  const auto& [report, server, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
+               has_record, key_attempt, end, counter, raise_target, replied, in_queue,
+               queue_requested, notified, standing, confirmed, missing, renewed_in, healed_in,
+               errors, lost_key, foreign, release_refused, release_failed] = lease.nodes_[node];
+  (void)has_record;  // run results are not modelled
+  RR_ASSERT(!in_queue && !queue_requested && !notified && !standing.listening);
+  write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < lease.round_,
                      healed_in < lease.round_});
-  if (gives_back(state)) write_flags(text, {hopeless, try_failed});
-  if (may_carry) model::write(text, carried.get());
+  if (sends_releases(state)) write_flags(text, {release_refused, release_failed});
+  if (may_have_key) model::write(text, key_attempt.get());
   write_until(text, end, now);
   write_since(text, confirmed, lease.round_began_, now);
-  // That it was lost matters for ever, when only as long as this round does not ask for more.
+  // A key loss stays relevant, but its time only if that is within the current round.
   const bool found = missing != TimePoint::past();
   model::write(text, found ? std::max(missing, lease.round_began_) : missing, now);
   model::write(text, static_cast<std::uint64_t>(std::min(errors, 8)));
-  write_until(text, ask_again, now);
-  if (question) write(text += "Q ", *question, now);
-  if (giving_back) write(text += "R ", *giving_back, now);
+  write_until(text, retry_at, now);
+  if (pending) write(text += "Q ", *pending, now);
+  if (pending_release) write(text += "R ", *pending_release, now);
   if (state == LeaseState::acquiring) {
     model::write(text, counter.get());
-    model::write(text, raise_asked.get());
+    model::write(text, raise_target.get());
   }
-  const auto& [answer, remaining, holder, holder_id, slots, calls_next, runs, finished, transient,
-               reason, previous_reason, previous_holder, round_trip, latency, silent, uptime_hidden,
-               said, wanting, twin] = report;
+  const auto& [reply_code, remaining, holder, holder_id, slots, calls_next, runs, finished,
+               transient, reason, previous_reason, previous_holder, round_trip, latency, overdue,
+               uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
   (void)std::tie(calls_next, runs, previous_reason);
   RR_ASSERT(!finished && !transient && previous_holder.empty());
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
@@ -168,20 +169,19 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
       model::write(text, static_cast<std::uint64_t>(timeout.ns()));
     }
   }
-  RR_ASSERT(server.empty() && !twin && !uptime_hidden &&
-            slots.empty());  // the model has none of that
+  RR_ASSERT(server.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
   if (votes_count(state)) {
-    write_flags(text, {answered, silent});
-    if (answered) write_enum(text, answer);
-    if (answered && answer == core::Answer::held) {
+    write_flags(text, {replied, overdue});
+    if (replied) write_enum(text, reply_code);
+    if (replied && reply_code == core::Answer::held) {
       text += holder_id + ' ';
-      model::write(text, said + remaining, now);
+      model::write(text, received_at + remaining, now);
     }
   }
   return text;
 }
 
-std::string LeaseText::whole(const core::Lease& lease) {
+std::string LeaseText::serialize(const core::Lease& lease) {
   std::string text = common(lease);
   for (std::size_t i = 0; i < kNodes; ++i) text += '|' + server(lease, i);
   return text;
@@ -194,14 +194,14 @@ core::Lease LeaseText::permuted(const core::Lease& lease, const Permutation& ord
 }
 
 core::RequestId LeaseText::request(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& flight = release ? lease.nodes_[node].giving_back : lease.nodes_[node].question;
-  RR_ASSERT(flight);
-  return flight->id;
+  const auto& request = release ? lease.nodes_[node].pending_release : lease.nodes_[node].pending;
+  RR_ASSERT(request);
+  return request->id;
 }
 
 Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& flight = release ? lease.nodes_[node].giving_back : lease.nodes_[node].question;
-  return flight ? lease.now_ - flight->sent : Duration();
+  const auto& request = release ? lease.nodes_[node].pending_release : lease.nodes_[node].pending;
+  return request ? lease.now_ - request->sent : Duration();
 }
 
 bool LeaseText::agrees(const core::Lease& lease, std::size_t node) {

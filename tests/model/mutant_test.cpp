@@ -1,5 +1,5 @@
-// The search can find something: worlds with servers that are wrong on purpose. Each asks for one
-// property alone, so that the shortest way to just that is printed.
+// Verifies that the search detects injected server bugs. Each test checks a single property, so
+// that the shortest counterexample for that property is printed.
 #include <doctest/doctest.h>
 
 #include "model/worlds.h"
@@ -7,8 +7,8 @@
 namespace redlock::model {
 namespace {
 
-/// Some are half a million states away, or more.
-const bool kWhole = test::whole_or(true, false);
+/// Some counterexamples need half a million states or more.
+const bool kFullSearch = test::whole_or(true, false);
 
 Rules with(Rules rules, Mutant mutant, Property property) {
   rules.mutant = mutant;
@@ -16,71 +16,74 @@ Rules with(Rules rules, Mutant mutant, Property property) {
   return rules;
 }
 
-TEST_CASE("counters that are not raised give a fencing number twice") {
-  check_caught("Mutant: INCR and the largest",
-               with(without_clocks(), Mutant::raise_is_a_lie, fence_unique));
+TEST_CASE("counters that are not raised produce duplicate fencing tokens") {
+  check_caught("Mutant: INCR and take the maximum",
+               with(without_clocks(), Mutant::raise_ignored, fence_unique));
 }
 
-TEST_CASE("counters that are not raised give numbers that do not grow") {
-  if (!kWhole) return;
+TEST_CASE("counters that are not raised produce non-increasing fencing tokens") {
+  if (!kFullSearch) return;
   Rules rules = without_clocks();
   rules.runs = 2;
-  rules.patience = Patience::stragglers;
-  check_caught("Mutant: INCR and the largest", with(rules, Mutant::raise_is_a_lie, fence_grows));
+  rules.time_advance = TimeAdvance::stragglers;
+  check_caught("Mutant: INCR and take the maximum",
+               with(rules, Mutant::raise_ignored, fence_grows));
 }
 
-TEST_CASE("counters that are not raised give numbers in another order than the keys") {
+TEST_CASE("counters that are not raised produce fencing tokens out of key order") {
   Rules rules = without_clocks();
-  rules.follow_order = true;
-  check_caught("Mutant: INCR and the largest", with(rules, Mutant::raise_is_a_lie, fence_order));
+  rules.track_order = true;
+  check_caught("Mutant: INCR and take the maximum",
+               with(rules, Mutant::raise_ignored, fence_order));
 }
 
-TEST_CASE("a release that does not compare the token deletes the key of another") {
+TEST_CASE("a release that does not compare the token deletes another holder's key") {
   check_caught("Mutant: a release deletes any key",
                with(with_clocks(), Mutant::release_any, foreign_key));
 }
 
-TEST_CASE("a release that does not compare the token lets two work") {
-  if (!kWhole) return;
+TEST_CASE("a release that does not compare the token violates mutual exclusion") {
+  if (!kFullSearch) return;
   Rules rules = with_clocks();
   rules.runs = 2;
-  rules.runs_in_all = 3;
+  rules.total_runs = 3;
   rules.delays = 1;
   check_caught("Mutant: a release deletes any key", with(rules, Mutant::release_any, exclusion));
 }
 
-TEST_CASE("half of four servers is no quorum") {
+TEST_CASE("a quorum of two out of four servers violates mutual exclusion") {
   check_caught("Mutant: each client has a server of its own",
                with(with_clocks(), Mutant::private_server, exclusion));
 }
 
-TEST_CASE("keys that expire earlier than the drift allows are noticed") {
+TEST_CASE("keys that expire earlier than the drift allows are detected") {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 2;
-  check_caught("Mutant: keys expire early", with(rules, Mutant::early_expiry, belief));
+  check_caught("Mutant: keys expire early", with(rules, Mutant::early_expiry, lease_backed));
 }
 
-TEST_CASE("keys that expire earlier than the drift allows let two work") {
-  if (!kWhole) return;
+TEST_CASE("keys that expire earlier than the drift allows violate mutual exclusion") {
+  if (!kFullSearch) return;
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 2;
   check_caught("Mutant: keys expire early", with(rules, Mutant::early_expiry, exclusion));
 }
 
-TEST_CASE("a renewal that puts a missing key back is noticed") {
+TEST_CASE("a renewal that recreates a missing key is detected") {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 1;
-  check_caught("Mutant: a renewal puts the key back",
+  check_caught("Mutant: a renewal recreates the key",
                with(rules, Mutant::renew_recreates, heal_confirmed));
 }
 
-TEST_CASE("a server that votes right after it forgot everything lets two work") {
+TEST_CASE("a server that votes immediately after data loss violates mutual exclusion") {
   Rules rules = with_clocks();
   rules.restarts = 1;
-  check_caught("Mutant: a young server votes", with(rules, Mutant::votes_when_young, exclusion));
+  check_caught("Mutant: minimum uptime is ignored",
+               with(rules, Mutant::ignores_min_uptime, exclusion));
 }
 
 }  // namespace

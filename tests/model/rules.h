@@ -1,4 +1,4 @@
-// What may happen in a world, what is promised in it, and what is broken in it on purpose.
+// Parameters of a model: its bounds, the properties to check, and deliberately injected bugs.
 #pragma once
 
 #include <cstdint>
@@ -8,67 +8,65 @@
 
 namespace redlock::model {
 
-/// What is checked, as bits.
+/// Bit flags.
 enum Property : std::uint32_t {
-  fence_unique = 1U << 0,    ///< no number is granted twice
-  fence_grows = 1U << 1,     ///< granted before another began its attempt: the other's is larger
-  fence_order = 1U << 2,     ///< the order of the keys at every shared server is that of numbers
-  fence_by_grant = 1U << 3,  ///< with clocks: numbers grow in the order of the grants
-  exclusion = 1U << 4,       ///< never do two believe
-  belief = 1U << 5,          ///< who believes has its key on a quorum, young servers excused
-  foreign_key = 1U << 6,     ///< nobody changes a key that carries another's token
-  heal_confirmed =
-      1U << 7,              ///< a key is put back after a quorum of others confirmed it, not before
-  no_key_left = 1U << 8,    ///< after clean ends; and "released everywhere" is true when said
-  one_in_flight = 1U << 9,  ///< a question and a release for each server at most
-  no_deadlock = 1U << 10,   ///< something leads on, and no wakeup leads to itself
-  all_can_end = 1U << 11,   ///< from every state all clients that are told to give back end
+  fence_unique = 1U << 0,    ///< no fencing token is granted twice
+  fence_grows = 1U << 1,     ///< a token exceeds all that were granted before its attempt began
+  fence_order = 1U << 2,     ///< on every shared server, key order matches token order
+  fence_by_grant = 1U << 3,  ///< with clocks: tokens increase in grant order
+  exclusion = 1U << 4,       ///< two clients never consider their leases valid at once
+  lease_backed = 1U << 5,    ///< a valid lease has a quorum of keys or just-restarted servers
+  foreign_key = 1U << 6,     ///< no request changes another holder's key
+  heal_confirmed = 1U << 7,  ///< a key is restored only after a quorum of others confirmed it
+  no_key_left = 1U << 8,     ///< after clean exits; also, Released::everywhere is accurate
+  one_in_flight = 1U << 9,   ///< at most one request and one release pending per server
+  no_deadlock = 1U << 10,    ///< some action is enabled, and every wakeup makes progress
+  all_can_end = 1U << 11,    ///< from every state, all clients terminate after Release
   every_property = (1U << 12) - 1,
 };
 
-/// What an environment can do wrong: each makes a promise fail that the search must see.
+/// Injected bugs. Each violates a property, which the search must detect.
 enum class Mutant {
   none,
-  renew_recreates,   ///< a renewal puts a missing key back: a SET without confirmations
-  raise_is_a_lie,    ///< a raised counter stays what it was: "INCR and take the largest"
-  release_any,       ///< a release deletes whatever key is there
-  private_server,    ///< one entry of the list is another server for each client: N/2 is a quorum
-  early_expiry,      ///< keys expire earlier than the drift allows
-  votes_when_young,  ///< a server that forgot everything votes at once
+  renew_recreates,     ///< a renewal recreates a missing key: a SET without confirmations
+  raise_ignored,       ///< counters are never raised: "INCR and take the maximum"
+  release_any,         ///< a release does not compare the token
+  private_server,      ///< one list entry is a different server per client: N/2 is a quorum
+  early_expiry,        ///< keys expire earlier than the drift allows
+  ignores_min_uptime,  ///< a server votes immediately after losing its data
 };
 
-/// Without clocks: how far a client's own moves on while it acquires.
-enum class Patience {
-  still,       ///< it stands: all servers are waited for
-  stragglers,  ///< until those that are late are not waited for any more, once a quorum granted
-  any,         ///< until servers count as silent too
+/// Without clocks: how far a client's local time may advance during an attempt.
+enum class TimeAdvance {
+  none,        ///< not at all: every reply is awaited
+  stragglers,  ///< to the end of the wait for stragglers
+  any,         ///< also to reply timeouts
 };
 
 struct Rules {
   core::LeaseConfig lease;
-  /// Clients and servers have one clock; otherwise there is none: the clocks of the clients move
-  /// from wakeup to wakeup at any moment, and keys expire at any moment.
+  /// If set, clients and servers share one clock. Otherwise a client may advance to its next
+  /// wakeup, and a key may expire, at any moment.
   bool timed = false;
-  std::uint8_t runs = 1;  ///< for each client, one after the other
-  std::uint8_t runs_in_all = 2 * 2;
-  std::uint8_t attempts = 1;  ///< for each run
-  std::uint8_t rounds = 0;    ///< of renewals for each run
-  /// So many messages take time; all others arrive in the moment in which they were sent, in any
-  /// order.
+  std::uint8_t runs = 1;  ///< per client, sequential
+  std::uint8_t total_runs = 2 * 2;
+  std::uint8_t attempts = 1;  ///< per run
+  std::uint8_t rounds = 0;    ///< renewal rounds per run
+  /// Maximum number of delayed messages; all others arrive instantly, in any order.
   std::uint8_t delays = 0;
-  std::uint8_t breaks = 0;
+  std::uint8_t disconnects = 0;
   std::uint8_t restarts = 0;
   std::uint8_t pauses = 0;
   std::uint8_t crashes = 0;
   std::vector<std::uint8_t> floors = {0};
-  /// Whoever waits may be told to give back as well, not only who holds or has lost.
-  bool gives_back_early = false;
-  Patience patience = Patience::stragglers;
-  bool follow_order = false;  ///< what fence_order needs
+  /// Release may also arrive while a client is waiting for the lock.
+  bool releases_early = false;
+  TimeAdvance time_advance = TimeAdvance::stragglers;
+  bool track_order = false;  ///< required for fence_order
   std::uint32_t properties = every_property;
   Mutant mutant = Mutant::none;
-  /// 64 bits for every draw of every lease.
-  std::uint64_t chance = 0;
+  /// The constant that core::Random returns for every lease.
+  std::uint64_t random_bits = 0;
 };
 
 }  // namespace redlock::model

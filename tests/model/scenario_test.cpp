@@ -1,4 +1,4 @@
-// Ways through the world that are too long for an exhaustive search, step by step.
+// Scripted paths that are too long for an exhaustive search.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -18,19 +18,19 @@ bool same(const Action& a, const Action& b) {
   return a.kind == b.kind && a.client == b.client && a.node == b.node && a.arg == b.arg;
 }
 
-/// What breaks on the way, if anything. Steps that cannot be taken are passed over: a core that
-/// does not send a request does not get it served.
-std::optional<Violation> follow(const Rules& rules, const std::vector<Action>& way) {
+/// Returns the first violation on the path, if any. Skips actions that are not enabled, such as
+/// serving a request that the core did not send.
+std::optional<Violation> follow(const Rules& rules, const std::vector<Action>& path) {
   World world(rules);
   State state = world.initial();
   std::vector<Action> possible;
-  for (const Action& action : way) {
+  for (const Action& action : path) {
     world.actions(state, possible);
     const auto can = [&action](const Action& one) { return same(one, action); };
     if (std::none_of(possible.begin(), possible.end(), can)) continue;
     const State before = state;
     std::optional<Violation> found = world.apply(state, action);
-    if (!found) found = world.judge(state);
+    if (!found) found = world.check_invariants(state);
     const std::string line = describe(action, before, state, {});
     INFO(line);
     if (found) return found;
@@ -38,48 +38,31 @@ std::optional<Violation> follow(const Rules& rules, const std::vector<Action>& w
   return std::nullopt;
 }
 
-/// A holds servers 2 and 3 and never had 1. Its renewal at 2 is slow. B gets the vote of 1, which
-/// then forgets it, and takes A's late wish for a key. When the key on 2 expires A has 1 and 3, and
-/// B has 2 and a vote that is worth nothing but was not said to be.
-TEST_CASE(
-    "a server that a lease never had takes its key only if it cannot have forgotten a rival") {
+/// A holds servers 2 and 3 and never had 1. Its renewal on 2 is delayed. Server 1 votes for B,
+/// restarts, and receives A's late request for the key. If it granted that, then after the key on 2
+/// expires, A would have 1 and 3, while B would count 2 and its stale vote from 1.
+TEST_CASE("a server that may have lost a contender's key does not grant a late acquire") {
   Rules rules = with_clocks();
   rules.rounds = 4;
   rules.delays = 2;
-  rules.breaks = 1;
+  rules.disconnects = 1;
   rules.restarts = 1;
   rules.floors = {0, 5};
-  const std::vector<Action> way = {{Action::begin, kA},
-                                   {Action::cut, kA, 0},
-                                   {Action::serve, kA, 1},
-                                   {Action::reply, kA, 1},
-                                   {Action::serve, kA, 2},
-                                   {Action::reply, kA, 2},
-                                   {Action::pass},
-                                   {Action::tick, kA},  // 10 ms: 1 is to be asked, once connected
-                                   {Action::pass},
-                                   {Action::tick, kA},  // 200 ms: a round; the renewal at 2 is slow
-                                   {Action::serve, kA, 2},
-                                   {Action::reply, kA, 2},
-                                   {Action::pass},
-                                   {Action::tick, kA},
-                                   {Action::serve, kA, 2},
-                                   {Action::reply, kA, 2},     // 400 ms
-                                   {Action::begin, kB, 0, 5},  // its acquire at 2 is slow
-                                   {Action::serve, kB, 2},
-                                   {Action::reply, kB, 2},
-                                   {Action::serve, kB, 0},
-                                   {Action::reply, kB, 0},
-                                   {Action::restart, 0, 0},
-                                   {Action::connect, kA, 0},
-                                   {Action::serve, kA, 0},
-                                   {Action::reply, kA, 0},
-                                   {Action::serve, kA, 0},
-                                   {Action::reply, kA, 0},  // renewed at once
-                                   {Action::pass},          // 500 ms: the key on 2 expires
-                                   {Action::serve, kB, 1},
-                                   {Action::reply, kB, 1}};
-  const std::optional<Violation> found = follow(rules, way);
+  const std::vector<Action> path = {
+      {Action::begin, kA},       {Action::disconnect, kA, 0}, {Action::serve, kA, 1},
+      {Action::reply, kA, 1},    {Action::serve, kA, 2},      {Action::reply, kA, 2},
+      {Action::advance_time},    {Action::tick, kA},  // 10 ms: a request to 1 awaits the connection
+      {Action::advance_time},    {Action::tick, kA},  // 200 ms: a round; the renewal at 2 is slow
+      {Action::serve, kA, 2},    {Action::reply, kA, 2},      {Action::advance_time},
+      {Action::tick, kA},        {Action::serve, kA, 2},      {Action::reply, kA, 2},  // 400 ms
+      {Action::begin, kB, 0, 5},  // its acquire at 2 is slow
+      {Action::serve, kB, 2},    {Action::reply, kB, 2},      {Action::serve, kB, 0},
+      {Action::reply, kB, 0},    {Action::restart, 0, 0},     {Action::connect, kA, 0},
+      {Action::serve, kA, 0},    {Action::reply, kA, 0},      {Action::serve, kA, 0},
+      {Action::reply, kA, 0},  // renewed at once
+      {Action::advance_time},  // 500 ms: the key on 2 expires
+      {Action::serve, kB, 1},    {Action::reply, kB, 1}};
+  const std::optional<Violation> found = follow(rules, path);
   const std::string what = found ? found->what : "nothing";
   CHECK(what == "nothing");
 }

@@ -11,34 +11,34 @@ Fingerprint fingerprint_of(const State& state) {
   return fingerprint(&state, sizeof(State));
 }
 
-/// Nobody lives, or a server did what nobody will hear of.
-bool is_over(const State& state) {
-  const bool hot = std::any_of(state.places.begin(), state.places.end(),
-                               [](const Place& place) { return place.server.hot != 0; });
-  return hot || (state.clients[0].lease == 0 && state.clients[1].lease == 0);
+/// Whether no action need be enabled: all clients have ended, or a server action is unobserved.
+bool is_terminal(const State& state) {
+  const bool dirty = std::any_of(state.sites.begin(), state.sites.end(),
+                                 [](const Site& site) { return site.server.dirty != 0; });
+  return dirty || (state.clients[0].lease == 0 && state.clients[1].lease == 0);
 }
 
 class Search {
  public:
-  Search(const Rules& rules, std::uint64_t most_states) : world_(rules), most_(most_states) {}
+  Search(const Rules& rules, std::uint64_t max_states) : world_(rules), max_states_(max_states) {}
 
   Result run();
 
  private:
   void visit(std::uint32_t number, const State& state);
-  void note_way_to_end(std::uint32_t number, const State& state);
-  void check_ways_to_end();
+  void record_termination_step(std::uint32_t number, const State& state);
+  void check_termination();
   void fail(std::uint32_t number, const std::optional<Action>& last, const Violation& violation);
-  std::vector<std::string> tell(std::vector<Action> way);
+  std::vector<std::string> format_trace(std::vector<Action> path);
 
   World world_;
-  const std::uint64_t most_;
+  const std::uint64_t max_states_;
   Visited visited_;
   std::vector<State> level_;
   std::vector<State> next_level_;
   std::vector<Action> actions_;
-  /// For each state where it comes to when all are told to give back.
-  std::vector<Fingerprint> towards_end_;
+  /// For each state, its successor when all clients release.
+  std::vector<Fingerprint> termination_steps_;
   Result result_;
 };
 
@@ -49,32 +49,33 @@ Result Search::run() {
   visited_.add(fingerprint_of(first), 0, {});
   level_ = {first};
   std::uint32_t number = 0;
-  while (!level_.empty() && !result_.violation && visited_.size() < most_) {
+  while (!level_.empty() && !result_.violation && visited_.size() < max_states_) {
     for (const State& state : level_) {
       visit(number++, state);
-      if (result_.violation || visited_.size() >= most_) break;
+      if (result_.violation || visited_.size() >= max_states_) break;
     }
     level_.swap(next_level_);
     next_level_.clear();
     if (!level_.empty()) ++result_.depth;
   }
-  result_.complete = level_.empty() && !result_.violation && visited_.size() < most_;
-  if (result_.complete) check_ways_to_end();
+  result_.complete = level_.empty() && !result_.violation && visited_.size() < max_states_;
+  if (result_.complete) check_termination();
   result_.states = visited_.size();
-  result_.leases = world_.memory().leases();
-  result_.steps = world_.memory().steps();
-  const std::chrono::duration<double> took = std::chrono::steady_clock::now() - began;
-  result_.seconds = took.count();
+  result_.leases = world_.cache().leases();
+  result_.steps = world_.cache().steps();
+  const std::chrono::duration<double> elapsed = std::chrono::steady_clock::now() - began;
+  result_.seconds = elapsed.count();
   return std::move(result_);
 }
 
 void Search::visit(std::uint32_t number, const State& state) {
-  if (const auto violation = world_.judge(state)) return fail(number, std::nullopt, *violation);
+  if (const auto violation = world_.check_invariants(state))
+    return fail(number, std::nullopt, *violation);
   world_.actions(state, actions_);
-  const bool lives = !is_over(state);
+  const bool alive = !is_terminal(state);
   const bool checks = (world_.rules().properties & no_deadlock) != 0;
-  if (actions_.empty() && lives && checks) {
-    return fail(number, std::nullopt, {no_deadlock, "nothing leads on"});
+  if (actions_.empty() && alive && checks) {
+    return fail(number, std::nullopt, {no_deadlock, "no action is enabled"});
   }
   for (const Action& action : actions_) {
     State after = state;
@@ -83,28 +84,28 @@ void Search::visit(std::uint32_t number, const State& state) {
     world_.make_canonical(after);
     if (visited_.add(fingerprint_of(after), number, action)) next_level_.push_back(after);
   }
-  if ((world_.rules().properties & all_can_end) != 0) note_way_to_end(number, state);
+  if ((world_.rules().properties & all_can_end) != 0) record_termination_step(number, state);
 }
 
-void Search::note_way_to_end(std::uint32_t number, const State& state) {
+void Search::record_termination_step(std::uint32_t number, const State& state) {
   State after = state;
-  if (const std::optional<Action> action = world_.towards_the_end(state)) {
+  if (const std::optional<Action> action = world_.next_towards_termination(state)) {
     world_.apply(after, *action);
     world_.make_canonical(after);
-  } else if (!is_over(state)) {
-    return fail(number, std::nullopt, {all_can_end, "nothing leads to the end"});
+  } else if (!is_terminal(state)) {
+    return fail(number, std::nullopt, {all_can_end, "no path to termination"});
   }
-  towards_end_.push_back(fingerprint_of(after));
+  termination_steps_.push_back(fingerprint_of(after));
 }
 
-/// Each state names its next on the way to the end; who ends names itself. Whatever comes back to
-/// its own way goes in a circle.
-void Search::check_ways_to_end() {
-  if (towards_end_.empty()) return;
+/// Detects cycles on the paths to termination. Each state has one successor, which for a terminal
+/// state is the state itself.
+void Search::check_termination() {
+  if (termination_steps_.empty()) return;
   std::vector<std::uint32_t> next;
-  next.reserve(towards_end_.size());
-  for (const Fingerprint& state : towards_end_) next.push_back(visited_.find(state).value());
-  towards_end_ = {};
+  next.reserve(termination_steps_.size());
+  for (const Fingerprint& state : termination_steps_) next.push_back(visited_.find(state).value());
+  termination_steps_ = {};
   constexpr std::uint32_t kUnknown = 0;
   constexpr std::uint32_t kGood = 1;
   std::uint32_t mark = kGood;
@@ -118,7 +119,7 @@ void Search::check_ways_to_end() {
       at = next[at];
     }
     if (marks[at] == mark) {
-      return fail(at, std::nullopt, {all_can_end, "told to give back, they go in a circle"});
+      return fail(at, std::nullopt, {all_can_end, "livelock after Release"});
     }
     marks[at] = kGood;
     for (at = first; marks[at] != kGood; at = next[at]) marks[at] = kGood;
@@ -127,26 +128,26 @@ void Search::check_ways_to_end() {
 
 void Search::fail(std::uint32_t number, const std::optional<Action>& last,
                   const Violation& violation) {
-  std::vector<Action> way = visited_.way_to(number);
-  if (last) way.push_back(*last);
+  std::vector<Action> path = visited_.path_to(number);
+  if (last) path.push_back(*last);
   result_.violation = violation;
-  result_.trace = tell(std::move(way));
+  result_.trace = format_trace(std::move(path));
   result_.trace.push_back("=> " + violation.what);
 }
 
-std::vector<std::string> Search::tell(std::vector<Action> way) {
+std::vector<std::string> Search::format_trace(std::vector<Action> path) {
   std::vector<std::string> lines;
   State state = world_.initial();
   world_.make_canonical(state);
-  Turn names;
-  for (const Action& action : way) {
+  Symmetry names;
+  for (const Action& action : path) {
     State after = state;
     world_.apply(after, action);
     lines.push_back(describe(action, state, after, names));
-    const Turn turn = world_.make_canonical(after);
-    Turn next;
-    for (std::size_t i = 0; i < kNodes; ++i) next.order[i] = names.order[turn.order[i]];
-    next.swapped = names.swapped != turn.swapped;
+    const Symmetry symmetry = world_.make_canonical(after);
+    Symmetry next;
+    for (std::size_t i = 0; i < kNodes; ++i) next.order[i] = names.order[symmetry.order[i]];
+    next.swapped = names.swapped != symmetry.swapped;
     names = next;
     state = after;
   }
@@ -155,8 +156,8 @@ std::vector<std::string> Search::tell(std::vector<Action> way) {
 
 }  // namespace
 
-Result search(const Rules& rules, std::uint64_t most_states) {
-  return Search(rules, most_states).run();
+Result search(const Rules& rules, std::uint64_t max_states) {
+  return Search(rules, max_states).run();
 }
 
 }  // namespace redlock::model

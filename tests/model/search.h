@@ -1,4 +1,4 @@
-// Breadth-first search through everything that can happen in a world, each state once.
+// Breadth-first search of the model's state space.
 #pragma once
 
 #include <cstdint>
@@ -15,26 +15,26 @@ struct Result {
   std::uint64_t states = 0;
   std::uint64_t transitions = 0;
   std::uint32_t depth = 0;
-  std::size_t leases = 0;  ///< different ones
-  std::size_t steps = 0;   ///< of the core; all others were remembered
+  std::size_t leases = 0;  ///< distinct lease states
+  std::size_t steps = 0;   ///< calls of Lease::step(); the others were cache hits
   double seconds = 0;
-  /// Everything within the rules was visited.
+  /// Every state within the bounds was visited.
   bool complete = false;
   std::optional<Violation> violation;
-  /// From the first state to the violation, a line each: the shortest there is.
+  /// A shortest path from the initial state to the violation, one line per action.
   std::vector<std::string> trace;
 };
 
-/// The fingerprints of all states met, numbered in the order of their finding, and the way to each.
+/// The fingerprints of the visited states, numbered in discovery order, and the path to each.
 class Visited {
  public:
   Visited();
-  /// The number of a new state, or nothing if it is known.
+  /// Returns the number of a new state, or nullopt if it was already visited.
   std::optional<std::uint32_t> add(const Fingerprint& state, std::uint32_t from, Action by);
   std::optional<std::uint32_t> find(const Fingerprint& state) const;
   std::size_t size() const { return entries_.size(); }
   /// The actions from the first state to this one.
-  std::vector<Action> way_to(std::uint32_t number) const;
+  std::vector<Action> path_to(std::uint32_t number) const;
 
  private:
   struct Entry {
@@ -49,13 +49,13 @@ class Visited {
   std::vector<std::uint32_t> slots_;  ///< number + 1; 0: empty
 };
 
-/// More than there are in any world that is searched whole.
-constexpr std::uint64_t kMostStates = 40'000'000;
+/// Exceeds the size of every model that is searched exhaustively.
+constexpr std::uint64_t kMaxStates = 40'000'000;
 
-/// Stops at the first violation, and unfinished at `most_states`.
-Result search(const Rules& rules, std::uint64_t most_states = kMostStates);
+/// Stops at the first violation, or with an incomplete result at `max_states`.
+Result search(const Rules& rules, std::uint64_t max_states = kMaxStates);
 
-/// Prints what a search came to, under `title`.
+/// Prints the result under `title`.
 void report(const std::string& title, const Rules& rules, const Result& result);
 
 }  // namespace redlock::model

@@ -7,8 +7,8 @@ namespace {
 
 using core::Answer;
 
-void answer(Message& message, Answer what) {
-  message.answer = static_cast<std::uint8_t>(what);
+void set_reply(Message& message, Answer what) {
+  message.reply_code = static_cast<std::uint8_t>(what);
 }
 
 std::int32_t ttl_of(const Rules& rules) {
@@ -18,89 +18,91 @@ std::int32_t ttl_of(const Rules& rules) {
   return static_cast<std::int32_t>((early ? ttl - rules.lease.timing.drift() * 2 : ttl).ns());
 }
 
-bool is_of(const Server& server, const Asker& asker) {
-  return server.owner == asker.client + 1 && server.run == asker.run;
+bool is_owned_by(const Server& server, const Sender& sender) {
+  return server.owner == sender.client + 1 && server.run == sender.run;
 }
 
-bool is_key(const Server& server, const Asker& asker, const Message& message) {
-  return is_of(server, asker) && server.attempt == message.attempt;
+bool token_matches(const Server& server, const Sender& sender, const Message& message) {
+  return is_owned_by(server, sender) && server.attempt == message.attempt;
 }
 
-void store(Server& server, const Asker& asker, const Message& message, const Rules& rules) {
-  server.owner = static_cast<std::uint8_t>(asker.client + 1);
-  server.run = asker.run;
+void store(Server& server, const Sender& sender, const Message& message, const Rules& rules) {
+  server.owner = static_cast<std::uint8_t>(sender.client + 1);
+  server.run = sender.run;
   server.attempt = message.attempt;
   server.remaining = ttl_of(rules);
-  if (!rules.follow_order) return;
-  const auto tag = static_cast<std::uint8_t>(tag_of(asker.client, asker.run) + 1);
+  if (!rules.track_order) return;
+  const auto tag = static_cast<std::uint8_t>(tag_of(sender.client, sender.run) + 1);
   const auto end = std::remove(server.order.begin(), server.order.end(), tag);
   std::fill(end, server.order.end(), std::uint8_t{0});
   *std::find(server.order.begin(), server.order.end(), std::uint8_t{0}) = tag;
 }
 
-void acquire(Server& server, const Asker& asker, Message& message, const Rules& rules) {
-  if (server.owner != 0 && !is_of(server, asker)) {
-    answer(message, Answer::held);
-    // Said so that it means the same whichever of the two clients is called the first.
-    const int other = server.owner == asker.client + 1 ? 0 : 8;
+void acquire(Server& server, const Sender& sender, Message& message, const Rules& rules) {
+  if (server.owner != 0 && !is_owned_by(server, sender)) {
+    set_reply(message, Answer::held);
+    // Encoded relative to the sender, so that it is invariant under swapping the clients.
+    const int other = server.owner == sender.client + 1 ? 0 : 8;
     message.holder = static_cast<std::uint8_t>(other + server.run);
     message.remaining = server.remaining;
     return;
   }
-  if (server.owner != 0 && server.attempt > message.attempt) return answer(message, Answer::failed);
-  const bool heals = message.kind == Ask::heal;
-  const bool votes = heals || server.young <= 0 || rules.mutant == Mutant::votes_when_young;
-  if (server.owner == 0 && !votes) return answer(message, Answer::young);
-  const std::uint8_t least = heals ? message.fence : asker.floor;
-  server.counter = std::max(static_cast<std::uint8_t>(server.counter + 1), least);
-  store(server, asker, message, rules);
-  answer(message, Answer::granted);
+  if (server.owner != 0 && server.attempt > message.attempt)
+    return set_reply(message, Answer::failed);
+  const bool heals = message.kind == Operation::heal;
+  const bool votes =
+      heals || server.until_min_uptime <= 0 || rules.mutant == Mutant::ignores_min_uptime;
+  if (server.owner == 0 && !votes) return set_reply(message, Answer::young);
+  const std::uint8_t min_counter = heals ? message.fence : sender.floor;
+  server.counter = std::max(static_cast<std::uint8_t>(server.counter + 1), min_counter);
+  store(server, sender, message, rules);
+  set_reply(message, Answer::granted);
   message.number = server.counter;
 }
 
-void renew(Server& server, const Asker& asker, Message& message, const Rules& rules) {
+void renew(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   const bool recreates = rules.mutant == Mutant::renew_recreates && server.owner == 0;
-  if (recreates) store(server, asker, message, rules);
-  if (!is_key(server, asker, message)) {
-    return answer(message, server.owner == 0 ? Answer::gone : Answer::foreign);
+  if (recreates) store(server, sender, message, rules);
+  if (!token_matches(server, sender, message)) {
+    return set_reply(message, server.owner == 0 ? Answer::gone : Answer::foreign);
   }
   server.remaining = ttl_of(rules);
-  if (rules.mutant != Mutant::raise_is_a_lie) {
+  if (rules.mutant != Mutant::raise_ignored) {
     server.counter = std::max(server.counter, message.fence);
   }
-  answer(message, Answer::granted);
+  set_reply(message, Answer::granted);
   message.raised = 1;
 }
 
-void release(Server& server, const Asker& asker, Message& message, const Rules& rules) {
+void release(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   const bool any = rules.mutant == Mutant::release_any && server.owner != 0;
-  if (!is_key(server, asker, message) && !any) {
-    return answer(message, server.owner == 0 ? Answer::gone : Answer::foreign);
+  if (!token_matches(server, sender, message) && !any) {
+    return set_reply(message, server.owner == 0 ? Answer::gone : Answer::foreign);
   }
   server.owner = server.run = server.attempt = 0;
   server.remaining = 0;
-  answer(message, Answer::granted);
+  set_reply(message, Answer::granted);
 }
 
 }  // namespace
 
-void serve(Server& server, const Asker& asker, Message& message, const Rules& rules) {
+void serve(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   message.stage = Stage::reply;
-  if (asker.private_server) {
-    // Its own server, which nobody else asks: always free, always its own.
-    answer(message, Answer::granted);
+  if (sender.private_server) {
+    // No other client uses this server, so every request succeeds.
+    set_reply(message, Answer::granted);
     message.number = 1;
     message.raised = 1;
     return;
   }
   switch (message.kind) {
-    case Ask::acquire:
-    case Ask::heal:
-      return acquire(server, asker, message, rules);
-    case Ask::renew:
-      return renew(server, asker, message, rules);
-    case Ask::release:
-      return release(server, asker, message, rules);
+    case Operation::acquire:
+    case Operation::heal:
+      return acquire(server, sender, message, rules);
+    case Operation::renew:
+      return renew(server, sender, message, rules);
+    case Operation::release:
+      return release(server, sender, message, rules);
   }
 }
 

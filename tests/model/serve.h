@@ -1,4 +1,4 @@
-// What a server does with one request: the semantics of the scripts (src/redis/scripts.h).
+// Models the Lua scripts (src/redis/scripts.h): a server executes one request.
 #pragma once
 
 #include "model/rules.h"
@@ -6,15 +6,14 @@
 
 namespace redlock::model {
 
-/// Who asks.
-struct Asker {
+struct Sender {
   std::uint8_t client = 0;
   std::uint8_t run = 0;
   std::uint8_t floor = 0;
-  bool private_server = false;  ///< Mutant::private_server, and this is the one
+  bool private_server = false;  ///< the request goes to the server of Mutant::private_server
 };
 
-/// Executes the request in `message` and makes it the reply.
-void serve(Server& server, const Asker& asker, Message& message, const Rules& rules);
+/// Executes the request in `message` and replaces it with the reply.
+void serve(Server& server, const Sender& sender, Message& message, const Rules& rules);
 
 }  // namespace redlock::model

@@ -1,71 +1,71 @@
-// One state of the small world, as plain bytes: two clients, three servers, and what is under way
-// between them. Equal bytes are equal states; there is no padding and no absolute time.
+// One state of the model: two clients, three servers and the messages in flight. States are
+// compared bytewise, so they contain no padding and no absolute times.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <type_traits>
 
-#include "model/lease_memory.h"
+#include "model/lease_cache.h"
 
 namespace redlock::model {
 
 inline constexpr std::size_t kClients = 2;
-/// More runs than this one client does not have, over one search.
+/// Maximum number of runs per client.
 inline constexpr std::size_t kRuns = 2;
-inline constexpr std::int32_t kLongAgo = 1'500'000'000;
+inline constexpr std::int32_t kMaxAge = 1'500'000'000;
 
 enum class Stage : std::uint8_t {
   none,     ///< no message
   waiting,  ///< for a connection
-  wire,     ///< on its way to the server
-  reply,    ///< executed; the reply is on its way back
+  wire,     ///< in flight to the server
+  reply,    ///< executed; the reply is in flight
 };
 
 /// core::RequestKind in one byte.
-enum class Ask : std::uint8_t { acquire, heal, renew, release };
+enum class Operation : std::uint8_t { acquire, heal, renew, release };
 
-/// A request, and once it is executed its reply.
+/// A request or, once executed, its reply.
 struct Message {
   Stage stage = Stage::none;
-  Ask kind = Ask::acquire;
+  Operation kind = Operation::acquire;
   std::uint8_t attempt = 0;
   std::uint8_t fence = 0;
-  std::uint8_t answer = 0;
+  std::uint8_t reply_code = 0;
   std::uint8_t number = 0;
   std::uint8_t raised = 0;
   std::uint8_t holder = 0;
   std::int32_t remaining = 0;
-  std::uint8_t slow = 0;  ///< time has passed since it was sent
+  std::uint8_t delayed = 0;  ///< time has passed since it was sent
   std::uint8_t unused[3] = {};
 };
 
 /// One client's connection to one server: first in, first out.
 struct Link {
   std::uint8_t up = 1;
-  /// The server has restarted and the client does not know: nothing arrives there any more, replies
-  /// that were on their way still do.
+  /// The server has restarted and the client has not noticed. Requests are lost, but replies
+  /// already in flight still arrive.
   std::uint8_t dead = 0;
   std::uint16_t unused = 0;
   std::array<Message, 2> messages{};
-  /// How long ago the client sent what confirmed its key here last, and what found it missing.
-  std::int32_t confirmed = kLongAgo;
-  std::int32_t missing = kLongAgo;
+  /// Age of the last request that confirmed the key here, and of the last that found it missing.
+  std::int32_t confirmed = kMaxAge;
+  std::int32_t missing = kMaxAge;
 };
 
-/// A request that outlived its connection, or its process: the server may still execute it, or not.
-struct Ghost {
-  std::uint8_t present = 0;  ///< 2: and slow
+/// A request that outlived its connection or process. The server may or may not execute it.
+struct Orphan {
+  std::uint8_t present = 0;  ///< 1: in flight; 2: also delayed
   std::uint8_t client = 0;
   std::uint8_t run = 0;
-  std::uint8_t connection = 0;  ///< ghosts of one connection keep their order
+  std::uint8_t connection = 0;  ///< orphans of one connection stay ordered
   std::uint8_t floor = 0;
-  Ask kind = Ask::acquire;
+  Operation kind = Operation::acquire;
   std::uint8_t attempt = 0;
   std::uint8_t fence = 0;
 };
 
-inline constexpr std::size_t kGhosts = 6;
+inline constexpr std::size_t kMaxOrphans = 6;
 
 struct Server {
   std::uint8_t owner = 0;  ///< 0: no key; else client + 1
@@ -73,20 +73,20 @@ struct Server {
   std::uint8_t attempt = 0;
   std::uint8_t counter = 0;
   std::int32_t remaining = 0;
-  std::int32_t young = 0;  ///< grants no acquire for so long
-  std::array<Ghost, kGhosts> ghosts{};
-  /// The runs in the order in which their keys were set, and which of them were granted with this
-  /// server among those that count for the fencing number (bits). See tag_of().
+  std::int32_t until_min_uptime = 0;  ///< time until the server reaches minimum uptime
+  std::array<Orphan, kMaxOrphans> orphans{};
+  /// The runs in the order in which their keys were set, and a bit mask of those whose fencing
+  /// quorum included this server. See tag_of().
   std::array<std::uint8_t, kClients * kRuns> order{};
   std::uint8_t counted = 0;
-  /// Has done something that nobody has heard of yet; see World::actions().
-  std::uint8_t hot = 0;
+  /// Has performed an action that no client has observed yet; see World::actions().
+  std::uint8_t dirty = 0;
   std::uint16_t unused = 0;
 };
 
-/// One server and everybody's relation to it.
-struct Place {
-  std::array<std::uint32_t, kClients> views{};  ///< what the clients know of it
+/// One server with its connections.
+struct Site {
+  std::array<std::uint32_t, kClients> views{};  ///< each client's view; see LeaseSummary::views
   std::array<Link, kClients> links{};
   Server server;
 };
@@ -96,52 +96,52 @@ struct Client {
   std::int32_t age = 0;  ///< since the lease's last step
   std::uint8_t run = 0;
   std::uint8_t floor = 0;
-  std::uint8_t must_exceed = 0;  ///< the largest fencing number granted before this attempt began
+  std::uint8_t must_exceed = 0;  ///< the largest fencing token granted before this attempt began
   std::uint8_t paused = 0;
 };
 
 struct State {
   std::array<Client, kClients> clients{};
-  std::array<Place, kNodes> places{};
-  std::uint32_t granted = 0;  ///< the fencing numbers that were granted, as bits
-  /// The numbers of the runs, by tag, if the order at the servers is followed.
+  std::array<Site, kNodes> sites{};
+  std::uint32_t granted = 0;  ///< bit set of the granted fencing tokens
+  /// The fencing token of each run, by tag; only with Rules::track_order.
   std::array<std::uint8_t, kClients * kRuns> numbers{};
-  std::uint8_t breaks = 0;  ///< how many are left
+  std::uint8_t disconnects = 0;  ///< remaining fault budget, like the next three
   std::uint8_t restarts = 0;
   std::uint8_t pauses = 0;
   std::uint8_t crashes = 0;
-  std::uint8_t untidy = 0;  ///< something broke: keys may be left until their ttl
+  std::uint8_t faulted = 0;  ///< after a fault, keys may remain until they expire
   std::uint8_t delays = 0;
   std::uint8_t unused[2] = {};
 };
 
 static_assert(std::has_unique_object_representations_v<State>, "compared byte by byte");
 
-/// One run of one client, from 0.
+/// A zero-based index for one run of one client.
 constexpr std::uint8_t tag_of(std::size_t client, std::uint8_t run) {
   return static_cast<std::uint8_t>(client * kRuns + run - 1);
 }
 
 struct Action {
   enum Kind : std::uint8_t {
-    begin,        ///< arg: the least fencing number, by its clock
-    serve,        ///< the server executes the next request of a client
-    reply,        ///< the client gets the next reply of a server
-    serve_ghost,  ///< arg: which
-    tick,         ///< a client's wakeup
-    give_back,    ///< a client has been told to give back
-    crash,        ///< a client's process is killed
-    cut,          ///< the connection breaks
-    connect,      ///< what waits for a connection gets one
-    no_connect,   ///< or none
-    notice,       ///< the client notices that the server has restarted
-    restart,      ///< the server forgets everything
-    expire,       ///< the key runs out now, whatever its ttl was
-    pass,         ///< time passes, to the next point that matters
-    pause,        ///< the client stands still
+    begin,           ///< arg: the minimum fencing token, from the client's clock
+    serve,           ///< the server executes the next request of a client
+    reply,           ///< the client gets the next reply of a server
+    serve_orphan,    ///< arg: index of the orphan
+    tick,            ///< a client's wakeup
+    release,         ///< a client receives Release
+    crash,           ///< a client's process is killed
+    disconnect,      ///< the connection is lost
+    connect,         ///< a pending connection is established
+    fail_connect,    ///< a pending connection fails
+    detect_restart,  ///< the client notices that the server has restarted
+    restart,         ///< the server loses all data
+    expire,          ///< the key expires now, regardless of its TTL
+    advance_time,    ///< time advances to the next deadline
+    pause,           ///< the client's process is paused
     resume,
   };
-  Kind kind = pass;
+  Kind kind = advance_time;
   std::uint8_t client = 0;
   std::uint8_t node = 0;
   std::uint8_t arg = 0;

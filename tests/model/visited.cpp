@@ -37,11 +37,11 @@ void Visited::grow() {
   }
 }
 
-std::vector<Action> Visited::way_to(std::uint32_t number) const {
-  std::vector<Action> way;
-  for (; number != 0; number = entries_[number].from) way.push_back(entries_[number].by);
-  std::reverse(way.begin(), way.end());
-  return way;
+std::vector<Action> Visited::path_to(std::uint32_t number) const {
+  std::vector<Action> path;
+  for (; number != 0; number = entries_[number].from) path.push_back(entries_[number].by);
+  std::reverse(path.begin(), path.end());
+  return path;
 }
 
 }  // namespace redlock::model

@@ -1,4 +1,4 @@
-// What becomes of servers, connections and time.
+// Transitions of servers, connections and time.
 #include <algorithm>
 #include <string>
 
@@ -9,17 +9,17 @@
 namespace redlock::model {
 namespace {
 
-constexpr std::size_t kPrivate = 2;  ///< the place of Mutant::private_server
+constexpr std::size_t kPrivate = 2;  ///< the server index for Mutant::private_server
 
 void age(std::int32_t& since, std::int32_t by) {
-  since += std::min(by, kLongAgo - since);
+  since += std::min(by, kMaxAge - since);
 }
 
-void run_down(std::int32_t& left, std::int32_t by) {
+void count_down(std::int32_t& left, std::int32_t by) {
   left = std::max(left - by, 0);
 }
 
-void forget_key(Server& server) {
+void delete_key(Server& server) {
   server.owner = server.run = server.attempt = 0;
   server.remaining = 0;
 }
@@ -27,10 +27,10 @@ void forget_key(Server& server) {
 }  // namespace
 
 std::optional<Violation> World::apply(State& state, const Action& action) {
-  now_ = &state;
-  broken_.reset();
-  if (fed != nullptr) fed->clear();
-  Place& place = state.places[action.node];
+  state_ = &state;
+  violation_.reset();
+  if (input_log != nullptr) input_log->clear();
+  Site& site = state.sites[action.node];
   switch (action.kind) {
     case Action::begin:
       begin(action.client, action.arg);
@@ -39,45 +39,45 @@ std::optional<Violation> World::apply(State& state, const Action& action) {
       serve_next(action.client, action.node);
       break;
     case Action::reply:
-      place.server.hot = 0;
-      take_reply(action.client, action.node);
+      site.server.dirty = 0;
+      deliver_reply(action.client, action.node);
       break;
-    case Action::serve_ghost:
-      serve_ghost(action.node, action.arg);
+    case Action::serve_orphan:
+      serve_orphan(action.node, action.arg);
       break;
     case Action::tick:
       tick(action.client);
       break;
-    case Action::give_back:
-      feed(action.client, {.kind = Input::give_back});
+    case Action::release:
+      feed(action.client, {.kind = Input::release});
       break;
     case Action::crash:
       --state.crashes;
-      state.untidy = 1;
+      state.faulted = 1;
       end_process(action.client, true);
       break;
-    case Action::cut:
-    case Action::no_connect:
-      --state.breaks;
-      state.untidy = 1;
-      cut(action.client, action.node);
+    case Action::disconnect:
+    case Action::fail_connect:
+      --state.disconnects;
+      state.faulted = 1;
+      disconnect(action.client, action.node);
       break;
     case Action::connect:
       connect(action.client, action.node);
       break;
-    case Action::notice:
-      place.links[action.client].dead = 0;
-      leave_unanswered(action.client, action.node);
+    case Action::detect_restart:
+      site.links[action.client].dead = 0;
+      fail_requests(action.client, action.node);
       break;
     case Action::restart:
       restart(action.node);
       break;
     case Action::expire:
-      place.server.hot = 1;
-      forget_key(place.server);
+      site.server.dirty = 1;
+      delete_key(site.server);
       break;
-    case Action::pass:
-      pass();
+    case Action::advance_time:
+      advance_time();
       break;
     case Action::pause:
       --state.pauses;
@@ -87,107 +87,110 @@ std::optional<Violation> World::apply(State& state, const Action& action) {
       state.clients[action.client].paused = 0;
       break;
   }
-  for (Place& each : state.places) drop_idle_ghosts(each.server);
-  return broken_;
+  for (Site& each : state.sites) drop_inert_orphans(each.server);
+  return violation_;
 }
 
-void World::execute(std::uint8_t node, const Ghost& asker, Message& message) {
-  Server& server = now_->places[node].server;
-  server.hot = 1;
+void World::execute(std::uint8_t node, const Orphan& sender, Message& message) {
+  Server& server = state_->sites[node].server;
+  server.dirty = 1;
   const Server before = server;
   const bool own_server = rules_.mutant == Mutant::private_server && node == kPrivate;
-  serve(server, {asker.client, asker.run, asker.floor, own_server}, message, rules_);
+  serve(server, {sender.client, sender.run, sender.floor, own_server}, message, rules_);
   const bool changed = server.owner != before.owner || server.run != before.run ||
                        server.attempt != before.attempt || server.remaining != before.remaining;
   const bool was_foreign =
-      before.owner != 0 && (before.owner != asker.client + 1 || before.run != asker.run);
+      before.owner != 0 && (before.owner != sender.client + 1 || before.run != sender.run);
   if (changed && was_foreign) {
-    break_promise(foreign_key, "a request changed a key that carries another's token");
+    record_violation(foreign_key, "a request changed another holder's key");
   }
-  if (message.kind == Ask::renew && before.owner == 0 && server.owner != 0) {
-    break_promise(heal_confirmed, "a renewal put a key back");
+  if (message.kind == Operation::renew && before.owner == 0 && server.owner != 0) {
+    record_violation(heal_confirmed, "a renewal recreated a key");
   }
 }
 
 void World::serve_next(std::uint8_t client, std::uint8_t node) {
-  for (Message& message : now_->places[node].links[client].messages) {
+  for (Message& message : state_->sites[node].links[client].messages) {
     if (message.stage != Stage::wire) continue;
-    const Client& asker = now_->clients[client];
-    execute(node, {.client = client, .run = asker.run, .floor = asker.floor}, message);
+    const Client& sender = state_->clients[client];
+    execute(node, {.client = client, .run = sender.run, .floor = sender.floor}, message);
     return;
   }
   RR_ASSERT(false);
 }
 
-void World::serve_ghost(std::uint8_t node, std::uint8_t which) {
-  auto& ghosts = now_->places[node].server.ghosts;
-  const Ghost ghost = ghosts[which];
-  std::copy(ghosts.begin() + which + 1, ghosts.end(), ghosts.begin() + which);
-  ghosts.back() = {};
+void World::serve_orphan(std::uint8_t node, std::uint8_t which) {
+  auto& orphans = state_->sites[node].server.orphans;
+  const Orphan orphan = orphans[which];
+  std::copy(orphans.begin() + which + 1, orphans.end(), orphans.begin() + which);
+  orphans.back() = {};
   Message message{
-      .stage = Stage::wire, .kind = ghost.kind, .attempt = ghost.attempt, .fence = ghost.fence};
-  execute(node, ghost, message);
+      .stage = Stage::wire, .kind = orphan.kind, .attempt = orphan.attempt, .fence = orphan.fence};
+  execute(node, orphan, message);
 }
 
-/// The connection breaks, or none is to be had.
-void World::cut(std::uint8_t client, std::uint8_t node) {
-  make_ghosts(client, node, true);
-  leave_unanswered(client, node);
+/// The connection is lost or cannot be established.
+void World::disconnect(std::uint8_t client, std::uint8_t node) {
+  make_orphans(client, node, true);
+  fail_requests(client, node);
 }
 
-void World::make_ghosts(std::uint8_t client, std::uint8_t node, bool broken) {
-  Place& place = now_->places[node];
-  auto& ghosts = place.server.ghosts;
-  if (place.links[client].dead != 0) return;
+void World::make_orphans(std::uint8_t client, std::uint8_t node, bool broken) {
+  Site& site = state_->sites[node];
+  auto& orphans = site.server.orphans;
+  if (site.links[client].dead != 0) return;
   std::uint8_t connection = 0;
-  for (const Ghost& ghost : ghosts) {
-    if (ghost.present != 0 && ghost.client == client && ghost.run == now_->clients[client].run) {
-      connection = std::max(connection, static_cast<std::uint8_t>(ghost.connection + 1));
+  for (const Orphan& orphan : orphans) {
+    if (orphan.present != 0 && orphan.client == client &&
+        orphan.run == state_->clients[client].run) {
+      connection = std::max(connection, static_cast<std::uint8_t>(orphan.connection + 1));
     }
   }
-  for (const Message& message : place.links[client].messages) {
-    if (message.stage != Stage::wire || expires_anyhow(message.kind)) continue;
-    const auto free = std::find_if(ghosts.begin(), ghosts.end(),
-                                   [](const Ghost& ghost) { return ghost.present == 0; });
-    RR_ASSERT(free != ghosts.end());  // never the silent loss of a request
-    *free = {.present = static_cast<std::uint8_t>(broken || message.slow != 0 ? 2 : 1),
+  for (const Message& message : site.links[client].messages) {
+    if (message.stage != Stage::wire || covered_by_expiry(message.kind)) continue;
+    const auto free = std::find_if(orphans.begin(), orphans.end(),
+                                   [](const Orphan& orphan) { return orphan.present == 0; });
+    RR_ASSERT(free != orphans.end());  // a request must not be dropped silently
+    *free = {.present = static_cast<std::uint8_t>(broken || message.delayed != 0 ? 2 : 1),
              .client = client,
-             .run = now_->clients[client].run,
+             .run = state_->clients[client].run,
              .connection = connection,
-             .floor = now_->clients[client].floor,
+             .floor = state_->clients[client].floor,
              .kind = message.kind,
              .attempt = message.attempt,
              .fence = message.fence};
   }
 }
 
-/// A ghost that cannot do anything any more, whatever happens, might as well not be there.
-void World::drop_idle_ghosts(Server& server) const {
-  const auto is_idle = [&](const Ghost& ghost) {
-    if (ghost.present == 0) return true;
-    if (ghost.kind == Ask::acquire || ghost.kind == Ask::heal) return false;
+/// Removes orphans that can no longer have any effect.
+void World::drop_inert_orphans(Server& server) const {
+  const auto is_inert = [&](const Orphan& orphan) {
+    if (orphan.present == 0) return true;
+    if (orphan.kind == Operation::acquire || orphan.kind == Operation::heal) return false;
     if (rules_.mutant == Mutant::release_any || rules_.mutant == Mutant::renew_recreates) {
       return false;
     }
-    if (server.owner == ghost.client + 1 && server.run == ghost.run) return false;
-    const auto sets = [&](Ask kind) { return kind == Ask::acquire || kind == Ask::heal; };
-    const bool from_ghost =
-        std::any_of(server.ghosts.begin(), server.ghosts.end(), [&](const Ghost& other) {
-          return other.present != 0 && other.client == ghost.client && other.run == ghost.run &&
+    if (server.owner == orphan.client + 1 && server.run == orphan.run) return false;
+    const auto sets = [&](Operation kind) {
+      return kind == Operation::acquire || kind == Operation::heal;
+    };
+    const bool from_orphan =
+        std::any_of(server.orphans.begin(), server.orphans.end(), [&](const Orphan& other) {
+          return other.present != 0 && other.client == orphan.client && other.run == orphan.run &&
                  sets(other.kind);
         });
     // While the process lives it may set the key again.
-    const bool lives =
-        now_->clients[ghost.client].lease != 0 && now_->clients[ghost.client].run == ghost.run;
-    return !from_ghost && !lives;
+    const bool alive = state_->clients[orphan.client].lease != 0 &&
+                       state_->clients[orphan.client].run == orphan.run;
+    return !from_orphan && !alive;
   };
-  const auto end = std::remove_if(server.ghosts.begin(), server.ghosts.end(), is_idle);
-  std::fill(end, server.ghosts.end(), Ghost{});
+  const auto end = std::remove_if(server.orphans.begin(), server.orphans.end(), is_inert);
+  std::fill(end, server.orphans.end(), Orphan{});
 }
 
-/// What was under way and what waits comes to nothing for the client.
-void World::leave_unanswered(std::uint8_t client, std::uint8_t node) {
-  Link& link = now_->places[node].links[client];
+/// Reports all in-flight and buffered requests to the client as failed.
+void World::fail_requests(std::uint8_t client, std::uint8_t node) {
+  Link& link = state_->sites[node].links[client];
   const auto lost = link.messages;
   const bool was_up = link.up != 0;
   link.up = 0;
@@ -195,17 +198,17 @@ void World::leave_unanswered(std::uint8_t client, std::uint8_t node) {
   const auto unknown = static_cast<std::uint8_t>(core::Answer::unknown);
   for (const Message& message : lost) {
     if (message.stage == Stage::none) continue;
-    feed(client, {.kind = Input::answer,
+    feed(client, {.kind = Input::reply,
                   .node = node,
-                  .release = message.kind == Ask::release,
-                  .answer_is = unknown});
-    if (now_->clients[client].lease == 0) return;
+                  .to_release = message.kind == Operation::release,
+                  .reply_code = unknown});
+    if (state_->clients[client].lease == 0) return;
   }
   if (was_up) feed(client, {.kind = Input::link, .node = node, .up = 0});
 }
 
 void World::connect(std::uint8_t client, std::uint8_t node) {
-  Link& link = now_->places[node].links[client];
+  Link& link = state_->sites[node].links[client];
   link.up = 1;
   for (Message& message : link.messages) {
     if (message.stage == Stage::waiting) message.stage = Stage::wire;
@@ -213,43 +216,44 @@ void World::connect(std::uint8_t client, std::uint8_t node) {
   feed(client, {.kind = Input::link, .node = node, .up = 1});
 }
 
-/// Without any memory. What has arrived and was not executed is lost; replies on their way are not.
+/// Loses all data and all unexecuted requests. Replies in flight still arrive.
 void World::restart(std::uint8_t node) {
-  --now_->restarts;
-  now_->untidy = 1;
-  Place& place = now_->places[node];
-  place.server = {};
-  if (rules_.timed) place.server.young = static_cast<std::int32_t>(rules_.lease.timing.ttl.ns());
+  --state_->restarts;
+  state_->faulted = 1;
+  Site& site = state_->sites[node];
+  site.server = {};
+  if (rules_.timed)
+    site.server.until_min_uptime = static_cast<std::int32_t>(rules_.lease.timing.ttl.ns());
   for (std::size_t i = 0; i < kClients; ++i) {
-    if (now_->clients[i].lease != 0 && place.links[i].up != 0) place.links[i].dead = 1;
+    if (state_->clients[i].lease != 0 && site.links[i].up != 0) site.links[i].dead = 1;
   }
 }
 
-void World::pass() {
-  const std::int32_t span = next_point(*now_).value();
-  now_->delays = static_cast<std::uint8_t>(now_->delays - would_be_late(*now_));
-  for (Place& place : now_->places) {
+void World::advance_time() {
+  const std::int32_t span = next_deadline(*state_).value();
+  state_->delays = static_cast<std::uint8_t>(state_->delays - count_newly_delayed(*state_));
+  for (Site& site : state_->sites) {
     for (std::size_t i = 0; i < kClients; ++i) {
-      Link& link = place.links[i];
+      Link& link = site.links[i];
       for (Message& message : link.messages) {
-        if (takes_time(now_->clients[i], link, message)) message.slow = 1;
+        if (becomes_delayed(state_->clients[i], link, message)) message.delayed = 1;
       }
     }
-    for (Ghost& ghost : place.server.ghosts) {
-      if (ghost.present != 0) ghost.present = 2;
+    for (Orphan& orphan : site.server.orphans) {
+      if (orphan.present != 0) orphan.present = 2;
     }
   }
-  for (Client& client : now_->clients) {
+  for (Client& client : state_->clients) {
     if (client.lease != 0) age(client.age, span);
   }
-  for (Place& place : now_->places) {
-    place.server.hot = 0;
-    run_down(place.server.young, span);
-    if (place.server.owner != 0) {
-      run_down(place.server.remaining, span);
-      if (place.server.remaining == 0) forget_key(place.server);
+  for (Site& site : state_->sites) {
+    site.server.dirty = 0;
+    count_down(site.server.until_min_uptime, span);
+    if (site.server.owner != 0) {
+      count_down(site.server.remaining, span);
+      if (site.server.remaining == 0) delete_key(site.server);
     }
-    for (Link& link : place.links) {
+    for (Link& link : site.links) {
       age(link.confirmed, span);
       age(link.missing, span);
     }

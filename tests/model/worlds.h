@@ -1,4 +1,4 @@
-// The two kinds of small worlds, and what the tests ask of a search through one.
+// The timed and untimed model configurations, and assertions on search results.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -10,14 +10,14 @@
 
 namespace redlock::model {
 
-/// Not the defaults: the longer a job may take to be stopped, the more of the ttl is kept clear. As
-/// little as possible of it is here, and as few renewals as possible fit into a ttl.
-inline Rules small_world() {
+/// Differs from the defaults: no part of the TTL is reserved for stopping the job, and as few
+/// renewals as possible fit into one TTL.
+inline Rules base_rules() {
   Rules rules;
   rules.lease.nodes = kNodes;
   rules.lease.wait = Duration::infinite();
-  // Who is called, and when, only moves attempts in time, and here they may come at any time.
-  rules.lease.lines = false;
+  // Notifications only affect when attempts start, and the model starts them at any time.
+  rules.lease.use_queue = false;
   rules.lease.timing = {.ttl = core::kMinTtl,
                         .renew_interval = Duration::milliseconds(200),
                         .node_timeout = Duration::milliseconds(100),
@@ -29,24 +29,24 @@ inline Rules small_world() {
 }
 
 inline Rules with_clocks() {
-  Rules rules = small_world();
+  Rules rules = base_rules();
   rules.timed = true;
   rules.rounds = 1;
   return rules;
 }
 
-/// Keys are of no use for telling who may work, and nothing cleans up behind anybody.
+/// Keys expire arbitrarily, so mutual exclusion and cleanup are not checked.
 inline Rules without_clocks() {
-  Rules rules = small_world();
+  Rules rules = base_rules();
   rules.properties = fence_unique | fence_grows | fence_order | foreign_key | one_in_flight |
                      no_deadlock | all_can_end;
   return rules;
 }
 
-/// Everything that can happen in this world, or the first part of it: see support/whole.h.
+/// Searches the whole state space, or by default only its first part.
 inline void check_sound(const std::string& title, const Rules& rules) {
-  constexpr std::uint64_t kPart = 100'000;
-  const Result result = search(rules, test::whole_or(kMostStates, kPart));
+  constexpr std::uint64_t kQuickStates = 100'000;
+  const Result result = search(rules, test::whole_or(kMaxStates, kQuickStates));
   report(title, rules, result);
   CHECK_FALSE(result.violation);
   CHECK((result.complete || test::whole_or(false, true)));

@@ -1,5 +1,4 @@
-// Drives a Lease by hand: no clock, no network, just what is said at which time. Used by the tests
-// of the core.
+// Drives a Lease in unit tests, with a manual clock and scripted replies.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -18,13 +17,13 @@ namespace redlock::test {
 
 inline constexpr TimePoint kStart = TimePoint::from_ns(1'000'000'000'000);
 
-/// ttl 3 s: renewals every second, drift 32 ms, node timeout and margin 150 ms, kill_after 750 ms.
-/// Without waiting lines, which core_line_test.cpp is about.
+/// TTL 3 s: renewals every second, drift 32 ms, node timeout and margin 150 ms, kill_after 750 ms.
+/// Wait queues are disabled; core_queue_test.cpp covers them.
 inline core::LeaseConfig lease_config(std::size_t nodes = 1, Duration wait = Duration()) {
   return {.nodes = nodes,
           .timing = core::Timing::for_ttl(Duration::seconds(3)),
           .wait = wait,
-          .lines = false};
+          .use_queue = false};
 }
 
 /// The same with an explicit --node-timeout.
@@ -34,24 +33,23 @@ inline core::LeaseConfig strict_config(std::size_t nodes = 1, Duration wait = Du
   return config;
 }
 
-/// A lease, its clock and a record of what it sent. Servers are connected from the start unless
-/// told otherwise.
+/// A lease, its clock and a log of its requests. Servers are connected by default.
 class LeaseDriver {
  public:
   explicit LeaseDriver(const core::LeaseConfig& config, bool connected = true)
-      : lease(config, draw_), config_(config) {
+      : lease(config, random_), config_(config) {
     if (!connected) return;
     for (std::size_t i = 0; i < config.nodes; ++i) link(i, true);
   }
 
   core::LeaseEffects step(const core::LeaseInput& input) {
     steps_ = std::exchange(stepped_at_, now) == now ? steps_ + 1 : 0;
-    REQUIRE_MESSAGE(steps_ < 10'000, "it wants to be woken up without an end");
+    REQUIRE_MESSAGE(steps_ < 10'000, "busy loop: too many steps at the same instant");
     core::LeaseEffects effects = lease.step(now, input);
     for (const core::LeaseEffect& effect : effects) {
       if (const auto* send = std::get_if<core::Send>(&effect)) {
         sent.push_back(*send);
-        open_[send->node.get()].push_back(send->request);
+        pending_[send->node.get()].push_back(send->request);
       }
     }
     return effects;
@@ -65,30 +63,30 @@ class LeaseDriver {
     now = now + span;
     return tick();
   }
-  /// As long as stragglers are listened to when a quorum has granted at once.
+  /// Advances the clock by the minimum wait for stragglers.
   core::LeaseEffects after_stragglers() { return after(Duration::microseconds(500)); }
-  /// Goes to the next wakeup, which has to be there, and ticks.
+  /// Advances the clock to the next wakeup, which must exist, and ticks.
   core::LeaseEffects wake() {
     REQUIRE_FALSE(lease.wakeup().is_never());
     now = std::max(now, lease.wakeup());
     return tick();
   }
 
-  /// The oldest unanswered request to `node`.
+  /// The oldest pending request to `node`.
   std::optional<core::Request> asked(std::size_t node) const {
-    const auto it = open_.find(node);
-    if (it == open_.end() || it->second.empty()) return std::nullopt;
+    const auto it = pending_.find(node);
+    if (it == pending_.end() || it->second.empty()) return std::nullopt;
     return it->second.front();
   }
-  std::size_t unanswered(std::size_t node) const {
-    const auto it = open_.find(node);
-    return it == open_.end() ? 0 : it->second.size();
+  std::size_t pending_count(std::size_t node) const {
+    const auto it = pending_.find(node);
+    return it == pending_.end() ? 0 : it->second.size();
   }
-  /// Answers the oldest unanswered request to `node`.
-  core::LeaseEffects answer(std::size_t node, core::Outcome outcome) {
+  /// Replies to the oldest pending request to `node`.
+  core::LeaseEffects reply(std::size_t node, core::Outcome outcome) {
     REQUIRE(asked(node));
-    const core::Request request = open_[node].front();
-    open_[node].erase(open_[node].begin());
+    const core::Request request = pending_[node].front();
+    pending_[node].erase(pending_[node].begin());
     return step(core::NodeAnswer{NodeIndex(node), request.id, std::move(outcome)});
   }
   core::LeaseEffects grant(std::size_t node, std::uint64_t fence = 7, bool raised = true) {
@@ -96,23 +94,22 @@ class LeaseDriver {
     outcome.answer = core::Answer::granted;
     outcome.fence = FencingToken(fence);
     outcome.raised = raised;
-    return answer(node, outcome);
+    return reply(node, outcome);
   }
-  core::LeaseEffects say(std::size_t node, core::Answer what) {
+  core::LeaseEffects say(std::size_t node, core::Answer code) {
     core::Outcome outcome;
-    outcome.answer = what;
+    outcome.answer = code;
     outcome.reason = "test";
-    return answer(node, outcome);
+    return reply(node, outcome);
   }
   core::LeaseEffects held(std::size_t node, Duration remaining) {
     core::Outcome outcome;
     outcome.answer = core::Answer::held;
     outcome.remaining = remaining;
     outcome.holder = "other";
-    return answer(node, outcome);
+    return reply(node, outcome);
   }
-  /// The answer to a request for a place: held by a run that calls the next, with `ahead` before
-  /// us.
+  /// Replies to a queue request: the holder sends notifications, and `ahead` waiters precede us.
   core::LeaseEffects queue(std::size_t node, Duration remaining, std::uint64_t ahead = 0,
                            bool listening = true) {
     core::Outcome outcome;
@@ -121,9 +118,9 @@ class LeaseDriver {
     outcome.holder = outcome.holder_id = "other";
     outcome.calls_next = true;
     outcome.standing = {.place = 100 + ahead, .ahead = ahead, .listening = listening};
-    return answer(node, outcome);
+    return reply(node, outcome);
   }
-  core::LeaseEffects call(std::size_t node, std::uint32_t turns = 0) {
+  core::LeaseEffects notify(std::size_t node, std::uint32_t turns = 0) {
     step(core::Called{NodeIndex(node), turns});
     return tick();
   }
@@ -132,8 +129,8 @@ class LeaseDriver {
   std::vector<core::Send> sent;
 
  private:
-  std::uint64_t chance_ = 0;
-  const core::Random draw_ = [this] { return chance_ += 0x9E3779B97F4A7C15; };
+  std::uint64_t random_state_ = 0;
+  const core::Random random_ = [this] { return random_state_ += 0x9E3779B97F4A7C15; };
 
  public:
   core::Lease lease;
@@ -142,7 +139,7 @@ class LeaseDriver {
   core::LeaseConfig config_;
   TimePoint stepped_at_;
   int steps_ = 0;
-  std::map<std::size_t, std::vector<core::Request>> open_;
+  std::map<std::size_t, std::vector<core::Request>> pending_;
 };
 
 /// The effect of type T, if there is exactly one.

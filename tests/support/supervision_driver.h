@@ -1,4 +1,4 @@
-// Drives a Supervision by hand: inputs at chosen times, effects as words. Used by its tests.
+// Drives a Supervision in unit tests, with a manual clock.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -30,7 +30,6 @@ const T* find(const SupervisionEffects& effects) {
   return nullptr;
 }
 
-/// A supervision and a clock.
 struct Driver {
   explicit Driver(const SupervisionConfig& c = config()) : s(c) {}
   SupervisionEffects step(const SupervisionInput& input) { return s.step(now, input); }
@@ -81,13 +80,14 @@ inline Driver in_state(State state) {
   return d;
 }
 
-/// What a step does, as one word for each effect.
-inline std::string words(const SupervisionEffects& effects) {
+/// The names of the effects, separated by spaces.
+inline std::string effect_names(const SupervisionEffects& effects) {
   std::string text;
   for (const SupervisionEffect& effect : effects) {
-    static constexpr const char* kNames[] = {"spawn", "publish", "stop", "forward", "gather",
-                                             "tidy",  "guard",   "kill", "suspend", "renew",
-                                             "aside", "again",   "give", "abandon", "finish"};
+    static constexpr const char* kNames[] = {"spawn",   "publish",       "stop",          "forward",
+                                             "adopt",   "end_leftovers", "kill_guard",    "kill",
+                                             "suspend", "renew",         "suspend_lease", "retry",
+                                             "release", "abandon",       "finish"};
     if (!text.empty()) text += ' ';
     text += kNames[effect.index()];
   }

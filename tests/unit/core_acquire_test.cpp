@@ -11,17 +11,17 @@ using core::Outcome;
 using core::Refusal;
 using core::RequestKind;
 
-TEST_CASE("a lease that may outlast ours is respected though a majority does not know it") {
+TEST_CASE("a running holder with a longer TTL blocks the grant even from a minority") {
   for (const bool longer : {true, false}) {
     for (const bool runs : {true, false}) {
       LeaseDriver d(lease_config(3));
       d.begin();
       Outcome held;
       held.answer = Answer::held;
-      held.holder = held.holder_id = "rival";
+      held.holder = held.holder_id = "contender";
       held.remaining = longer ? ms(5000) : ms(2900);
       held.runs = runs;
-      d.answer(0, held);
+      d.reply(0, held);
       d.grant(1);
       d.grant(2);
       d.after_stragglers();
@@ -41,10 +41,10 @@ TEST_CASE("one free server grants, and validity counts from before the request w
   CHECK(d.lease.state() == Lease::State::held);
 }
 
-TEST_CASE("a lease too far spent for one renewal before its stop line is given back and retried") {
+TEST_CASE("a grant too close to its stop deadline for one renewal is released and retried") {
   LeaseDriver d(lease_config(1, Duration::seconds(20)));
   d.begin();
-  // stop line 3000-32-150-750 = 2068 ms after the request; one renewal interval before it is 1068.
+  // The stop deadline is at 3000-32-150-750 = 2068 ms; one renewal interval earlier is 1068 ms.
   d.now = d.now + ms(1069);
   CHECK_FALSE(only<Granted>(d.grant(0)));
   REQUIRE(d.asked(0));
@@ -58,17 +58,17 @@ TEST_CASE("a lease too far spent for one renewal before its stop line is given b
   CHECK(only<Granted>(d.grant(0)));
 }
 
-TEST_CASE("an attempt during which the wall clock jumped by more than it has left is begun again") {
+TEST_CASE("an attempt is rolled back if a wall clock jump uses up its validity") {
   LeaseDriver d(lease_config(3, Duration::seconds(20)));
   d.begin();
   d.grant(0);
   d.step(core::TimeSlipped{ms(1500)});
   CHECK_FALSE(only<Granted>(d.grant(1)));
   d.after_stragglers();
-  CHECK(d.lease.state() == Lease::State::clearing);
+  CHECK(d.lease.state() == Lease::State::rolling_back);
 }
 
-TEST_CASE("without waiting, held is the answer after one request and nothing is left to undo") {
+TEST_CASE("without --wait, a held lock is reported after one request and needs no release") {
   LeaseDriver d(lease_config());
   d.begin();
   const auto gave_up = only<GaveUp>(d.held(0, ms(500)));
@@ -80,7 +80,7 @@ TEST_CASE("without waiting, held is the answer after one request and nothing is 
   CHECK(d.lease.last_held()->remaining == ms(500));
 }
 
-TEST_CASE("rights and wrong servers end even a wait at once") {
+TEST_CASE("permission and configuration errors end a wait immediately") {
   for (const auto& [answer, refusal] : {std::pair{Answer::refused, Refusal::denied},
                                         std::pair{Answer::misconfigured, Refusal::misconfigured}}) {
     LeaseDriver d(lease_config(1, Duration::infinite()));
@@ -92,13 +92,13 @@ TEST_CASE("rights and wrong servers end even a wait at once") {
   }
 }
 
-TEST_CASE("a silent server is sent a release behind its acquire before the lease gives up") {
+TEST_CASE("a timed-out acquire is followed by a release before the lease gives up") {
   LeaseDriver d(strict_config());
   d.begin();
   CHECK_FALSE(only<GaveUp>(d.after(ms(149))));
-  CHECK(d.unanswered(0) == 1);
+  CHECK(d.pending_count(0) == 1);
   d.after(ms(1));
-  CHECK(d.unanswered(0) == 2);
+  CHECK(d.pending_count(0) == 2);
   CHECK(d.sent.back().request.kind == RequestKind::release);
   CHECK(d.sent.back().request.attempt == core::Attempt(1));
   const auto gave_up = only<GaveUp>(d.after(ms(150)));
@@ -107,7 +107,7 @@ TEST_CASE("a silent server is sent a release behind its acquire before the lease
   CHECK(d.lease.report(NodeIndex(0)).silent);
 }
 
-TEST_CASE("silence counts from when the connection stands, not from when it was asked for") {
+TEST_CASE("the reply timeout starts when the connection is established") {
   LeaseDriver d(strict_config(), false);
   d.begin();
   CHECK(d.after(ms(1000)).empty());
@@ -146,7 +146,7 @@ TEST_CASE("a release follows an unanswered acquire before its connection is repl
   CHECK(d.now - kStart < d.lease.connect_limit());
 }
 
-TEST_CASE("a silent server is given the connect timeout, or exactly the wait if there is one") {
+TEST_CASE("an unresponsive server gets the connect timeout, or exactly --wait if it is set") {
   for (const Duration wait : {Duration(), ms(2000), ms(60'000)}) {
     LeaseDriver d(lease_config(1, wait));
     d.begin();
@@ -157,7 +157,7 @@ TEST_CASE("a silent server is given the connect timeout, or exactly the wait if 
   }
 }
 
-TEST_CASE("a connection that broke under the acquire is followed by a release of that attempt") {
+TEST_CASE("a connection error during an acquire is followed by a release of that attempt") {
   LeaseDriver d(lease_config());
   d.begin();
   d.say(0, Answer::unknown);
@@ -166,7 +166,7 @@ TEST_CASE("a connection that broke under the acquire is followed by a release of
   CHECK(d.asked(0)->attempt == core::Attempt(1));
 }
 
-TEST_CASE("without waiting, a server that cannot just now is asked again for 1 s") {
+TEST_CASE("without --wait, an error reply is retried for 1 s") {
   LeaseDriver d(lease_config());
   d.begin();
   int attempts = 0;
@@ -186,7 +186,7 @@ TEST_CASE("without waiting, a server that cannot just now is asked again for 1 s
   CHECK(d.now - kStart <= ms(1010));
 }
 
-TEST_CASE("a waiter comes back no later than just after the holder's key expires") {
+TEST_CASE("a waiter retries just after the holder's key expires") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
   d.held(0, ms(12));
@@ -198,7 +198,7 @@ TEST_CASE("a waiter comes back no later than just after the holder's key expires
   CHECK(d.asked(0)->kind == RequestKind::acquire);
 }
 
-TEST_CASE("a waiter's pauses are bounded whatever the holder's key has left") {
+TEST_CASE("the poll interval is bounded regardless of the holder's TTL") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
   for (int i = 0; i < 40; ++i) {
@@ -208,27 +208,27 @@ TEST_CASE("a waiter's pauses are bounded whatever the holder's key has left") {
   }
 }
 
-TEST_CASE("a wait ends at its deadline, whatever the servers do") {
-  bool silent = false;
-  SUBCASE("they answer") {}
-  SUBCASE("they fall silent") {
-    silent = true;
+TEST_CASE("a wait ends at its deadline regardless of the servers") {
+  bool unresponsive = false;
+  SUBCASE("the server replies") {}
+  SUBCASE("the server stops replying") {
+    unresponsive = true;
   }
   LeaseDriver d(lease_config(1, ms(5000)));
   d.begin();
   std::optional<GaveUp> gave_up;
   while (!gave_up && d.now < kStart + Duration::seconds(60)) {
-    const bool answers = d.asked(0) && !(silent && d.now > kStart + ms(1000));
-    gave_up = only<GaveUp>(answers ? d.held(0, Duration::seconds(9)) : d.wake());
+    const bool replies = d.asked(0) && !(unresponsive && d.now > kStart + ms(1000));
+    gave_up = only<GaveUp>(replies ? d.held(0, Duration::seconds(9)) : d.wake());
   }
   REQUIRE(gave_up);
   CHECK(d.now - kStart >= ms(5000));
   CHECK(d.now - kStart <= ms(5100));
-  // The last quorum that spoke said held; silence since then does not unsay it.
+  // The last quorum reported held; later timeouts do not change that result.
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("a wait with servers that never answer ends as unavailable") {
+TEST_CASE("a wait ends as unavailable if no server ever replies") {
   LeaseDriver d(lease_config(1, ms(2000)));
   d.begin();
   std::optional<GaveUp> gave_up;
@@ -237,22 +237,22 @@ TEST_CASE("a wait with servers that never answer ends as unavailable") {
   CHECK(d.now - kStart <= ms(2100));
 }
 
-TEST_CASE("a server that stays silent has at most one acquire and one release outstanding") {
+TEST_CASE("an unresponsive server has at most one acquire and one release pending") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
   for (int i = 0; i < 200; ++i) {
     d.wake();
-    CHECK(d.unanswered(0) <= 2);
+    CHECK(d.pending_count(0) <= 2);
   }
   CHECK(d.sent.size() == 2);
 }
 
-TEST_CASE("a late grant of an attempt that was given up does not count for a later one") {
+TEST_CASE("a late grant for an aborted attempt does not count for a later attempt") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
-  while (d.unanswered(0) < 2) d.wake();
+  while (d.pending_count(0) < 2) d.wake();
   d.after(ms(500));
-  // Attempt 1 is granted, then released: only then is the server asked for another.
+  // The next acquire is sent only after attempt 1 has been granted and released.
   CHECK_FALSE(only<Granted>(d.grant(0)));
   CHECK(d.sent.size() == 2);
   d.say(0, Answer::granted);
@@ -262,7 +262,7 @@ TEST_CASE("a late grant of an attempt that was given up does not count for a lat
   CHECK(only<Granted>(d.grant(0)));
 }
 
-TEST_CASE("a majority decides, and a silent minority costs half a millisecond") {
+TEST_CASE("an unresponsive minority delays the grant by 0.5 ms") {
   LeaseDriver d(lease_config(5));
   d.begin();
   CHECK_FALSE(only<Granted>(d.grant(0)));
@@ -272,7 +272,7 @@ TEST_CASE("a majority decides, and a silent minority costs half a millisecond") 
   CHECK(only<Granted>(d.wake()));
 }
 
-TEST_CASE("a majority that says held ends the attempt at once, and what was granted is undone") {
+TEST_CASE("a majority of held replies ends the attempt immediately and rolls back its grants") {
   LeaseDriver d(lease_config(5));
   d.begin();
   d.grant(0);
@@ -280,17 +280,17 @@ TEST_CASE("a majority that says held ends the attempt at once, and what was gran
   d.held(2, ms(900));
   const auto effects = d.held(3, ms(900));
   CHECK_FALSE(only<GaveUp>(effects));
-  // The granted one and the silent one are sent releases.
+  // Releases go to the server that granted and to the one that has not replied.
   std::size_t releases = 0;
   for (const auto& send : d.sent) releases += send.request.kind == RequestKind::release ? 1 : 0;
   CHECK(releases == 2);
-  // The silent one is not waited for: its release stands behind the question on its connection.
+  // The latter is not awaited: its release follows the acquire on the same connection.
   const auto gave_up = only<GaveUp>(d.say(0, Answer::granted));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("a split vote is not held: it is tried again after a random pause") {
+TEST_CASE("a split vote is retried after a random delay instead of being reported as held") {
   LeaseDriver d(lease_config(2));
   d.begin();
   d.grant(0);
@@ -302,7 +302,7 @@ TEST_CASE("a split vote is not held: it is tried again after a random pause") {
   CHECK(d.asked(0)->attempt == core::Attempt(2));
 }
 
-TEST_CASE("the fencing token is the largest seen, and the others are raised before the start") {
+TEST_CASE("the fencing token is the largest counter, and the others are raised before the grant") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.grant(0, 5);
@@ -317,18 +317,18 @@ TEST_CASE("the fencing token is the largest seen, and the others are raised befo
   CHECK(granted->fence == FencingToken(9));
 }
 
-TEST_CASE("a raise counts for the number it was asked for, not for a larger one seen meanwhile") {
+TEST_CASE("a raised counter counts for the requested value, not for a larger one seen later") {
   LeaseDriver d(lease_config(5));
   d.begin();
   d.grant(0, 5);
   d.grant(1, 5);
   d.grant(2, 7);
   d.after_stragglers();
-  // Two are asked for 7; then a fourth server shows 9.
+  // Two counters are being raised to 7 when a fourth server reports 9.
   d.grant(3, 9);
   CHECK_FALSE(only<Granted>(d.grant(0)));
   CHECK_FALSE(only<Granted>(d.grant(1)));
-  // Asked again, for 9, the third server that agrees is enough.
+  // They are raised again, to 9; three servers with that value suffice.
   REQUIRE(d.asked(0));
   CHECK(d.asked(0)->fence == FencingToken(9));
   CHECK_FALSE(only<Granted>(d.grant(0)));
@@ -337,20 +337,20 @@ TEST_CASE("a raise counts for the number it was asked for, not for a larger one 
   CHECK(granted->fence == FencingToken(9));
 }
 
-TEST_CASE("a raise that a server cannot carry out does not count") {
+TEST_CASE("a counter that could not be raised does not count") {
   LeaseDriver d(lease_config(2));
   d.begin();
   d.grant(0, 5);
   d.grant(1, 9);
   CHECK_FALSE(only<Granted>(d.grant(0, 9, false)));
-  CHECK(d.lease.state() == Lease::State::clearing);
+  CHECK(d.lease.state() == Lease::State::rolling_back);
 }
 
-TEST_CASE("giving back while waiting withdraws what may have been stored and reports it") {
+TEST_CASE("a release during an attempt deletes any stored key and reports completion") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
   d.step(core::GiveBack{ms(1000)});
-  CHECK(d.unanswered(0) == 2);
+  CHECK(d.pending_count(0) == 2);
   d.grant(0);
   const auto released = only<core::Released>(d.say(0, Answer::granted));
   REQUIRE(released);

@@ -15,7 +15,7 @@ namespace {
 
 using test::ms;
 
-TEST_CASE("the default spans fit together for every ttl from 500 ms on") {
+TEST_CASE("the default timing is valid for every TTL of at least 500 ms") {
   for (std::int64_t ttl = 500; ttl < 200'000; ttl += 7) {
     CAPTURE(ttl);
     CHECK(check(Timing::for_ttl(ms(ttl))) == TimingFault::none);
@@ -23,7 +23,7 @@ TEST_CASE("the default spans fit together for every ttl from 500 ms on") {
   CHECK(check(Timing::for_ttl(kMaxTtl)) == TimingFault::none);
 }
 
-TEST_CASE("the default timeline of a ttl of 30 s is the documented one") {
+TEST_CASE("the default timing for a TTL of 30 s matches the documentation") {
   const Timing timing = Timing::for_ttl(Duration::seconds(30));
   CHECK(timing.renew_interval == Duration::seconds(10));
   CHECK(timing.node_timeout == ms(1500));
@@ -38,12 +38,12 @@ TEST_CASE("the default timeline of a ttl of 30 s is the documented one") {
   CHECK(deadlines_for(end, timing).stop == end - ms(6500));
 }
 
-TEST_CASE("drift is a hundredth of the ttl, rounded up, and 2 ms") {
+TEST_CASE("drift is 1 % of the TTL, rounded up, plus 2 ms") {
   CHECK(Timing::for_ttl(ms(500)).drift() == ms(7));
   CHECK(Timing::for_ttl(Duration::nanoseconds(101)).drift() == ms(2) + Duration::nanoseconds(2));
 }
 
-TEST_CASE("each relation between the spans is refused at its border and not before") {
+TEST_CASE("each timing constraint is enforced at its boundary") {
   Timing timing = Timing::for_ttl(Duration::seconds(6));
   timing.kill_after = Duration();
   SUBCASE("ttl") {
@@ -64,7 +64,7 @@ TEST_CASE("each relation between the spans is refused at its border and not befo
     timing.kill_after = timing.kill_after + Duration::nanoseconds(1);
     CHECK(check(timing) == TimingFault::does_not_fit);
   }
-  SUBCASE("no overflow hides a sum that does not fit") {
+  SUBCASE("overflow does not hide a sum that exceeds the TTL") {
     timing.kill_after = Duration::infinite();
     CHECK(check(timing) == TimingFault::does_not_fit);
     timing.kill_margin = Duration::infinite();
@@ -79,7 +79,7 @@ TEST_CASE("two quorums always share a server, and a quorum is no larger than nee
   }
 }
 
-/// The slow and obvious definition: the last instant at which a quorum still counts.
+/// Reference implementation: the last instant at which a quorum still has the key.
 TimePoint valid_until_by_counting(const std::vector<TimePoint>& ends) {
   TimePoint best = TimePoint::past();
   for (const TimePoint candidate : ends) {
@@ -90,21 +90,21 @@ TimePoint valid_until_by_counting(const std::vector<TimePoint>& ends) {
   return best;
 }
 
-TEST_CASE("valid_until agrees with counting, for 50,000 random worlds") {
+TEST_CASE("valid_until matches the reference implementation on 50,000 random inputs") {
   const auto seed = std::random_device{}();
   INFO("seed " << seed);
-  std::mt19937 chance(seed);
+  std::mt19937 rng(seed);
   for (int round = 0; round < 50'000; ++round) {
-    std::vector<TimePoint> ends(1 + chance() % 9);
+    std::vector<TimePoint> ends(1 + rng() % 9);
     for (TimePoint& end : ends) {
-      end = chance() % 3 == 0 ? TimePoint::past()
-                              : TimePoint::from_ns(static_cast<std::int64_t>(chance() % 20));
+      end = rng() % 3 == 0 ? TimePoint::past()
+                           : TimePoint::from_ns(static_cast<std::int64_t>(rng() % 20));
     }
     REQUIRE(valid_until(ends) == valid_until_by_counting(ends));
   }
 }
 
-TEST_CASE("a lease held by fewer servers than a quorum is over") {
+TEST_CASE("a lease held by less than a quorum is invalid") {
   const TimePoint end = TimePoint::from_ns(5);
   const TimePoint none = TimePoint::past();
   CHECK(valid_until({end, none, none}) == none);
@@ -114,22 +114,22 @@ TEST_CASE("a lease held by fewer servers than a quorum is over") {
   CHECK(valid_until({end, none}) == none);
 }
 
-TEST_CASE("pauses grow, are random, and stay between half and one and a half of their base") {
-  std::mt19937_64 chance(1);
-  const Random draw = [&chance] { return chance(); };
+TEST_CASE("backoff delays grow, are random, and stay within 50 % of their base") {
+  std::mt19937_64 rng(1);
+  const Random random = [&rng] { return rng(); };
   for (const auto& [ttl, cap] :
        {std::pair{ms(500), ms(200)}, std::pair{ms(5'000), ms(500)},
         std::pair{ms(30'000), ms(2'000)}, std::pair{ms(600'000), ms(2'000)}}) {
     Backoff backoff(ttl);
     Duration base = ms(100);
     for (int i = 0; i < 50; ++i) {
-      const Duration pause = backoff.next(draw);
+      const Duration pause = backoff.next(random);
       CHECK(pause >= base / 2);
       CHECK(pause <= base + base / 2);
       base = std::min(base + base / 2, cap);
     }
   }
-  CHECK(Backoff(ms(500)).next(draw) != Backoff(ms(500)).next(draw));
+  CHECK(Backoff(ms(500)).next(random) != Backoff(ms(500)).next(random));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Healing: a key that a server lost, or never had, goes (back) there, and only when that is safe.
+// Healing: the key is set on a server that lost it or never had it, but only when that is safe.
 #include "support/lease_driver.h"
 
 TEST_SUITE_BEGIN("core.heal");
@@ -22,11 +22,11 @@ void hold_and_wake(LeaseDriver& d, std::size_t nodes) {
   d.wake();
 }
 
-bool asked_to(const LeaseDriver& d, std::size_t node, RequestKind kind) {
+bool has_pending(const LeaseDriver& d, std::size_t node, RequestKind kind) {
   return d.asked(node) && d.asked(node)->kind == kind;
 }
 
-TEST_CASE("a key that is gone goes back as soon as a quorum of others has confirmed the round") {
+TEST_CASE("a lost key is restored as soon as a quorum of other servers has confirmed the round") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.say(0, Answer::gone);
@@ -34,12 +34,12 @@ TEST_CASE("a key that is gone goes back as soon as a quorum of others has confir
   d.grant(1);
   CHECK_FALSE(d.asked(0));
   d.grant(2);
-  REQUIRE(asked_to(d, 0, RequestKind::heal));
+  REQUIRE(has_pending(d, 0, RequestKind::heal));
   CHECK(d.asked(0)->attempt == core::Attempt(1));
   CHECK(d.asked(0)->fence == FencingToken(7));
 }
 
-TEST_CASE("a healed server counts from when it was asked, and is renewed with the others") {
+TEST_CASE("a healed key is valid from its request and is renewed with the others") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.say(0, Answer::gone);
@@ -50,13 +50,13 @@ TEST_CASE("a healed server counts from when it was asked, and is renewed with th
   // Now any one of the three may fail.
   d.now = d.now + ms(980);
   d.tick();
-  CHECK(asked_to(d, 0, RequestKind::renew));
+  CHECK(has_pending(d, 0, RequestKind::renew));
   d.grant(0);
   d.grant(1);
   CHECK(d.lease.valid_until() == kStart + ms(2000 + 3000 - 32));
 }
 
-TEST_CASE("without a quorum of confirmations nothing goes back") {
+TEST_CASE("no key is restored without a quorum of confirmations") {
   LeaseDriver d(lease_config(5));
   hold_and_wake(d, 5);
   d.say(0, Answer::gone);
@@ -69,11 +69,11 @@ TEST_CASE("without a quorum of confirmations nothing goes back") {
   // The third confirmation comes with the retry, in the same round.
   while (!d.asked(4)) d.wake();
   d.grant(4);
-  CHECK(asked_to(d, 0, RequestKind::heal));
-  CHECK(asked_to(d, 1, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 1, RequestKind::heal));
 }
 
-TEST_CASE("one of two servers, or the only one, can never be healed") {
+TEST_CASE("with one or two servers a lost key cannot be healed") {
   for (const std::size_t nodes : {std::size_t{1}, std::size_t{2}}) {
     LeaseDriver d(lease_config(nodes));
     hold_and_wake(d, nodes);
@@ -83,27 +83,27 @@ TEST_CASE("one of two servers, or the only one, can never be healed") {
   }
 }
 
-TEST_CASE("confirmations from before the loss was found do not count: a round begins early") {
+TEST_CASE("confirmations older than the detected loss do not count, so a round begins early") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
-  // The connection breaks long before the next round; the server has forgotten the key.
+  // The connection fails long before the next round, and the server loses the key.
   d.now = d.now + ms(400);
   d.link(0, false);
   d.wake();
-  REQUIRE(asked_to(d, 0, RequestKind::renew));
+  REQUIRE(has_pending(d, 0, RequestKind::renew));
   CHECK(d.now - kStart < ms(2000));
   d.link(0, true);
   d.say(0, Answer::gone);
   CHECK_FALSE(d.asked(0));
-  CHECK(asked_to(d, 1, RequestKind::renew));
-  CHECK(asked_to(d, 2, RequestKind::renew));
+  CHECK(has_pending(d, 1, RequestKind::renew));
+  CHECK(has_pending(d, 2, RequestKind::renew));
   d.grant(1);
   d.grant(2);
-  CHECK(asked_to(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
-TEST_CASE("servers that forget one after the other cost nothing; a majority at once is a loss") {
+TEST_CASE("the lease survives key loss on one server at a time, but not on a majority at once") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   for (std::size_t victim = 0; victim < 3; ++victim) {
@@ -111,7 +111,7 @@ TEST_CASE("servers that forget one after the other cost nothing; a majority at o
       if (i != victim) d.grant(i);
     }
     d.say(victim, Answer::gone);
-    REQUIRE(asked_to(d, victim, RequestKind::heal));
+    REQUIRE(has_pending(d, victim, RequestKind::heal));
     d.grant(victim);
     CHECK(d.lease.state() == Lease::State::held);
     d.wake();
@@ -122,24 +122,24 @@ TEST_CASE("servers that forget one after the other cost nothing; a majority at o
   CHECK(lost->why == Loss::gone);
 }
 
-TEST_CASE("a key that became somebody else's is never overwritten, only asked for again") {
+TEST_CASE("a heal never overwrites another holder's key, and is retried") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.say(0, Answer::foreign);
   d.grant(1);
   d.grant(2);
-  // The heal takes a free key only; here it finds the other one still there.
-  REQUIRE(asked_to(d, 0, RequestKind::heal));
+  // A heal sets only a free key; here the other holder's key still exists.
+  REQUIRE(has_pending(d, 0, RequestKind::heal));
   CHECK_FALSE(only<Lost>(d.held(0, ms(5000))));
   CHECK_FALSE(d.asked(0));
-  // Soon again, and less and less often; what the others confirmed in this round is good for that.
+  // The retry reuses the confirmations of this round.
   d.wake();
-  CHECK(asked_to(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
   d.grant(0);
   CHECK(d.lease.state() == Lease::State::held);
 }
 
-TEST_CASE("servers that were held or failed at the acquisition are asked soon, unconfirmed") {
+TEST_CASE("servers that did not grant are retried early with an acquire, without confirmations") {
   LeaseDriver d(lease_config(5));
   d.begin();
   d.held(3, ms(100));
@@ -148,9 +148,9 @@ TEST_CASE("servers that were held or failed at the acquisition are asked soon, u
   REQUIRE(d.lease.state() == Lease::State::held);
   while (!d.asked(3) || !d.asked(4)) d.wake();
   CHECK(d.now - kStart <= ms(300));
-  CHECK(asked_to(d, 3, RequestKind::acquire));
-  CHECK(asked_to(d, 4, RequestKind::acquire));
-  // The rival's has a while to go: not once a pause, but not only once a round either.
+  CHECK(has_pending(d, 3, RequestKind::acquire));
+  CHECK(has_pending(d, 4, RequestKind::acquire));
+  // The contender's key remains: retries back off, but are more frequent than rounds.
   std::size_t tries = 0;
   d.say(4, Answer::failed);
   while (d.now - kStart < ms(950)) {
@@ -165,7 +165,7 @@ TEST_CASE("servers that were held or failed at the acquisition are asked soon, u
   CHECK(tries <= 6);
 }
 
-TEST_CASE("of a bare quorum one may fall away once a server that was held has been taken") {
+TEST_CASE("a minimal quorum tolerates a failure once a previously held server is acquired") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.held(2, ms(100));
@@ -184,7 +184,7 @@ TEST_CASE("of a bare quorum one may fall away once a server that was held has be
   }
 }
 
-TEST_CASE("a grant that counts from before this round is renewed at once") {
+TEST_CASE("a key requested before the current round is renewed as soon as it is granted") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.grant(0);
@@ -195,24 +195,24 @@ TEST_CASE("a grant that counts from before this round is renewed at once") {
   d.grant(0);
   d.grant(1);
   d.grant(2);
-  CHECK(asked_to(d, 2, RequestKind::renew));
+  CHECK(has_pending(d, 2, RequestKind::renew));
 }
 
-TEST_CASE("while a server is silent the others' renewals and its late answer go on as ever") {
+TEST_CASE("an unresponsive server does not block renewals, and its late reply is handled") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.grant(1);
   d.grant(2);
   d.wake();
-  CHECK(d.unanswered(0) == 1);
+  CHECK(d.pending_count(0) == 1);
   d.grant(1);
   d.grant(2);
-  // The late answer says gone: found missing by an old question, confirmed since.
+  // The late reply reports the key missing; a quorum has confirmed the lease since that request.
   d.say(0, Answer::gone);
-  CHECK(asked_to(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
-TEST_CASE("a server that stays away is asked less and less, once a round in the end") {
+TEST_CASE("retries to an unreachable server back off to once per round") {
   LeaseDriver d(lease_config(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
@@ -233,13 +233,13 @@ TEST_CASE("a server that stays away is asked less and less, once a round in the 
   CHECK(tries <= 75);
 }
 
-TEST_CASE("where only a bare quorum ever held, one key less is a loss at once") {
+TEST_CASE("with a minimal quorum, one lost key loses the lease immediately") {
   LeaseDriver d(lease_config(5));
   d.begin();
   for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) d.say(i, Answer::failed);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
-  while (!asked_to(d, 0, RequestKind::renew)) {
+  while (!has_pending(d, 0, RequestKind::renew)) {
     d.wake();
     for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) {
       if (d.asked(i)) d.say(i, Answer::failed);
@@ -247,11 +247,11 @@ TEST_CASE("where only a bare quorum ever held, one key less is a loss at once") 
   }
   const auto lost = only<Lost>(d.say(0, Answer::gone));
   REQUIRE(lost);
-  // Not "expired": its deadlines, which the guard watches, lie ahead still and have to move.
+  // Not `expired`: the guard's deadlines are still in the future and must be moved earlier.
   CHECK(lost->why == Loss::gone);
 }
 
-TEST_CASE("an expired lease is not revived by a renewal that is answered too late") {
+TEST_CASE("a late renewal reply does not revive an expired lease") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.now = kStart + ms(3000 - 32);
@@ -263,7 +263,7 @@ TEST_CASE("an expired lease is not revived by a renewal that is answered too lat
   CHECK(d.lease.state() == Lease::State::lost);
 }
 
-TEST_CASE("a young server is healed whatever its age, but only with confirmations") {
+TEST_CASE("a server below minimum uptime is healed, but only with confirmations") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.say(0, Answer::young);
@@ -273,35 +273,35 @@ TEST_CASE("a young server is healed whatever its age, but only with confirmation
   CHECK_FALSE(d.asked(0));
   d.grant(1);
   d.grant(2);
-  CHECK(asked_to(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
-TEST_CASE("a server that forgot a rival's vote meanwhile is young, and is not taken unconfirmed") {
+TEST_CASE("a server whose restart erased a contender's key is not healed without confirmations") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.held(0, ms(5000));  // a rival's
+  d.held(0, ms(5000));  // by a contender
   d.grant(1);
   REQUIRE(only<Granted>(d.grant(2)));
   d.wake();
-  // Not a heal: it restarts before it is asked, and refuses for its youth.
-  REQUIRE(asked_to(d, 0, RequestKind::acquire));
+  // An acquire, not a heal, so the server can refuse it after its restart.
+  REQUIRE(has_pending(d, 0, RequestKind::acquire));
   d.say(0, Answer::young);
-  CHECK_FALSE(asked_to(d, 0, RequestKind::heal));
+  CHECK_FALSE(has_pending(d, 0, RequestKind::heal));
   while (!d.asked(1)) d.wake();
   d.grant(1);
   CHECK_FALSE(d.asked(0));
   d.grant(2);
-  CHECK(asked_to(d, 0, RequestKind::heal));
+  CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
-TEST_CASE("without a connection a server that lost the key is asked what it has, not healed") {
+TEST_CASE("a disconnected server that lost the key gets a renew instead of a heal") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
   d.say(0, Answer::gone);
   d.link(0, false);
   d.grant(1);
   d.grant(2);
-  CHECK(asked_to(d, 0, RequestKind::renew));
+  CHECK(has_pending(d, 0, RequestKind::renew));
 }
 
 }  // namespace

@@ -20,7 +20,7 @@ LeaseDriver held_lease(std::size_t nodes = 1) {
   return d;
 }
 
-TEST_CASE("renewals go out every third of the ttl, to all servers at once") {
+TEST_CASE("renewals are sent to all servers every third of the TTL") {
   for (const std::size_t nodes : {1U, 3U, 5U}) {
     LeaseDriver d(lease_config(nodes));
     d.begin();
@@ -38,7 +38,7 @@ TEST_CASE("renewals go out every third of the ttl, to all servers at once") {
   }
 }
 
-TEST_CASE("a renewal extends from when it was sent, even if its answer is late") {
+TEST_CASE("a renewal extends the lease from its send time, even if the reply is late") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -50,7 +50,7 @@ TEST_CASE("a renewal extends from when it was sent, even if its answer is late")
   CHECK(extended->valid_until == sent + ms(3000 - 32));
 }
 
-TEST_CASE("a failed renewal is no loss: it is tried again soon, at random, until validity ends") {
+TEST_CASE("a failed renewal is retried after short random delays until the lease expires") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -77,7 +77,7 @@ TEST_CASE("a failed renewal is no loss: it is tried again soon, at random, until
   CHECK(tries > 5);
 }
 
-TEST_CASE("a server that does not answer a renewal is not asked again until it does") {
+TEST_CASE("no further renewal is sent to a server while one is pending") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -85,10 +85,10 @@ TEST_CASE("a server that does not answer a renewal is not asked again until it d
   const auto lost = only<Lost>(d.wake());
   REQUIRE(lost);
   CHECK(d.now == kStart + ms(3000 - 32));
-  CHECK(d.unanswered(0) == 1);
+  CHECK(d.pending_count(0) == 1);
 }
 
-TEST_CASE("a renewal answered after several were due is followed by the next one at once") {
+TEST_CASE("a renewal reply after the next round was due triggers the next renewal immediately") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -99,7 +99,7 @@ TEST_CASE("a renewal answered after several were due is followed by the next one
   CHECK(only<core::Send>(effects));
 }
 
-TEST_CASE("a foreign or missing key is a loss at once, and the key is not touched again") {
+TEST_CASE("a foreign or missing key loses the lease immediately and is not released") {
   for (const auto& [answer, why] :
        {std::pair{Answer::foreign, Loss::foreign}, std::pair{Answer::gone, Loss::gone}}) {
     LeaseDriver d(lease_config());
@@ -115,7 +115,7 @@ TEST_CASE("a foreign or missing key is a loss at once, and the key is not touche
   }
 }
 
-TEST_CASE("after a loss nothing extends the lease any more") {
+TEST_CASE("a lost lease is never extended") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -127,7 +127,7 @@ TEST_CASE("after a loss nothing extends the lease any more") {
   CHECK(d.lease.wakeup().is_never());
 }
 
-TEST_CASE("when the wall clock jumped ahead the servers are asked at once, and decide") {
+TEST_CASE("a forward wall clock jump triggers an immediate renewal that verifies the lease") {
   for (const Answer answer : {Answer::granted, Answer::foreign}) {
     LeaseDriver d(lease_config());
     d.begin();
@@ -144,7 +144,7 @@ TEST_CASE("when the wall clock jumped ahead the servers are asked at once, and d
   }
 }
 
-TEST_CASE("a renewal that was under way when the wall clock jumped counts from as much earlier") {
+TEST_CASE("a renewal pending during a wall clock jump is backdated by the jump") {
   LeaseDriver d(lease_config());
   d.begin();
   d.grant(0);
@@ -165,7 +165,7 @@ TEST_CASE("losing a minority of the servers is not a loss") {
   CHECK(d.lease.valid_until() == d.now + ms(3000 - 32));
 }
 
-TEST_CASE("as soon as no quorum can be ours any more the lease is lost") {
+TEST_CASE("the lease is lost as soon as a quorum becomes impossible") {
   LeaseDriver d(lease_config(5));
   d.begin();
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);
@@ -177,7 +177,7 @@ TEST_CASE("as soon as no quorum can be ours any more the lease is lost") {
   CHECK(lost->why == Loss::foreign);
 }
 
-TEST_CASE("with answers from changing majorities the lease lives on the Q-th largest end") {
+TEST_CASE("after partial renewals the lease is valid until the Q-th largest lease end") {
   LeaseDriver d(lease_config(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
@@ -205,7 +205,7 @@ TEST_CASE("a server that granted too late for the attempt is renewed with the ot
   CHECK(d.asked(2)->fence == FencingToken(7));
 }
 
-TEST_CASE("release is sent once to every server and ends when all have answered") {
+TEST_CASE("a release is sent once to every server and completes when all have replied") {
   LeaseDriver d = held_lease(3);
   d.step(core::GiveBack{ms(2000)});
   for (std::size_t i = 0; i < 3; ++i) CHECK(d.asked(i)->kind == RequestKind::release);
@@ -217,7 +217,7 @@ TEST_CASE("release is sent once to every server and ends when all have answered"
   CHECK(released->untouched);
 }
 
-TEST_CASE("a key that is gone or foreign at the release is said, not repaired") {
+TEST_CASE("a key found missing or foreign on release is reported, not restored") {
   for (const Answer answer : {Answer::gone, Answer::foreign}) {
     LeaseDriver d = held_lease();
     d.step(core::GiveBack{ms(2000)});
@@ -229,7 +229,7 @@ TEST_CASE("a key that is gone or foreign at the release is said, not repaired") 
   }
 }
 
-TEST_CASE("a lease is lost at the release only where a quorum has lost it") {
+TEST_CASE("a release reports a loss only if less than a quorum still had the key") {
   for (const std::size_t gone : {std::size_t{1}, std::size_t{2}}) {
     LeaseDriver d = held_lease(3);
     d.step(core::GiveBack{ms(2000)});
@@ -241,24 +241,24 @@ TEST_CASE("a lease is lost at the release only where a quorum has lost it") {
   }
 }
 
-TEST_CASE("a release whose connection broke is repeated; one that is refused is not") {
+TEST_CASE("a release is retried after a connection error, but not after a permission error") {
   LeaseDriver d = held_lease();
   d.step(core::GiveBack{ms(2000)});
-  SUBCASE("broken") {
+  SUBCASE("connection error") {
     CHECK_FALSE(only<Released>(d.say(0, Answer::unknown)));
     d.wake();
     REQUIRE(d.asked(0));
     CHECK(d.asked(0)->kind == RequestKind::release);
     CHECK(only<Released>(d.say(0, Answer::granted))->everywhere);
   }
-  SUBCASE("refused") {
+  SUBCASE("permission error") {
     const auto released = only<Released>(d.say(0, Answer::refused));
     REQUIRE(released);
     CHECK_FALSE(released->everywhere);
   }
 }
 
-TEST_CASE("a release to silent servers ends at its limit") {
+TEST_CASE("a release to unresponsive servers ends at its timeout") {
   LeaseDriver d = held_lease();
   d.step(core::GiveBack{ms(2000)});
   CHECK_FALSE(only<Released>(d.after(ms(1999))));
@@ -267,16 +267,16 @@ TEST_CASE("a release to silent servers ends at its limit") {
   CHECK_FALSE(released->everywhere);
 }
 
-TEST_CASE("a release is queued behind a renewal that is not answered yet") {
+TEST_CASE("a release is pipelined after a pending renewal") {
   LeaseDriver d = held_lease();
   d.wake();
   d.step(core::GiveBack{ms(2000)});
-  CHECK(d.unanswered(0) == 2);
+  CHECK(d.pending_count(0) == 2);
   d.grant(0);
   CHECK(only<Released>(d.say(0, Answer::granted))->everywhere);
 }
 
-TEST_CASE("abandoning ends at once") {
+TEST_CASE("Abandon ends the lease immediately") {
   LeaseDriver d = held_lease();
   d.step(core::GiveBack{ms(2000)});
   const auto released = only<Released>(d.step(core::Abandon{}));
@@ -285,7 +285,7 @@ TEST_CASE("abandoning ends at once") {
   CHECK(d.lease.state() == Lease::State::ended);
 }
 
-TEST_CASE("a job that could not be started in time gives its lease back and begins again") {
+TEST_CASE("if the job cannot start in time, the lease is released and a new attempt begins") {
   LeaseDriver d = held_lease();
   d.step(core::TryAgain{});
   REQUIRE(d.asked(0));
@@ -297,7 +297,7 @@ TEST_CASE("a job that could not be started in time gives its lease back and begi
   CHECK(d.asked(0)->attempt == core::Attempt(2));
 }
 
-TEST_CASE("a server that has lost the key hears all the same how the run ended") {
+TEST_CASE("a server that lost the key still receives the run's result") {
   LeaseDriver d = held_lease();
   d.wake();
   d.say(0, Answer::gone);
@@ -316,7 +316,7 @@ TEST_CASE("a server that has lost the key hears all the same how the run ended")
   }
 }
 
-TEST_CASE("what could not be killed keeps its key, and only the end is told") {
+TEST_CASE("with surviving processes the key is kept and only the result is recorded") {
   LeaseDriver d = held_lease();
   const core::RunEnd end{.verdict = {.ending = core::Ending::survivors}, .took = ms(1000)};
   d.step(core::GiveBack{.limit = ms(1000), .keep_until = TimePoint::never(), .end = end});

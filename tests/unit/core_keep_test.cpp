@@ -1,4 +1,4 @@
-// What a run leaves to the others: a lock that stays taken, or none where there was none.
+// Keeping the lock after a run (--min-hold, --once-per), and running without a lock.
 #include <doctest/doctest.h>
 
 #include <csignal>
@@ -17,7 +17,7 @@ SupervisionConfig keeping(Duration min_hold, Duration once_per) {
   return c;
 }
 
-/// Until when the lock stays taken after a COMMAND of 2 s that ended so, counted from the grant.
+/// How long after the grant the lock stays taken if COMMAND ends with `status` after 2 s.
 Duration kept(const SupervisionConfig& c, const CommandStatus& status) {
   Driver d = running(c);
   d.now = d.now + ms(2'000);
@@ -28,16 +28,15 @@ Duration kept(const SupervisionConfig& c, const CommandStatus& status) {
   return until <= d.now ? Duration() : until - kT0;
 }
 
-TEST_CASE(
-    "the least time counts from the grant, however COMMAND ended; the period for a success only") {
-  const SupervisionConfig least = keeping(ms(10'000), {});
+TEST_CASE("--min-hold applies to every result and --once-per only to success, from the grant") {
+  const SupervisionConfig hold_only = keeping(ms(10'000), {});
   const SupervisionConfig period = keeping({}, ms(60'000));
   const SupervisionConfig both = keeping(ms(10'000), ms(60'000));
   const CommandStatus good{};
   const CommandStatus bad{.value = 1};
   const CommandStatus killed{.signalled = true, .value = 0};
-  CHECK(kept(least, good) == ms(10'000));
-  CHECK(kept(least, bad) == ms(10'000));
+  CHECK(kept(hold_only, good) == ms(10'000));
+  CHECK(kept(hold_only, bad) == ms(10'000));
   CHECK(kept(period, good) == ms(54'000));
   CHECK(kept(period, bad) == Duration());
   CHECK(kept(period, killed) == Duration());
@@ -61,7 +60,7 @@ TEST_CASE("a release is retried until the lease ends, and for a kept lock at lea
   CHECK(limit(period, true, ms(25'000)) == ms(1'000));
 }
 
-TEST_CASE("a COMMAND that never ran keeps nothing taken") {
+TEST_CASE("the lock is not kept if COMMAND never ran") {
   Driver d(keeping(ms(10'000), ms(60'000)));
   static_cast<void>(d.step(granted()));
   CHECK(find<GiveBack>(d.step(ExecFailed{2}))->keep_until == TimePoint::past());
@@ -73,7 +72,7 @@ SupervisionConfig unlocked() {
   return c;
 }
 
-TEST_CASE("without servers COMMAND runs if it may, has no deadlines, and gives nothing back") {
+TEST_CASE("an unlocked run has no deadlines and sends no release") {
   for (const Refusal why : {Refusal::unavailable, Refusal::denied}) {
     Driver d(unlocked());
     const auto effects = d.step(GaveUp{why});
@@ -92,7 +91,7 @@ TEST_CASE("without servers COMMAND runs if it may, has no deadlines, and gives n
   }
 }
 
-TEST_CASE("a lock that is held, and a list that is wrong, are no reason to run without one") {
+TEST_CASE("a held lock or an invalid server list never causes an unlocked run") {
   for (const Refusal why : {Refusal::held, Refusal::contended, Refusal::misconfigured}) {
     Driver d(unlocked());
     const auto effects = d.step(GaveUp{why});

@@ -1,4 +1,4 @@
-// A COMMAND that goes on when its lease is lost (--on-lost warn).
+// --on-lost warn: COMMAND keeps running when its lease is lost.
 #include <doctest/doctest.h>
 
 #include "support/supervision_driver.h"
@@ -23,12 +23,12 @@ TEST_CASE("the guard has no deadlines, but COMMAND has to begin within the lease
   CHECK(spawn->start_by == deadlines_for(kValid, config().timing).stop);
 }
 
-TEST_CASE("neither a renewal nor a loss nor the end of the lease moves anything") {
+TEST_CASE("renewal, loss and expiry do not affect the running job") {
   for (const Loss why : {Loss::expired, Loss::foreign, Loss::gone}) {
     Driver d = running(outliving());
-    CHECK(words(d.step(Extended{kValid + ms(10'000)})).empty());
-    CHECK(words(d.step(Lost{why})).empty());
-    CHECK(words(d.after(ms(60'000))).empty());
+    CHECK(effect_names(d.step(Extended{kValid + ms(10'000)})).empty());
+    CHECK(effect_names(d.step(Lost{why})).empty());
+    CHECK(effect_names(d.after(ms(60'000))).empty());
     CHECK(d.s.state() == State::running);
     static_cast<void>(d.step(CommandEnded{{.value = 3}}));
     static_cast<void>(d.step(JobOver{}));
@@ -38,7 +38,7 @@ TEST_CASE("neither a renewal nor a loss nor the end of the lease moves anything"
   }
 }
 
-TEST_CASE("--max-run ends it as ever") {
+TEST_CASE("--max-run still stops the job") {
   SupervisionConfig c = outliving();
   c.max_run = ms(5'000);
   Driver d = running(c);

@@ -1,4 +1,4 @@
-// Votes of several servers: who decides, who is waited for, and lists that cannot work.
+// Voting on several servers: quorums, stragglers and invalid server lists.
 #include "support/lease_driver.h"
 
 TEST_SUITE_BEGIN("core.quorum");
@@ -38,9 +38,9 @@ std::size_t count_sent(const LeaseDriver& d, RequestKind kind) {
   return sent;
 }
 
-/// Lets pauses pass and answers every acquire by `answer` until the lease gives up.
-template <class AnswerFor>
-std::optional<GaveUp> until_given_up(LeaseDriver& d, std::size_t nodes, AnswerFor answer) {
+/// Advances the clock and replies to every acquire with `reply` until the lease gives up.
+template <class ReplyFor>
+std::optional<GaveUp> until_given_up(LeaseDriver& d, std::size_t nodes, ReplyFor reply) {
   std::optional<GaveUp> gave_up;
   for (int turns = 0; !gave_up && turns < 1000; ++turns) {
     bool any = false;
@@ -48,23 +48,23 @@ std::optional<GaveUp> until_given_up(LeaseDriver& d, std::size_t nodes, AnswerFo
       if (!d.asked(i)) continue;
       any = true;
       const bool release = d.asked(i)->kind == RequestKind::release;
-      gave_up = only<GaveUp>(release ? d.say(i, Answer::granted) : d.answer(i, answer(i)));
+      gave_up = only<GaveUp>(release ? d.say(i, Answer::granted) : d.reply(i, reply(i)));
     }
     if (!any && !gave_up) gave_up = only<GaveUp>(d.wake());
   }
   return gave_up;
 }
 
-TEST_CASE("held means that one other holds a majority") {
+TEST_CASE("the lock is reported as held if a single other holder has a majority") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.answer(0, held_by("a"));
-  const auto gave_up = only<GaveUp>(d.answer(1, held_by("a")));
+  d.reply(0, held_by("a"));
+  const auto gave_up = only<GaveUp>(d.reply(1, held_by("a")));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("servers held by different rivals are a split vote, retried until the timeout") {
+TEST_CASE("servers held by different contenders are a split vote, retried until the timeout") {
   LeaseDriver d(lease_config(3));
   d.begin();
   const auto gave_up =
@@ -76,26 +76,26 @@ TEST_CASE("servers held by different rivals are a split vote, retried until the 
   CHECK(d.now - kStart <= ms(15'250));
 }
 
-TEST_CASE("who holds a part beside another holder waits for no connection longer than an answer") {
+TEST_CASE("under contention, a partial holder limits connecting to the reply timeout") {
   LeaseDriver d(lease_config(3));
   d.link(2, false);
   d.begin();
   d.grant(0);
-  SUBCASE("the other is seen") {
-    d.answer(1, held_by("other"));
+  SUBCASE("with a contender") {
+    d.reply(1, held_by("other"));
     d.wake();
     CHECK(d.now == kStart + ms(150));
     REQUIRE(d.asked(0));
     CHECK(d.asked(0)->kind == RequestKind::release);
   }
-  SUBCASE("nobody is in the way") {
+  SUBCASE("without a contender") {
     d.after(ms(400));
     CHECK(d.lease.state() == Lease::State::acquiring);
     CHECK_FALSE(d.asked(0));
   }
 }
 
-TEST_CASE("one granted and one held of two is a split vote, and what was granted is given back") {
+TEST_CASE("one grant and one held reply of two servers is a split vote and is rolled back") {
   LeaseDriver d(lease_config(2));
   d.begin();
   const auto gave_up = until_given_up(
@@ -105,13 +105,13 @@ TEST_CASE("one granted and one held of two is a split vote, and what was granted
   CHECK(count_sent(d, RequestKind::release) == count_sent(d, RequestKind::acquire) / 2);
 }
 
-TEST_CASE("a server that is in the list twice ends even a wait, whichever answers first") {
-  for (const bool twin_first : {true, false}) {
+TEST_CASE("a duplicate server ends a wait, regardless of the order of the replies") {
+  for (const bool duplicate_first : {true, false}) {
     LeaseDriver d(lease_config(5, Duration::infinite()));
     d.begin();
-    d.answer(0, granted_by("one"));
-    if (!twin_first) d.answer(1, granted_by("two"));
-    static_cast<void>(d.answer(4, granted_by("one")));
+    d.reply(0, granted_by("one"));
+    if (!duplicate_first) d.reply(1, granted_by("two"));
+    static_cast<void>(d.reply(4, granted_by("one")));
     REQUIRE(d.lease.report(NodeIndex(0)).twin);
     CHECK(*d.lease.report(NodeIndex(0)).twin == NodeIndex(4));
     CHECK(*d.lease.report(NodeIndex(4)).twin == NodeIndex(0));
@@ -121,14 +121,14 @@ TEST_CASE("a server that is in the list twice ends even a wait, whichever answer
   }
 }
 
-TEST_CASE("a twin that shows only under a held lease gets no vote, and no release of its own") {
+TEST_CASE("a duplicate detected while the lease is held gets no vote and no separate release") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.answer(0, granted_by("one"));
-  d.answer(1, granted_by("two"));
+  d.reply(0, granted_by("one"));
+  d.reply(1, granted_by("two"));
   REQUIRE(only<Granted>(d.after_stragglers()));
   const TimePoint until = d.lease.valid_until();
-  d.answer(2, granted_by("one"));
+  d.reply(2, granted_by("one"));
   CHECK(d.lease.report(NodeIndex(2)).twin);
   CHECK(d.lease.valid_until() == until);
   d.wake();
@@ -137,15 +137,15 @@ TEST_CASE("a twin that shows only under a held lease gets no vote, and no releas
   CHECK(count_sent(d, RequestKind::release) == 2);
 }
 
-TEST_CASE("servers that do not say who they are are no twins") {
+TEST_CASE("servers that report no identity are not duplicates") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.answer(0, granted_by(""));
-  d.answer(1, granted_by(""));
+  d.reply(0, granted_by(""));
+  d.reply(1, granted_by(""));
   CHECK(only<Granted>(d.after_stragglers()));
 }
 
-TEST_CASE("a Sentinel in the list ends the run, a majority of others or not") {
+TEST_CASE("a Sentinel in the server list ends the run even if a majority grants") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.say(2, Answer::misplaced);
@@ -154,7 +154,7 @@ TEST_CASE("a Sentinel in the list ends the run, a majority of others or not") {
   CHECK(gave_up->why == Refusal::misconfigured);
 }
 
-TEST_CASE("a minority without the right, or that is no lock server, is a lost minority") {
+TEST_CASE("permission, configuration or uptime errors on a minority do not prevent the grant") {
   for (const Answer answer : {Answer::refused, Answer::misconfigured, Answer::young}) {
     LeaseDriver d(lease_config(3));
     d.begin();
@@ -164,11 +164,11 @@ TEST_CASE("a minority without the right, or that is no lock server, is a lost mi
   }
 }
 
-TEST_CASE("young servers do not vote, store nothing, and are not asked again without a wait") {
+TEST_CASE("servers below minimum uptime do not vote, and get no release or retry without --wait") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.say(0, Answer::young);
-  // Whatever the third says, there is no quorum any more; behind its question stands a release.
+  // A quorum is now impossible. The only release follows the third server's pending acquire.
   const auto gave_up = only<GaveUp>(d.say(1, Answer::young));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::unavailable);
@@ -176,7 +176,7 @@ TEST_CASE("young servers do not vote, store nothing, and are not asked again wit
   CHECK(count_sent(d, RequestKind::acquire) == 3);
 }
 
-TEST_CASE("a wait rides young servers out") {
+TEST_CASE("with --wait, servers below minimum uptime are retried") {
   LeaseDriver d(lease_config(3, Duration::seconds(60)));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.say(i, Answer::young);
@@ -186,23 +186,23 @@ TEST_CASE("a wait rides young servers out") {
   CHECK(only<Granted>(d.grant(1)));
 }
 
-TEST_CASE("late grants are listened to for an eighth of the time that the quorum took") {
+TEST_CASE("stragglers are awaited for an eighth of the time that the quorum took") {
   LeaseDriver d(lease_config(3));
   d.begin();
   d.now = d.now + ms(8);
   d.grant(0);
   CHECK_FALSE(only<Granted>(d.grant(1)));
-  SUBCASE("and then no longer") {
+  SUBCASE("the time elapses") {
     d.wake();
     CHECK(d.now == kStart + ms(9));
     CHECK(d.lease.state() == Lease::State::held);
   }
-  SUBCASE("or until all have answered") {
+  SUBCASE("all servers reply earlier") {
     CHECK(only<Granted>(d.grant(2)));
   }
 }
 
-TEST_CASE("without a connection a server is not listened for") {
+TEST_CASE("a disconnected server is not awaited") {
   LeaseDriver d(lease_config(3));
   d.link(2, false);
   d.begin();
@@ -211,7 +211,7 @@ TEST_CASE("without a connection a server is not listened for") {
   CHECK(only<Granted>(d.grant(1)));
 }
 
-TEST_CASE("a server that may be another's twin is listened for until it is silent") {
+TEST_CASE("a possible duplicate is awaited until its reply is overdue") {
   LeaseDriver d(lease_config(3));
   d.step(core::NodeLink{NodeIndex(2), true, true});
   d.begin();
@@ -224,7 +224,7 @@ TEST_CASE("a server that may be another's twin is listened for until it is silen
   CHECK(d.lease.state() == Lease::State::held);
 }
 
-TEST_CASE("a short job does not wait at its end for a minority that never answered") {
+TEST_CASE("the release after a short job does not wait for a minority that never replied") {
   LeaseDriver d(lease_config(5));
   d.link(4, false);  // not even connected
   d.begin();
@@ -242,11 +242,11 @@ TEST_CASE("a short job does not wait at its end for a minority that never answer
   REQUIRE(released);
   CHECK(released->free);
   CHECK_FALSE(released->everywhere);
-  // Its release stands behind the question all the same.
-  CHECK(d.unanswered(3) == 2);
+  // The release is still sent, after the pending acquire.
+  CHECK(d.pending_count(3) == 2);
 }
 
-TEST_CASE("a long job waits for them a little, but not longer than a server may take to answer") {
+TEST_CASE("the release after a long job waits for a minority up to the node timeout") {
   LeaseDriver d(lease_config(3));
   d.begin();
   for (std::size_t i = 0; i < 2; ++i) d.grant(i);
@@ -267,7 +267,7 @@ TEST_CASE("a long job waits for them a little, but not longer than a server may 
   CHECK(d.now - end == ms(150));
 }
 
-TEST_CASE("a server that froze under the lease delays the end by a fifth of a second at most") {
+TEST_CASE("a server that hangs during the lease delays the release by at most 200 ms") {
   core::LeaseConfig config = lease_config(3);
   config.timing = core::Timing::for_ttl(Duration::seconds(30));
   LeaseDriver d(config);
@@ -284,7 +284,7 @@ TEST_CASE("a server that froze under the lease delays the end by a fifth of a se
   CHECK(d.now - end == ms(200));
 }
 
-TEST_CASE("a server whose connection broke while it held the key is reached for before the end") {
+TEST_CASE("the release waits for a reconnect to a server that has the key") {
   LeaseDriver d(lease_config(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
@@ -298,7 +298,7 @@ TEST_CASE("a server whose connection broke while it held the key is reached for 
   CHECK(released->everywhere);
 }
 
-TEST_CASE("a release that failed is tried again during the pauses between attempts") {
+TEST_CASE("a failed release is retried between attempts") {
   LeaseDriver d(lease_config(3, Duration::seconds(60)));
   d.begin();
   std::size_t in_pauses = 0;
@@ -316,20 +316,19 @@ TEST_CASE("a release that failed is tried again during the pauses between attemp
   CHECK(in_pauses > 0);
 }
 
-TEST_CASE(
-    "a server that owes the answer to a release is healed behind it, and released in the end") {
+TEST_CASE("a server with a pending release is acquired after it, and released at the end") {
   LeaseDriver d(lease_config(3, Duration::seconds(20)));
   d.begin();
   d.grant(0);
   d.held(1, ms(20));
   d.held(2, ms(20));
-  REQUIRE(d.asked(0)->kind == RequestKind::release);  // of attempt 1, and not answered for long
+  REQUIRE(d.asked(0)->kind == RequestKind::release);  // for attempt 1; the reply is delayed
   while (d.lease.state() != Lease::State::acquiring) d.wake();
   d.grant(1);
   d.grant(2);
   REQUIRE(d.lease.state() == Lease::State::held);
   d.after(ms(400));
-  CHECK(d.unanswered(0) == 1);
+  CHECK(d.pending_count(0) == 1);
   d.say(0, Answer::granted);
   while (!d.asked(0)) d.wake();
   CHECK(d.asked(0)->kind == RequestKind::acquire);
@@ -340,14 +339,14 @@ TEST_CASE(
   CHECK(d.asked(0)->attempt > core::Attempt(1));
 }
 
-TEST_CASE("the answer to a renewal of an earlier attempt says nothing about a later one") {
+TEST_CASE("a renewal reply for an earlier attempt does not affect a later attempt") {
   LeaseDriver d(lease_config(3, Duration::seconds(20)));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.wake();
   d.grant(1);
   d.grant(2);
-  // The job could not be started in time; a renewal is still under way to server 0.
+  // The job could not be started in time; a renewal is still pending on server 0.
   d.step(core::TryAgain{});
   d.say(1, Answer::granted);
   d.say(2, Answer::granted);
@@ -361,12 +360,12 @@ TEST_CASE("the answer to a renewal of an earlier attempt says nothing about a la
   CHECK(d.lease.state() == Lease::State::held);
 }
 
-TEST_CASE("an attempt that never left for a server does not hide that an earlier one did") {
+TEST_CASE("an unsent acquire does not cancel the release of an earlier attempt") {
   LeaseDriver d(lease_config(1, Duration::seconds(20)));
   d.begin();
-  d.say(0, Answer::unknown);  // the connection broke under it: perhaps stored
+  d.say(0, Answer::unknown);  // connection error: the key may have been stored
   d.link(0, false);
-  d.say(0, Answer::unknown);  // so did the one of its release
+  d.say(0, Answer::unknown);  // the release fails too
   while (!(d.asked(0) && d.asked(0)->kind == RequestKind::acquire)) {
     if (d.asked(0)) {
       d.say(0, Answer::unknown);
@@ -375,13 +374,13 @@ TEST_CASE("an attempt that never left for a server does not hide that an earlier
     }
   }
   CHECK(d.asked(0)->attempt == core::Attempt(2));
-  d.say(0, Answer::unknown);  // refused before anything left
+  d.say(0, Answer::unknown);  // connection refused: nothing was sent
   REQUIRE(d.asked(0));
   CHECK(d.asked(0)->kind == RequestKind::release);
   CHECK(d.asked(0)->attempt == core::Attempt(1));
 }
 
-TEST_CASE("a kept key on a minority shows that the job has run, so it is no split vote") {
+TEST_CASE("a kept key on a minority proves that the job has run, so it is not a split vote") {
   LeaseDriver d(lease_config(2));
   d.begin();
   core::Outcome kept = held_by("other");

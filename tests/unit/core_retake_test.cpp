@@ -1,4 +1,4 @@
-// --on-lost retake: a key that has vanished under a lease is taken again, if nobody else has it.
+// --on-lost retake: a key lost during a lease is reacquired unless there is another holder.
 #include "support/lease_driver.h"
 
 TEST_SUITE_BEGIN("core.retake");
@@ -29,7 +29,7 @@ core::LeaseConfig retaking(std::size_t nodes) {
   return config;
 }
 
-TEST_CASE("a key that has vanished is ours again, with a larger fencing number") {
+TEST_CASE("a lost key is reacquired with a larger fencing token") {
   for (const std::size_t nodes : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
     CAPTURE(nodes);
     LeaseDriver d(retaking(nodes));
@@ -51,8 +51,7 @@ TEST_CASE("a key that has vanished is ours again, with a larger fencing number")
   }
 }
 
-TEST_CASE(
-    "a server that never had the key is asked for its vote, which a young one does not give") {
+TEST_CASE("a server that never had the key gets an acquire, so minimum uptime applies") {
   LeaseDriver d(retaking(3));
   d.begin();
   d.grant(0);
@@ -71,7 +70,7 @@ TEST_CASE(
   CHECK(d.asked(2)->kind == RequestKind::acquire);
 }
 
-TEST_CASE("whoever took it meanwhile keeps it, and the lease is lost") {
+TEST_CASE("the lease is lost if another run acquired the key first") {
   LeaseDriver d(retaking(1));
   lose_key(d, 1);
   const auto lost = only<Lost>(d.held(0, ms(2000)));
@@ -79,7 +78,7 @@ TEST_CASE("whoever took it meanwhile keeps it, and the lease is lost") {
   CHECK(lost->why == Loss::foreign);
 }
 
-TEST_CASE("a key that is somebody else's at once is no key that has vanished") {
+TEST_CASE("a key that the renewal finds foreign is not retaken") {
   LeaseDriver d(retaking(1));
   d.begin();
   d.grant(0);
@@ -89,7 +88,7 @@ TEST_CASE("a key that is somebody else's at once is no key that has vanished") {
   CHECK(lost->why == Loss::foreign);
 }
 
-TEST_CASE("errors are tried again, but not beyond the lease that there was") {
+TEST_CASE("a retake retries errors only within the previous validity") {
   LeaseDriver d(retaking(1));
   lose_key(d, 1);
   const TimePoint end = kStart + ms(3000 - 32);
@@ -107,7 +106,7 @@ TEST_CASE("errors are tried again, but not beyond the lease that there was") {
   CHECK(tries < 100);
 }
 
-TEST_CASE("a lease that has run out is lost, whatever is said then") {
+TEST_CASE("an expired lease is not retaken") {
   LeaseDriver d(retaking(1));
   d.begin();
   d.grant(0);
@@ -119,7 +118,7 @@ TEST_CASE("a lease that has run out is lost, whatever is said then") {
   CHECK(lost->why == Loss::expired);
 }
 
-TEST_CASE("given back while the key is being retaken, it is free on each server") {
+TEST_CASE("a release during a retake deletes the reacquired key") {
   LeaseDriver d(retaking(1));
   lose_key(d, 1);
   REQUIRE(d.asked(0)->kind == RequestKind::heal);

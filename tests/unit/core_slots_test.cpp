@@ -1,4 +1,4 @@
-// A lock with several slots: which one is asked for, when it is held, and what is left behind.
+// A lock with several slots: slot selection, the held result, and cleanup when changing slots.
 #include "support/lease_driver.h"
 
 TEST_SUITE_BEGIN("core.slots");
@@ -23,23 +23,23 @@ core::LeaseConfig slots_config(std::size_t nodes = 1, Duration wait = Duration()
   return config;
 }
 
-std::uint32_t slot_asked(const LeaseDriver& d, std::size_t node = 0) {
+std::uint32_t requested_slot(const LeaseDriver& d, std::size_t node = 0) {
   REQUIRE(d.asked(node));
   return core::slot_of(d.asked(node)->attempt, kSlots);
 }
 
-/// `node` refuses, and says who has each slot; empty: nobody.
+/// `node` replies held and lists the holder of each slot; an empty string is a free slot.
 core::LeaseEffects taken_by(LeaseDriver& d, std::size_t node,
                             const std::vector<std::string>& holders) {
   Outcome outcome;
   outcome.answer = Answer::held;
   outcome.remaining = ms(5000);
   outcome.slots = holders;
-  outcome.holder_id = holders[slot_asked(d, node)];
-  return d.answer(node, outcome);
+  outcome.holder_id = holders[requested_slot(d, node)];
+  return d.reply(node, outcome);
 }
 
-TEST_CASE("the number of an attempt says its slot, and the next one for a slot is the nearest") {
+TEST_CASE("the attempt number determines the slot, and next_attempt picks the nearest number") {
   for (std::uint32_t last = 0; last < 7; ++last) {
     for (std::uint32_t slot = 0; slot < kSlots; ++slot) {
       const Attempt next = core::next_attempt(Attempt(last), slot, kSlots);
@@ -51,7 +51,7 @@ TEST_CASE("the number of an attempt says its slot, and the next one for a slot i
   }
 }
 
-TEST_CASE("one question finds out that all slots are held") {
+TEST_CASE("one request detects that all slots are held") {
   LeaseDriver d(slots_config());
   d.begin();
   const auto effects = taken_by(d, 0, {"a", "b", "c"});
@@ -60,20 +60,20 @@ TEST_CASE("one question finds out that all slots are held") {
   CHECK(d.sent.size() == 1);
 }
 
-TEST_CASE("the second question is for a slot that is free, whichever the first was for") {
+TEST_CASE("the second request is for a free slot") {
   for (std::uint32_t free = 0; free < kSlots; ++free) {
     LeaseDriver d(slots_config());
     d.begin();
-    if (slot_asked(d) == free) continue;
+    if (requested_slot(d) == free) continue;
     std::vector<std::string> holders{"a", "b", "c"};
     holders[free].clear();
     taken_by(d, 0, holders);
-    CHECK(slot_asked(d) == free);
+    CHECK(requested_slot(d) == free);
     CHECK(only<Granted>(d.grant(0)));
   }
 }
 
-TEST_CASE("what keeps a run from the free slot is the reason, not that the others are held") {
+TEST_CASE("an error on the free slot is reported instead of held") {
   LeaseDriver d(slots_config());
   core::LeaseEffects effects = d.begin();
   while (!only<GaveUp>(effects)) {
@@ -82,13 +82,13 @@ TEST_CASE("what keeps a run from the free slot is the reason, not that the other
     } else if (d.asked(0)->kind == RequestKind::release) {
       effects = d.say(0, Answer::gone);
     } else {
-      effects = slot_asked(d) == 1 ? d.say(0, Answer::failed) : taken_by(d, 0, {"a", "", "c"});
+      effects = requested_slot(d) == 1 ? d.say(0, Answer::failed) : taken_by(d, 0, {"a", "", "c"});
     }
   }
   CHECK(only<GaveUp>(effects)->why == Refusal::unavailable);
 }
 
-TEST_CASE("slots that each have a quorum of servers are held, though no server is like the other") {
+TEST_CASE("the lock is held only if a quorum agrees on the holder of every slot") {
   LeaseDriver d(slots_config(3));
   d.begin();
   taken_by(d, 0, {"a", "b", "c"});
@@ -104,21 +104,21 @@ TEST_CASE("slots that each have a quorum of servers are held, though no server i
   CHECK(split.lease.state() == Lease::State::pausing);
 }
 
-TEST_CASE("a call is for a slot, and that one is asked for") {
+TEST_CASE("a notification selects the slot of the next attempt") {
   for (std::uint32_t slot = 0; slot < kSlots; ++slot) {
     core::LeaseConfig config = slots_config(1, Duration::seconds(60));
-    config.lines = true;
+    config.use_queue = true;
     LeaseDriver d(config);
     d.begin();
     taken_by(d, 0, {"a", "b", "c"});
     d.queue(0, ms(5000));
     d.step(core::Called{NodeIndex(0), 0, slot});
     d.tick();
-    CHECK(slot_asked(d) == slot);
+    CHECK(requested_slot(d) == slot);
   }
 }
 
-TEST_CASE("a key that a lost answer may have left in one slot goes before another slot is taken") {
+TEST_CASE("a key possibly stored in one slot is released before another slot is acquired") {
   LeaseDriver d(slots_config(3, Duration::seconds(60)));
   d.begin();
   const Attempt first = d.asked(2)->attempt;
@@ -127,12 +127,12 @@ TEST_CASE("a key that a lost answer may have left in one slot goes before anothe
   holders[free].clear();
   taken_by(d, 0, holders);
   taken_by(d, 1, holders);
-  // The third server's connection breaks: whether it has set the key is open.
+  // The third server's connection fails, so it may or may not have set the key.
   d.say(2, Answer::unknown);
   REQUIRE(d.asked(2)->kind == RequestKind::release);
   d.say(2, Answer::unknown);
-  // Another slot is being asked for by now, and this server has no part in that.
-  REQUIRE(slot_asked(d, 0) == free);
+  // An attempt for another slot has begun, without this server.
+  REQUIRE(requested_slot(d, 0) == free);
   CHECK_FALSE(d.asked(2));
   taken_by(d, 0, {"a", "b", "c"});
   taken_by(d, 1, {"a", "b", "c"});
@@ -144,11 +144,11 @@ TEST_CASE("a key that a lost answer may have left in one slot goes before anothe
   CHECK(d.asked(2)->kind == RequestKind::acquire);
 }
 
-TEST_CASE("a server that takes back its vote for another slot is asked for this one at once") {
+TEST_CASE("a server gets the acquire immediately after releasing the previous slot") {
   LeaseDriver d(slots_config(3, Duration::seconds(60)));
   d.begin();
   std::vector<std::string> holders{"a", "b", "c"};
-  const std::uint32_t free = (slot_asked(d) + 1) % kSlots;
+  const std::uint32_t free = (requested_slot(d) + 1) % kSlots;
   holders[free].clear();
   d.grant(2, 1);
   taken_by(d, 0, holders);
@@ -157,12 +157,12 @@ TEST_CASE("a server that takes back its vote for another slot is asked for this 
   REQUIRE(d.asked(2)->kind == RequestKind::release);
   d.grant(0, 2);
   REQUIRE(only<Granted>(d.grant(1, 2)));
-  // The lease stands on two of three servers, of which none can be spared.
+  // The lease has a minimal quorum: two of three servers.
   const TimePoint granted = d.now;
   d.say(2, Answer::granted);
   REQUIRE(d.asked(2));
   CHECK(d.asked(2)->kind == RequestKind::acquire);
-  CHECK(slot_asked(d, 2) == free);
+  CHECK(requested_slot(d, 2) == free);
   CHECK(d.now == granted);
 }
 

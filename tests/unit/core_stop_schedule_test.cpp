@@ -18,15 +18,14 @@ StopSchedule schedule() {
   return StopSchedule(ms(500), ms(2000));
 }
 
-TEST_CASE("nothing happens before the stop line") {
+TEST_CASE("nothing happens before the stop deadline") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, GuardTick{kLater}).empty());
   CHECK(f.wakeup(kLater) == kLater.stop);
   CHECK(f.step(kLater.stop - Duration::nanoseconds(1), GuardTick{kLater}).empty());
 }
 
-TEST_CASE(
-    "at the stop line everything is signalled once, at the kill line killed until it is gone") {
+TEST_CASE("the tree is signalled once at the stop deadline and killed from the kill deadline") {
   StopSchedule f = schedule();
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_line, E::signal_tree});
   CHECK(f.step(kLater.stop + ms(1), GuardTick{kLater}).empty());
@@ -41,18 +40,17 @@ TEST_CASE(
   CHECK(f.wakeup(kLater).is_never());
 }
 
-TEST_CASE("after a round of kills those who were killed get as much time as it took") {
+TEST_CASE("the next round of SIGKILL is delayed by the duration of the previous one") {
   StopSchedule f = schedule();
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::report_stop_line, E::kill_tree});
   CHECK(f.step(kLater.kill + ms(30), Census{true, false, false}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill + ms(60));
-  // Counting them again later on postpones nothing.
+  // A second status report does not add to the delay.
   CHECK(f.step(kLater.kill + ms(50), Census{true, false, false}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill + ms(60));
 }
 
-TEST_CASE(
-    "a large job is killed so much earlier as it takes longer, and is given more time to end") {
+TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
   StopSchedule f = schedule();
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_line, E::signal_tree});
   CHECK(f.step(kLater.stop, Crowd{ms(700)}).empty());
@@ -68,14 +66,13 @@ TEST_CASE(
   CHECK(now == kLater.kill - ms(700) + ms(2000) + ms(1400));
 }
 
-TEST_CASE("a guard that wakes after the kill line kills at once") {
+TEST_CASE("a guard that wakes after the kill deadline kills immediately") {
   StopSchedule f = schedule();
   CHECK(f.step(kLater.kill + ms(5), GuardTick{kLater}) ==
         Effects{E::report_stop_line, E::kill_tree});
 }
 
-TEST_CASE(
-    "once past_stop_line, later deadlines change nothing and COMMAND's own end is not enough") {
+TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevents the kill") {
   StopSchedule f = schedule();
   static_cast<void>(f.step(kLater.stop, GuardTick{kLater}));
   const Deadlines renewed{.stop = kLater.stop + Duration::seconds(60),
@@ -85,7 +82,7 @@ TEST_CASE(
   CHECK(f.step(kLater.kill, GuardTick{renewed}) == Effects{E::kill_tree});
 }
 
-TEST_CASE("a nearer kill line counts even while a longer grace is running") {
+TEST_CASE("an earlier kill deadline overrides a longer grace period") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kLater.stop);
@@ -93,7 +90,7 @@ TEST_CASE("a nearer kill line counts even while a longer grace is running") {
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
-TEST_CASE("another reason to stop never puts the kill off") {
+TEST_CASE("a further stop request never postpones the kill") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), StopJob{.kill = kT0 + ms(400)}) == Effects{E::signal_tree});
@@ -101,7 +98,7 @@ TEST_CASE("another reason to stop never puts the kill off") {
   CHECK(f.wakeup(kLater) == kT0 + ms(300));
 }
 
-TEST_CASE("a job that is told to stop is killed after its grace and needs an empty tree") {
+TEST_CASE("after a stop request, a non-empty tree is killed when the grace period ends") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), Census{true, true, false}).empty());
@@ -109,7 +106,7 @@ TEST_CASE("a job that is told to stop is killed after its grace and needs an emp
   CHECK_FALSE(f.past_stop_line());
 }
 
-TEST_CASE("without a grace there is no signal before SIGKILL") {
+TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
   StopSchedule f(Duration(), ms(2000));
   CHECK(f.step(kT0, StopJob{.kill = kT0}).empty());
   CHECK(f.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
@@ -118,15 +115,13 @@ TEST_CASE("without a grace there is no signal before SIGKILL") {
   CHECK(gone.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
-TEST_CASE("a grace that only follows a passed-on signal does not signal again") {
+TEST_CASE("the grace period after a forwarded signal sends no second signal") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300), .signal = false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
-TEST_CASE(
-    "when the runner is gone everything is signalled and killed by the earlier of grace and "
-    "lease") {
+TEST_CASE("if the runner dies, the tree is signalled and then killed by the earlier deadline") {
   SUBCASE("grace") {
     StopSchedule f = schedule();
     CHECK(f.step(kT0, RunnerGone{}) == Effects{E::signal_tree});
@@ -142,14 +137,14 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("a normal end waits for the job, not for what left it") {
+TEST_CASE("a normal exit waits for the job, but not for processes that left it") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, Census{false, false, false}).empty());
   CHECK(f.step(kT0, Census{true, false, false}).empty());
   CHECK(f.step(kT0, Census{true, true, false}) == Effects{E::finish});
 }
 
-TEST_CASE("what survives SIGKILL is reported once its time is up, and the schedule is done") {
+TEST_CASE("processes that survive SIGKILL are reported after the kill timeout") {
   StopSchedule f = schedule();
   static_cast<void>(f.step(kLater.kill, GuardTick{kLater}));
   const TimePoint limit = kLater.kill + ms(2000);
@@ -158,10 +153,10 @@ TEST_CASE("what survives SIGKILL is reported once its time is up, and the schedu
   CHECK(f.state() == StopSchedule::State::over);
 }
 
-/// COMMAND ended by itself, a process of its job did not.
+/// COMMAND has exited, but another process of the job remains.
 constexpr Census kLeftovers{.main_ended = true};
 
-TEST_CASE("leftovers that are waited for are told of once, after a second") {
+TEST_CASE("waiting for leftovers is reported once, after one second") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(999), kLeftovers).empty());
@@ -170,8 +165,7 @@ TEST_CASE("leftovers that are waited for are told of once, after a second") {
   CHECK(f.step(kT0 + ms(1600), Census{true, true, false}) == Effects{E::finish});
 }
 
-TEST_CASE(
-    "leftovers that are to be killed get the stop signal, a grace and SIGKILL until they end") {
+TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the grace period") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left, E::signal_job});
@@ -182,11 +176,11 @@ TEST_CASE(
   CHECK(f.wakeup(kLater) > kT0 + ms(510));
   CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_job});
   CHECK(f.ends_job_only());
-  // Daemons may stay.
+  // Daemons may keep running.
   CHECK(f.step(kT0 + ms(520), Census{true, true, false}) == Effects{E::finish});
 }
 
-TEST_CASE("leftovers that are waited for are ended when somebody asks for that") {
+TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, EndLeftovers{}).empty());  // COMMAND runs
   static_cast<void>(f.step(kT0, kLeftovers));
@@ -196,19 +190,18 @@ TEST_CASE("leftovers that are waited for are ended when somebody asks for that")
   CHECK(f.step(kT0 + ms(7), Census{true, true, false}) == Effects{E::finish});
 }
 
-TEST_CASE(
-    "leftovers that end within the grace are not killed; without a grace there is no signal") {
+TEST_CASE("leftovers that exit in the grace period are not killed; zero grace skips the signal") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   CHECK(f.step(kT0 + ms(100), Census{true, true, true}) == Effects{E::finish});
-  StopSchedule at_once(Duration(), ms(2000), Leftover::kill);
-  static_cast<void>(at_once.step(kT0, kLeftovers));
-  CHECK(at_once.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left});
-  CHECK(at_once.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_job});
+  StopSchedule no_grace(Duration(), ms(2000), Leftover::kill);
+  static_cast<void>(no_grace.step(kT0, kLeftovers));
+  CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left});
+  CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_job});
 }
 
-TEST_CASE("leftovers that survive SIGKILL are reported once their time is up") {
+TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
@@ -217,7 +210,7 @@ TEST_CASE("leftovers that survive SIGKILL are reported once their time is up") {
   CHECK(f.step(kT0 + ms(2510), GuardTick{kLater}) == Effects{E::report_unkillable});
 }
 
-TEST_CASE("a lease that ends while leftovers are stopped takes the whole tree") {
+TEST_CASE("the whole tree is killed if the lease ends while leftovers are being stopped") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
@@ -227,14 +220,13 @@ TEST_CASE("a lease that ends while leftovers are stopped takes the whole tree") 
   CHECK(f.step(kT0 + ms(120), GuardTick{now}) == Effects{E::kill_tree});
 }
 
-TEST_CASE("leftovers that are to be left alone keep nothing up") {
+TEST_CASE("Leftover::release does not wait for leftovers") {
   StopSchedule f(ms(500), ms(2000), Leftover::release);
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left, E::finish});
 }
 
-/// Every state and every input: what must never happen, whatever happened before.
-TEST_CASE("in every state every input keeps the promises of the schedule") {
+TEST_CASE("the stop schedule follows its transition table for every state and input") {
   const auto prepared = [](StopSchedule::State state) {
     StopSchedule f(ms(500), ms(2000), Leftover::kill);
     switch (state) {
@@ -267,7 +259,7 @@ TEST_CASE("in every state every input keeps the promises of the schedule") {
                                          Census{true, true, false},
                                          Census{true, true, true}};
   using S = StopSchedule::State;
-  // Rows: guarding, ending_leftovers, stopping, killing, over. What each input leads to.
+  // The next state for each input. Rows: guarding, ending_leftovers, stopping, killing, over.
   const std::vector<std::vector<S>> after = {
       {S::guarding, S::stopping, S::killing, S::stopping, S::stopping, S::guarding, S::guarding,
        S::over, S::over},

@@ -18,7 +18,7 @@ struct Row {
   Cell cells[6];
 };
 
-TEST_CASE("every state and input does what its cell says") {
+TEST_CASE("supervision follows its transition table for every state and input") {
   constexpr State kW = State::waiting, kR = State::running, kS = State::stopping,
                   kK = State::killing, kL = State::releasing, kD = State::done;
   const SignalArrived term{.number = SIGTERM};
@@ -40,23 +40,25 @@ TEST_CASE("every state and input does what its cell says") {
       {"started", Started{}, {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"exec failed",
        ExecFailed{2},
-       {{kW, ""}, {kL, "give"}, {kL, "give"}, {kL, "give"}, {kL, ""}, {kD, ""}}},
+       {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
       {"declined",
        StartDeclined{},
-       {{kW, ""}, {kW, "again"}, {kW, "again"}, {kW, "again"}, {kL, ""}, {kD, ""}}},
+       {{kW, ""}, {kW, "retry"}, {kW, "retry"}, {kW, "retry"}, {kL, ""}, {kD, ""}}},
       {"start failed",
        StartFailed{11},
-       {{kW, ""}, {kL, "give"}, {kL, "give"}, {kL, "give"}, {kL, ""}, {kD, ""}}},
+       {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
       {"ended",
        CommandEnded{{.value = 3}},
        {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
-      {"job over",
+      {"job ended",
        JobOver{},
-       {{kW, ""}, {kL, "give"}, {kL, "give"}, {kL, "give"}, {kL, ""}, {kD, ""}}},
-      {"fenced", StopLineCrossed{}, {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+       {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
+      {"stop deadline",
+       StopLineCrossed{},
+       {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"unkillable",
        Unkillable{},
-       {{kW, ""}, {kL, "give"}, {kL, "give"}, {kL, "give"}, {kL, ""}, {kD, ""}}},
+       {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
       {"guard died",
        GuardDied{},
        {{kW, ""}, {kK, "kill"}, {kK, "kill"}, {kK, "kill"}, {kL, ""}, {kD, ""}}},
@@ -66,13 +68,11 @@ TEST_CASE("every state and input does what its cell says") {
        {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"resumed",
        Resumed{},
-       {{kW, "again"}, {kR, "renew"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
-      {"stood back",
-       StoodBack{},
-       {{kW, "again"}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+       {{kW, "retry"}, {kR, "renew"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+      {"suspended", Suspended{}, {{kW, "retry"}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"TERM",
        term,
-       {{kL, "give"}, {kR, "gather forward"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
+       {{kL, "release"}, {kR, "adopt forward"}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"tick", Tick{}, {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
   };
   const State states[] = {kW, kR, kS, kK, kL, kD};
@@ -80,16 +80,16 @@ TEST_CASE("every state and input does what its cell says") {
     for (std::size_t i = 0; i < 6; ++i) {
       INFO(row.name << " in state " << i);
       Driver d = in_state(states[i]);
-      if (std::string(row.name) == "job over" && states[i] == kR) {
+      if (std::string(row.name) == "job ended" && states[i] == kR) {
         static_cast<void>(d.step(CommandEnded{{.value = 3}}));
       }
-      CHECK(words(d.step(row.input)) == row.cells[i].effects);
+      CHECK(effect_names(d.step(row.input)) == row.cells[i].effects);
       CHECK(d.s.state() == row.cells[i].after);
     }
   }
 }
 
-TEST_CASE("COMMAND's status is what a clean run amounts to") {
+TEST_CASE("the result of a normal run is COMMAND's status") {
   for (const CommandStatus status :
        {CommandStatus{}, CommandStatus{.value = 255},
         CommandStatus{.signalled = true, .value = SIGSEGV, .dumped_core = true}}) {
@@ -111,13 +111,13 @@ Verdict end_of(Driver& d) {
   return find<Finish>(effects)->verdict;
 }
 
-TEST_CASE("a loss before the job was over outranks COMMAND's success and --max-run") {
+TEST_CASE("a loss before the job ends takes precedence over success and --max-run") {
   SUBCASE("lost") {
     Driver d = running();
     static_cast<void>(d.step(Lost{Loss::gone}));
     CHECK(end_of(d).ending == Ending::lost);
   }
-  SUBCASE("fenced after COMMAND's own end, while its job went on") {
+  SUBCASE("stop deadline reached after COMMAND exited, with leftovers running") {
     Driver d = running();
     static_cast<void>(d.step(CommandEnded{{.value = 0}}));
     static_cast<void>(d.step(StopLineCrossed{}));
@@ -136,7 +136,7 @@ TEST_CASE("a loss before the job was over outranks COMMAND's success and --max-r
     static_cast<void>(d.step(GuardDied{}));
     CHECK(end_of(d).ending == Ending::lost);
   }
-  SUBCASE("a survivor outranks the loss, and keeps the key") {
+  SUBCASE("a survivor takes precedence over the loss, and the key is kept") {
     Driver d = running();
     static_cast<void>(d.step(Lost{Loss::gone}));
     const auto effects = d.step(Unkillable{});
@@ -145,7 +145,7 @@ TEST_CASE("a loss before the job was over outranks COMMAND's success and --max-r
   }
 }
 
-TEST_CASE("a proven loss stops at once and kills after the grace, never later than before") {
+TEST_CASE("a proven loss stops the job immediately and never postpones the kill deadline") {
   Driver d = running();
   const auto effects = d.step(Lost{Loss::foreign});
   const Publish* publish = find<Publish>(effects);
@@ -159,7 +159,7 @@ TEST_CASE("a proven loss stops at once and kills after the grace, never later th
   CHECK(find<Publish>(near)->deadlines.kill == kValid - ms(1500));
 }
 
-TEST_CASE("--max-run counts from exec and stops the job with its grace") {
+TEST_CASE("--max-run counts from exec and stops the job with a grace period") {
   SupervisionConfig c = config();
   c.max_run = Duration::seconds(7);
   Driver d(c);
@@ -168,7 +168,7 @@ TEST_CASE("--max-run counts from exec and stops the job with its grace") {
   d.now = d.now + Duration::seconds(1);
   static_cast<void>(d.step(Started{}));
   CHECK(d.s.wakeup() == kT0 + Duration::seconds(8));
-  CHECK(words(d.after(ms(6999))).empty());
+  CHECK(effect_names(d.after(ms(6999))).empty());
   const auto effects = d.after(ms(1));
   REQUIRE(find<StopJob>(effects));
   CHECK(find<StopJob>(effects)->signal);
@@ -179,7 +179,7 @@ TEST_CASE("--max-run counts from exec and stops the job with its grace") {
   CHECK(end_of(d).ending == Ending::max_run);
 }
 
-TEST_CASE("signals reach COMMAND as the terminal and the sender have it") {
+TEST_CASE("signal forwarding depends on the sender and on whether the terminal is shared") {
   struct Case {
     int number;
     bool kernel;
@@ -187,20 +187,20 @@ TEST_CASE("signals reach COMMAND as the terminal and the sender have it") {
     bool shares;
     const char* effects;
     Recipient to;
-    bool had = false;  ///< the kernel gave it to COMMAND, too
+    bool delivered = false;  ///< the kernel also delivered it to COMMAND
   };
   const Case cases[] = {
-      {SIGINT, true, false, true, "gather", Recipient::job, true},
-      {SIGINT, true, false, true, "gather forward",
-       Recipient::job},  // in a group of its own, or not there yet
-      {SIGINT, true, false, false, "gather forward", Recipient::job},
-      {SIGINT, false, false, true, "gather forward", Recipient::job},
-      {SIGQUIT, false, false, false, "gather forward", Recipient::job},
-      {SIGTERM, false, false, true, "gather forward", Recipient::job},
+      {SIGINT, true, false, true, "adopt", Recipient::job, true},
+      {SIGINT, true, false, true, "adopt forward",
+       Recipient::job},  // COMMAND has its own process group, or has not started
+      {SIGINT, true, false, false, "adopt forward", Recipient::job},
+      {SIGINT, false, false, true, "adopt forward", Recipient::job},
+      {SIGQUIT, false, false, false, "adopt forward", Recipient::job},
+      {SIGTERM, false, false, true, "adopt forward", Recipient::job},
       {SIGTERM, false, true, true, "", Recipient::job},  // COMMAND's own kill $PPID
       {SIGHUP, false, false, false, "forward", Recipient::main},
       {SIGHUP, true, false, true, "", Recipient::main, true},
-      {SIGHUP, true, false, true, "forward", Recipient::main},  // to the session's leader alone
+      {SIGHUP, true, false, true, "forward", Recipient::main},  // only to the session leader
       {SIGALRM, true, false, true, "forward", Recipient::main},
       {SIGUSR1, false, false, false, "forward", Recipient::main},
       {SIGUSR2, false, false, true, "forward", Recipient::main},
@@ -220,9 +220,11 @@ TEST_CASE("signals reach COMMAND as the terminal and the sender have it") {
     SupervisionConfig with = config();
     with.shares_terminal = c.shares;
     Driver d = running(with);
-    const auto effects = d.step(SignalArrived{
-        .number = c.number, .from_kernel = c.kernel, .command_has_it = c.had, .from_tree = c.tree});
-    CHECK(words(effects) == c.effects);
+    const auto effects = d.step(SignalArrived{.number = c.number,
+                                              .from_kernel = c.kernel,
+                                              .command_has_it = c.delivered,
+                                              .from_tree = c.tree});
+    CHECK(effect_names(effects) == c.effects);
     if (const Forward* forward = find<Forward>(effects)) {
       CHECK(forward->signal == c.number);
       CHECK(forward->to == c.to);
@@ -230,37 +232,37 @@ TEST_CASE("signals reach COMMAND as the terminal and the sender have it") {
   }
 }
 
-TEST_CASE("repetition alone never escalates; an explicit --kill-after does") {
+TEST_CASE("a repeated TERM does not escalate to KILL, but an explicit --kill-after does") {
   Driver d = running();
   for (int i = 0; i < 5; ++i)
-    CHECK(words(d.step(SignalArrived{.number = SIGTERM})) == "gather forward");
+    CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "adopt forward");
   SupervisionConfig c = config();
   c.kill_after_signal = true;
   Driver with = running(c);
   const auto effects = with.step(SignalArrived{.number = SIGTERM});
   REQUIRE(find<StopJob>(effects));
   CHECK_FALSE(find<StopJob>(effects)->signal);
-  // Who will be killed has heard it before.
+  // Every process that will be killed gets the signal first.
   CHECK(find<Forward>(effects)->to == Recipient::all);
-  CHECK(words(with.step(SignalArrived{.number = SIGUSR1})) == "forward");
+  CHECK(effect_names(with.step(SignalArrived{.number = SIGUSR1})) == "forward");
 }
 
-TEST_CASE("a signal while waiting withdraws, and a grant that comes after it starts nothing") {
+TEST_CASE("a signal cancels the wait, and a later grant does not start COMMAND") {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGALRM, SIGUSR1}) {
     Driver d;
     CHECK(find<GiveBack>(d.step(SignalArrived{.number = number}))->limit == Duration::seconds(1));
-    CHECK(words(d.step(granted())).empty());
+    CHECK(effect_names(d.step(granted())).empty());
     const auto effects = d.step(Released{});
     CHECK(find<Finish>(effects)->verdict.ending == Ending::interrupted);
     CHECK(find<Finish>(effects)->verdict.value == number);
   }
   Driver d;
   for (const int number : {SIGWINCH, SIGPIPE, SIGTTOU, SIGURG}) {
-    CHECK(words(d.step(SignalArrived{.number = number})).empty());
+    CHECK(effect_names(d.step(SignalArrived{.number = number})).empty());
   }
 }
 
-TEST_CASE("a key that stops the job but not COMMAND's own group is passed on as STOP, and undone") {
+TEST_CASE("a ^Z that misses COMMAND's process group is forwarded as STOP and undone by CONT") {
   SupervisionConfig c = config();
   c.shares_terminal = true;
   Driver d = running(c);
@@ -269,114 +271,113 @@ TEST_CASE("a key that stops the job but not COMMAND's own group is passed on as 
   CHECK(find<Forward>(stop)->signal == SIGSTOP);
   CHECK(find<Forward>(stop)->to == Recipient::job);
   static_cast<void>(d.step(CommandStopped{SIGSTOP}));
-  CHECK(words(d.step(Extended{kValid + ms(500)})) == "publish suspend");
+  CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish suspend");
   static_cast<void>(d.step(SignalArrived{.number = SIGCONT}));
-  const auto go_on = d.step(Extended{kValid + ms(900)});
-  REQUIRE(find<Forward>(go_on));
-  CHECK(find<Forward>(go_on)->signal == SIGCONT);
-  CHECK(find<Forward>(go_on)->to == Recipient::job);
+  const auto resumed = d.step(Extended{kValid + ms(900)});
+  REQUIRE(find<Forward>(resumed));
+  CHECK(find<Forward>(resumed)->signal == SIGCONT);
+  CHECK(find<Forward>(resumed)->to == Recipient::job);
 }
 
-TEST_CASE("whoever sits at the terminal need not wait for what COMMAND left behind") {
+TEST_CASE("terminal signals interrupt or suspend the wait for leftovers") {
   SupervisionConfig c = config();
   c.shares_terminal = true;
   Driver d = running(c);
   static_cast<void>(d.step(CommandEnded{{.value = 3}}));
   const auto key = [&d](int number) {
-    return words(d.step(SignalArrived{.number = number, .from_kernel = true}));
+    return effect_names(d.step(SignalArrived{.number = number, .from_kernel = true}));
   };
-  CHECK(key(SIGINT) == "tidy");
-  CHECK(key(SIGQUIT) == "tidy");
+  CHECK(key(SIGINT) == "end_leftovers");
+  CHECK(key(SIGQUIT) == "end_leftovers");
   CHECK(key(SIGWINCH).empty());
   CHECK(key(SIGTSTP) == "renew");
-  CHECK(words(d.step(Extended{kValid + ms(500)})) == "publish suspend");
-  // From elsewhere it is a signal as any other.
-  CHECK(words(d.step(SignalArrived{.number = SIGINT})) == "forward");
+  CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish suspend");
+  // A signal that is not from the terminal is only forwarded.
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGINT})) == "forward");
 }
 
-TEST_CASE("a hang-up that only we were told of reaches what COMMAND leaves behind") {
+TEST_CASE("a hangup delivered only to the runner is also forwarded to leftovers") {
   SupervisionConfig c = config();
   c.shares_terminal = true;
   Driver d = running(c);
-  CHECK(words(d.step(SignalArrived{.number = SIGHUP, .from_kernel = true})) == "forward");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGHUP, .from_kernel = true})) == "forward");
   const auto effects = d.step(CommandEnded{{.signalled = true, .value = SIGHUP}});
   REQUIRE(find<Forward>(effects));
   CHECK(find<Forward>(effects)->to == Recipient::job);
 }
 
-TEST_CASE(
-    "a start that hangs is given up at its first stop line, however long the lease is renewed") {
+TEST_CASE("a hung start is aborted at the first stop deadline, regardless of renewals") {
   Driver d;
   static_cast<void>(d.step(granted()));
   const TimePoint stop = deadlines_for(kValid, config().timing).stop;
   static_cast<void>(d.step(Extended{kValid + Duration::seconds(60)}));
   CHECK(d.s.wakeup() == stop);
   d.now = stop;
-  CHECK(words(d.step(Tick{})) == "guard");
+  CHECK(effect_names(d.step(Tick{})) == "kill_guard");
 }
 
-TEST_CASE("while releasing the first signal is absorbed and the second abandons the release") {
+TEST_CASE("while releasing, the first signal is ignored and the second abandons the release") {
   Driver d = in_state(State::releasing);
-  CHECK(words(d.step(SignalArrived{.number = SIGTERM})).empty());
-  CHECK(words(d.step(SignalArrived{.number = SIGUSR1})).empty());
-  CHECK(words(d.step(SignalArrived{.number = SIGINT})) == "abandon");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})).empty());
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGUSR1})).empty());
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGINT})) == "abandon");
 }
 
-TEST_CASE("a second signal while waiting leaves at once") {
+TEST_CASE("a second signal while waiting exits immediately") {
   Driver d;
-  CHECK(words(d.step(SignalArrived{.number = SIGTERM})) == "give");
-  CHECK(words(d.step(SignalArrived{.number = SIGTERM})) == "abandon");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "release");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "abandon");
 }
 
-TEST_CASE("a hang-up between spawn and a declined exec is not forgotten either") {
+TEST_CASE("a hangup between spawn and a declined exec ends the run") {
   Driver d;
   static_cast<void>(d.step(granted()));
   static_cast<void>(d.step(SignalArrived{.number = SIGHUP}));
-  CHECK(words(d.step(StartDeclined{})) == "give");
+  CHECK(effect_names(d.step(StartDeclined{})) == "release");
 }
 
-TEST_CASE("a signal to end between spawn and a declined exec is not forgotten") {
+TEST_CASE("a termination signal between spawn and a declined exec ends the run") {
   Driver d;
   static_cast<void>(d.step(granted()));
-  CHECK(words(d.step(SignalArrived{.number = SIGTERM})) == "forward");
-  CHECK(words(d.step(StartDeclined{})) == "give");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "forward");
+  CHECK(effect_names(d.step(StartDeclined{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::interrupted);
   CHECK(find<Finish>(effects)->verdict.value == SIGTERM);
 }
 
-TEST_CASE("a lease that ended before COMMAND could begin is no loss to the next one") {
+TEST_CASE("a lease lost before COMMAND started does not affect the next lease") {
   Driver d;
   static_cast<void>(d.step(granted()));
   static_cast<void>(d.step(StopLineCrossed{}));
-  CHECK(words(d.step(StartDeclined{})) == "again");
-  CHECK(words(d.step(granted())) == "spawn");
+  CHECK(effect_names(d.step(StartDeclined{})) == "retry");
+  CHECK(effect_names(d.step(granted())) == "spawn");
   static_cast<void>(d.step(Started{}));
   static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-  CHECK(words(d.step(JobOver{})) == "give");
+  CHECK(effect_names(d.step(JobOver{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::command_exited);
 }
 
-/// Not before `when`, and once.
+/// Checks that the guard is killed exactly once, at `when`.
 void check_guard_killed_at(Driver& d, TimePoint when) {
   CHECK(d.s.wakeup() == when);
-  CHECK(words(d.after(when - d.now - ms(1))).empty());
-  CHECK(words(d.after(ms(1))) == "guard");
-  CHECK(words(d.after(ms(1))).empty());
+  CHECK(effect_names(d.after(when - d.now - ms(1))).empty());
+  CHECK(effect_names(d.after(ms(1))) == "kill_guard");
+  CHECK(effect_names(d.after(ms(1))).empty());
 }
 
-TEST_CASE("a guard that hangs before exec is killed at the stop line, and that is a loss") {
+TEST_CASE("a guard that hangs before exec is killed at the stop deadline, which is a loss") {
   Driver d;
   static_cast<void>(d.step(granted()));
   check_guard_killed_at(d, deadlines_for(kValid, config().timing).stop);
-  CHECK(words(d.step(GuardDied{})) == "kill");
-  CHECK(words(d.step(JobOver{})) == "give");
+  CHECK(effect_names(d.step(GuardDied{})) == "kill");
+  CHECK(effect_names(d.step(JobOver{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::lost);
 }
 
-TEST_CASE("a job that outlives its kill line by half the margin costs the guard its life") {
+TEST_CASE("the guard is killed if the job outlives the kill deadline by half the margin") {
   const Duration half = config().timing.kill_margin / 2;
   Driver d = running();
   check_guard_killed_at(d, deadlines_for(kValid, config().timing).kill + half);
@@ -384,26 +385,27 @@ TEST_CASE("a job that outlives its kill line by half the margin costs the guard 
   SupervisionConfig c = config();
   c.max_run = ms(100);
   Driver limited = running(c);
-  CHECK(words(limited.after(ms(100))) == "stop");
-  // Then the lease is not in danger: the guard may take the time until it reports survivors.
-  CHECK(words(limited.after(c.timing.kill_after + half)).empty());
-  CHECK(words(limited.after(c.timing.kill_margin + Duration::seconds(3) - half)) == "guard");
+  CHECK(effect_names(limited.after(ms(100))) == "stop");
+  // The lease is still valid, so the guard has until it must report survivors.
+  CHECK(effect_names(limited.after(c.timing.kill_after + half)).empty());
+  CHECK(effect_names(limited.after(c.timing.kill_margin + Duration::seconds(3) - half)) ==
+        "kill_guard");
 }
 
-TEST_CASE("a stop that was asked for before COMMAND ran counts for the guard from its start") {
+TEST_CASE("for a stop requested before exec, the guard's timeout counts from COMMAND's start") {
   SupervisionConfig c = config();
   c.kill_after_signal = true;
   Driver d(c);
   static_cast<void>(d.step(granted()));
-  CHECK(words(d.step(SignalArrived{.number = SIGTERM})) == "stop forward");
-  // The exec took longer than the grace.
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTERM})) == "stop forward");
+  // The exec took longer than the grace period.
   static_cast<void>(d.after(c.timing.kill_after + c.timing.kill_margin + Duration::seconds(4)));
-  CHECK(words(d.step(Started{})).empty());
-  CHECK(words(d.after(ms(0))).empty());
-  CHECK(words(d.after(c.timing.kill_margin + Duration::seconds(3))) == "guard");
+  CHECK(effect_names(d.step(Started{})).empty());
+  CHECK(effect_names(d.after(ms(0))).empty());
+  CHECK(effect_names(d.after(c.timing.kill_margin + Duration::seconds(3))) == "kill_guard");
 }
 
-TEST_CASE("deadlines that come nearer are urgent, later ones are not") {
+TEST_CASE("only deadlines that move earlier are published as urgent") {
   Driver d = running();
   auto effects = d.step(Extended{kValid + Duration::seconds(1)});
   CHECK_FALSE(find<Publish>(effects)->urgent);
@@ -411,7 +413,7 @@ TEST_CASE("deadlines that come nearer are urgent, later ones are not") {
   CHECK(find<Publish>(effects)->urgent);
 }
 
-TEST_CASE("each reason for giving up has its ending") {
+TEST_CASE("each Refusal maps to its Ending") {
   for (const auto& [why, ending] :
        {std::pair{Refusal::held, Ending::held}, std::pair{Refusal::contended, Ending::held},
         std::pair{Refusal::unavailable, Ending::unavailable},

@@ -1,4 +1,4 @@
-// Suspending: by the terminal, by hand, while COMMAND runs and while we wait for the lock.
+// Suspension by the terminal or by a signal, while COMMAND runs and while waiting for the lock.
 #include <doctest/doctest.h>
 #include <signal.h>
 
@@ -20,174 +20,175 @@ SupervisionConfig on_terminal() {
   return c;
 }
 
-TEST_CASE("a COMMAND stopped at the terminal stops us by the same signal, after a renewal") {
+TEST_CASE("when the terminal stops COMMAND, the runner renews and stops with the same signal") {
   for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSTOP}) {
     CAPTURE(signal);
     Driver d = running(on_terminal());
-    CHECK(words(d.step(CommandStopped{signal})) == "renew");
-    CHECK(words(d.after(ms(1))).empty());
+    CHECK(effect_names(d.step(CommandStopped{signal})) == "renew");
+    CHECK(effect_names(d.after(ms(1))).empty());
     const auto effects = d.step(Extended{kValid + ms(500)});
-    CHECK(words(effects) == "publish suspend");
+    CHECK(effect_names(effects) == "publish suspend");
     REQUIRE(find<SuspendSelf>(effects));
     CHECK(find<SuspendSelf>(effects)->signal == signal);
-    CHECK(words(d.step(Resumed{})) == "renew");
+    CHECK(effect_names(d.step(Resumed{})) == "renew");
   }
 }
 
-TEST_CASE("a renewal that does not come holds the prompt up for 200 ms, not longer") {
+TEST_CASE("suspension waits at most 200 ms for the renewal") {
   Driver d = running(on_terminal());
   static_cast<void>(d.step(CommandStopped{SIGTSTP}));
   CHECK(d.s.wakeup() == kT0 + ms(200));
-  CHECK(words(d.after(ms(199))).empty());
-  CHECK(words(d.after(ms(1))) == "suspend");
-  CHECK(words(d.after(ms(1))).empty());
+  CHECK(effect_names(d.after(ms(199))).empty());
+  CHECK(effect_names(d.after(ms(1))) == "suspend");
+  CHECK(effect_names(d.after(ms(1))).empty());
 }
 
-TEST_CASE("with a process group of its own COMMAND's stop does not suspend us") {
+TEST_CASE("stopping a COMMAND that has its own process group does not suspend the runner") {
   Driver d = running();
-  CHECK(words(d.step(CommandStopped{SIGTSTP})).empty());
-  CHECK(words(d.step(Extended{kValid + ms(500)})) == "publish");
+  CHECK(effect_names(d.step(CommandStopped{SIGTSTP})).empty());
+  CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");
 }
 
-TEST_CASE("whoever is continued or fenced before the renewal came is not suspended") {
+TEST_CASE("a suspension can be cancelled while it waits for the renewal") {
   SUBCASE("continued") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
-    CHECK(words(d.step(CommandContinued{})).empty());
-    CHECK(words(d.step(Extended{kValid + ms(500)})) == "publish");
+    CHECK(effect_names(d.step(CommandContinued{})).empty());
+    CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");
   }
-  SUBCASE("fenced") {
+  SUBCASE("stop deadline reached") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
     static_cast<void>(d.step(StopLineCrossed{}));
-    CHECK(words(d.after(ms(200))).empty());
+    CHECK(effect_names(d.after(ms(200))).empty());
   }
-  SUBCASE("its job ended") {
+  SUBCASE("job ended") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
     static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGKILL}}));
-    CHECK(words(d.step(JobOver{})) == "give");
-    CHECK(words(d.after(ms(200))).empty());
+    CHECK(effect_names(d.step(JobOver{})) == "release");
+    CHECK(effect_names(d.after(ms(200))).empty());
     CHECK(d.s.wakeup().is_never());
   }
 }
 
-TEST_CASE("CONT continues a stopped COMMAND once its lease is renewed, and renews in any case") {
+TEST_CASE("CONT triggers a renewal and then continues a stopped COMMAND") {
   Driver d = running();
   static_cast<void>(d.step(CommandStopped{SIGSTOP}));
-  CHECK(words(d.step(kContinued)) == "renew");
+  CHECK(effect_names(d.step(kContinued)) == "renew");
   const auto effects = d.step(Extended{kValid + ms(500)});
-  CHECK(words(effects) == "publish forward");
+  CHECK(effect_names(effects) == "publish forward");
   REQUIRE(find<Forward>(effects));
   CHECK(find<Forward>(effects)->signal == SIGCONT);
   CHECK(find<Forward>(effects)->to == Recipient::main);
 
   Driver not_stopped = running();
-  CHECK(words(not_stopped.step(kContinued)) == "renew");
-  CHECK(words(not_stopped.step(Extended{kValid + ms(500)})) == "publish");
+  CHECK(effect_names(not_stopped.step(kContinued)) == "renew");
+  CHECK(effect_names(not_stopped.step(Extended{kValid + ms(500)})) == "publish");
 
   Driver lost = running();
   static_cast<void>(lost.step(CommandStopped{SIGSTOP}));
   static_cast<void>(lost.step(Lost{Loss::gone}));
-  CHECK(words(lost.step(kContinued)).empty());
+  CHECK(effect_names(lost.step(kContinued)).empty());
 }
 
-TEST_CASE("a CONT of the job itself, or of its terminal, is not given back to it") {
+TEST_CASE("a CONT from the job or from its terminal is not forwarded") {
   for (const bool from_tree : {false, true}) {
     Driver d = running();
     static_cast<void>(d.step(CommandStopped{SIGSTOP}));
     static_cast<void>(d.step(
         SignalArrived{.number = SIGCONT, .from_kernel = !from_tree, .from_tree = from_tree}));
-    CHECK(words(d.step(Extended{kValid + ms(500)})) == "publish");
+    CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish");
   }
 }
 
-TEST_CASE("TSTP while waiting: first out of the others' way, then stopped, then tried anew") {
+TEST_CASE("TSTP while waiting suspends the lease, stops the runner, and retries on resume") {
   Driver d;
-  CHECK(words(d.step(SignalArrived{.number = SIGTSTP, .from_kernel = true})) == "aside");
-  CHECK(words(d.after(ms(5))).empty());
-  const auto effects = d.step(StoodBack{});
-  CHECK(words(effects) == "suspend");
+  CHECK(effect_names(d.step(SignalArrived{.number = SIGTSTP, .from_kernel = true})) ==
+        "suspend_lease");
+  CHECK(effect_names(d.after(ms(5))).empty());
+  const auto effects = d.step(Suspended{});
+  CHECK(effect_names(effects) == "suspend");
   CHECK(find<SuspendSelf>(effects)->signal == SIGTSTP);
-  CHECK(words(d.step(Resumed{})) == "again");
+  CHECK(effect_names(d.step(Resumed{})) == "retry");
 }
 
-TEST_CASE("a CONT before the stop takes it back") {
+TEST_CASE("a CONT before the runner stops cancels the suspension") {
   Driver d;
   static_cast<void>(d.step(SignalArrived{.number = SIGTSTP}));
-  CHECK(words(d.step(kContinued)).empty());
-  CHECK(words(d.step(StoodBack{})) == "again");
+  CHECK(effect_names(d.step(kContinued)).empty());
+  CHECK(effect_names(d.step(Suspended{})) == "retry");
 }
 
-TEST_CASE("who stands back has given everything back before, and asks for nothing") {
+TEST_CASE("a suspended lease has released its keys and sends no requests") {
   LeaseDriver d(test::lease_config(1, Duration::infinite()));
   d.begin();
-  CHECK_FALSE(only<StoodBack>(d.step(StandBack{ms(1000)})));
-  CHECK(d.unanswered(0) == 2);
+  CHECK_FALSE(only<Suspended>(d.step(Suspend{ms(1000)})));
+  CHECK(d.pending_count(0) == 2);
   d.grant(0);  // late: the lock was free
   CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(only<StoodBack>(d.say(0, Answer::granted)));
+  CHECK(only<Suspended>(d.say(0, Answer::granted)));
   CHECK(d.lease.wakeup().is_never());
   d.after(Duration::seconds(100));
-  CHECK(d.unanswered(0) == 0);
+  CHECK(d.pending_count(0) == 0);
   d.step(TryAgain{});
   REQUIRE(d.asked(0));
   CHECK(d.asked(0)->kind == RequestKind::acquire);
   CHECK(d.asked(0)->attempt == Attempt(2));
 }
 
-TEST_CASE("who stands back between two attempts does so at once") {
+TEST_CASE("suspension between two attempts completes immediately") {
   LeaseDriver d(test::lease_config(1, Duration::infinite()));
   d.begin();
   d.held(0, Duration::seconds(2));
   REQUIRE(d.lease.state() == Lease::State::pausing);
-  CHECK(only<StoodBack>(d.step(StandBack{ms(1000)})));
+  CHECK(only<Suspended>(d.step(Suspend{ms(1000)})));
   CHECK(d.lease.wakeup().is_never());
 }
 
-TEST_CASE("a server that does not answer holds standing back up for its limit only") {
+TEST_CASE("an unresponsive server delays suspension only until the timeout") {
   LeaseDriver d(test::lease_config(1, Duration::infinite()));
   d.begin();
-  static_cast<void>(d.step(StandBack{ms(1000)}));
-  CHECK_FALSE(only<StoodBack>(d.after(ms(999))));
-  CHECK(only<StoodBack>(d.after(ms(1))));
+  static_cast<void>(d.step(Suspend{ms(1000)}));
+  CHECK_FALSE(only<Suspended>(d.after(ms(999))));
+  CHECK(only<Suspended>(d.after(ms(1))));
 }
 
-TEST_CASE("the wait goes on while its process is stopped") {
+TEST_CASE("time spent suspended counts towards --wait") {
   LeaseDriver d(test::lease_config(1, Duration::seconds(10)));
   d.begin();
   d.held(0, Duration::seconds(2));
-  REQUIRE(only<StoodBack>(d.step(StandBack{ms(1000)})));
+  REQUIRE(only<Suspended>(d.step(Suspend{ms(1000)})));
   d.now = d.now + Duration::seconds(11);
   const auto gave_up = only<GaveUp>(d.step(TryAgain{}));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("an answer that was there when a stopped process's wait ran out still counts") {
+TEST_CASE("a buffered reply still counts if --wait expired while the process was stopped") {
   LeaseDriver d(test::lease_config(1, Duration::seconds(10)));
   d.begin();
   d.after(Duration::seconds(11));
-  REQUIRE(d.lease.state() == Lease::State::clearing);
+  REQUIRE(d.lease.state() == Lease::State::rolling_back);
   const auto gave_up = only<GaveUp>(d.held(0, Duration::seconds(2)));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::held);
 }
 
-TEST_CASE("a renewal asked for comes at once, but not on the heels of the last one") {
+TEST_CASE("RenewNow renews immediately, subject to the minimum interval between rounds") {
   LeaseDriver d(test::lease_config());
   d.begin();
   REQUIRE(only<Granted>(d.grant(0)));
   d.after(ms(500));
-  CHECK(d.unanswered(0) == 0);
+  CHECK(d.pending_count(0) == 0);
   d.step(RenewNow{});
   REQUIRE(d.asked(0));
   CHECK(d.asked(0)->kind == RequestKind::renew);
   CHECK(only<Extended>(d.grant(0)));
   d.step(RenewNow{});
-  CHECK(d.unanswered(0) == 0);
+  CHECK(d.pending_count(0) == 0);
   d.after(ms(100));
-  CHECK(d.unanswered(0) == 1);
+  CHECK(d.pending_count(0) == 1);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What tests of a redis::Node begin with: a server that grants everything, and limits of time.
+// Fixtures for redis::Node tests: a server that grants every request, and timeouts.
 #pragma once
 
 #include <string>
@@ -15,7 +15,7 @@ inline Reaction grant(const FakeRedis::Command& /*command*/) {
   return {kGranted};
 }
 
-/// For a limit that is to be reached, and for one that is not.
+/// A timeout that is expected to expire, and one that is not.
 inline constexpr Duration kShort = Duration::milliseconds(200);
 inline constexpr Duration kLong = Duration::seconds(20);
 

@@ -138,14 +138,14 @@ TEST_CASE("a twin found late and hidden uptimes are said once") {
   core::Outcome outcome;
   outcome.answer = Answer::granted;
   outcome.server = "one";
-  d.answer(0, outcome);
+  d.reply(0, outcome);
   outcome.server.clear();
   outcome.uptime_hidden = true;
-  d.answer(1, outcome);
+  d.reply(1, outcome);
   d.after_stragglers();
   outcome.server = "one";
   outcome.uptime_hidden = false;
-  d.answer(2, outcome);
+  d.reply(2, outcome);
   const Lines lines = watch.due(d.now, false);
   REQUIRE(lines.size() == 2);
   CHECK(contains(lines[0], "INFO is refused by server1"));

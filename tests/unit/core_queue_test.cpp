@@ -1,5 +1,4 @@
-// Waiting in line: who asks for a place, what a call does, how long one sleeps without, and how the
-// line is left.
+// The wait queue: joining, notifications, fallback polling and leaving.
 #include <doctest/doctest.h>
 
 #include "support/lease_driver.h"
@@ -12,26 +11,26 @@ using test::LeaseDriver;
 using test::ms;
 using test::only;
 
-constexpr Duration kFarOff = Duration::seconds(1000);
+constexpr Duration kLongTtl = Duration::seconds(1000);
 
 LeaseConfig waiting(std::size_t nodes = 1, Duration wait = Duration::infinite()) {
   LeaseConfig config = test::lease_config(nodes, wait);
-  config.lines = true;
+  config.use_queue = true;
   return config;
 }
 
-/// Held on every server, and asked for a place there.
+/// Every server has replied held and has a queue request pending.
 LeaseDriver refused(const LeaseConfig& config) {
   LeaseDriver d(config);
   d.begin();
-  for (std::size_t i = 0; i < config.nodes; ++i) d.held(i, kFarOff);
+  for (std::size_t i = 0; i < config.nodes; ++i) d.held(i, kLongTtl);
   return d;
 }
 
-/// In line on every server, behind `ahead` others.
+/// Queued on every server, behind `ahead` waiters.
 LeaseDriver queued(const LeaseConfig& config, std::uint64_t ahead = 0) {
   LeaseDriver d = refused(config);
-  for (std::size_t i = 0; i < config.nodes; ++i) d.queue(i, kFarOff, ahead);
+  for (std::size_t i = 0; i < config.nodes; ++i) d.queue(i, kLongTtl, ahead);
   return d;
 }
 
@@ -40,99 +39,99 @@ RequestKind kind(const LeaseDriver& d, std::size_t node = 0) {
   return d.asked(node)->kind;
 }
 
-TEST_CASE("whoever waits asks for a place where the lock is held; who does not wait, does not") {
+TEST_CASE("a run joins the queue of a held lock only with --wait") {
   CHECK(kind(refused(waiting())) == RequestKind::queue);
-  LeaseDriver hurried(waiting(1, Duration()));
-  hurried.begin();
-  CHECK(only<GaveUp>(hurried.held(0, kFarOff)));
-  CHECK(hurried.sent.size() == 1);
+  LeaseDriver no_wait(waiting(1, Duration()));
+  no_wait.begin();
+  CHECK(only<GaveUp>(no_wait.held(0, kLongTtl)));
+  CHECK(no_wait.sent.size() == 1);
 }
 
-TEST_CASE("a call is answered at once") {
+TEST_CASE("a notification triggers an attempt immediately") {
   LeaseDriver d = queued(waiting());
   CHECK_FALSE(d.asked(0));
-  d.call(0);
+  d.notify(0);
   CHECK(kind(d) == RequestKind::acquire);
   CHECK(only<Granted>(d.grant(0)));
 }
 
-TEST_CASE("who stands by goes after 0.2 s, if the lock is still free then") {
+TEST_CASE("a standby waiter delays its attempt by 0.2 s for each waiter notified ahead of it") {
   LeaseDriver d = queued(waiting(), 1);
-  d.call(0, true);
+  d.notify(0, true);
   CHECK_FALSE(d.asked(0));
   d.after(ms(199));
   CHECK_FALSE(d.asked(0));
   d.after(ms(1));
   CHECK(kind(d) == RequestKind::acquire);
   LeaseDriver third = queued(waiting(), 2);
-  third.call(0, 2);
+  third.notify(0, 2);
   CHECK(third.lease.wakeup() - third.now == ms(400));
 }
 
-TEST_CASE("what one server may still grant to somebody who gives up is handed over") {
+TEST_CASE("with one server, the release after a timed-out acquire notifies the next waiter") {
   LeaseDriver d(waiting(1, Duration()));
   d.begin();
   while (d.lease.state() == Lease::State::acquiring) d.wake();
-  REQUIRE(d.unanswered(0) == 2);
+  REQUIRE(d.pending_count(0) == 2);
   d.grant(0);
   CHECK(kind(d) == RequestKind::release);
   CHECK(d.asked(0)->hand_over);
 }
 
-TEST_CASE("over a quorum the call of a majority counts, or one that stays alone for a moment") {
+TEST_CASE("an attempt starts once a quorum has notified, or shortly after a single notification") {
   LeaseDriver d = queued(waiting(5));
-  d.call(0);
+  d.notify(0);
   CHECK_FALSE(d.asked(0));
   SUBCASE("a majority") {
-    d.call(1);
+    d.notify(1);
     CHECK_FALSE(d.asked(0));
-    d.call(1);
+    d.notify(1);
     CHECK_FALSE(d.asked(0));
-    d.call(4);
+    d.notify(4);
   }
-  SUBCASE("alone") {
+  SUBCASE("a single server") {
     d.after(ms(2));
   }
   for (std::size_t i = 0; i < 5; ++i) CHECK(kind(d, i) == RequestKind::acquire);
 }
 
-TEST_CASE("a call that arrives during an attempt is older than the attempt's answer") {
+TEST_CASE("a notification received during an attempt is ignored") {
   LeaseDriver d = queued(waiting());
-  d.call(0);
-  d.call(0);
-  d.held(0, kFarOff);
+  d.notify(0);
+  d.notify(0);
+  d.held(0, kLongTtl);
   CHECK(kind(d) == RequestKind::queue);
-  d.queue(0, kFarOff);
+  d.queue(0, kLongTtl);
   CHECK(d.lease.wakeup() - d.now >= Duration::seconds(5));
 }
 
-TEST_CASE("the place is kept by whoever comes again") {
+TEST_CASE("a waiter keeps its ticket when it rejoins the queue") {
   LeaseDriver d = refused(waiting());
   CHECK(d.asked(0)->place == 0);
-  d.queue(0, kFarOff, 7);
-  d.call(0);
-  d.held(0, kFarOff);
+  d.queue(0, kLongTtl, 7);
+  d.notify(0);
+  d.held(0, kLongTtl);
   CHECK(kind(d) == RequestKind::queue);
   CHECK(d.asked(0)->place == 107);
 }
 
-TEST_CASE("nobody gives up on old news: a last attempt ends just before the wait does") {
+TEST_CASE("a final attempt is made just before the wait expires") {
   LeaseDriver d = queued(waiting(1, Duration::seconds(4)));
   d.wake();
   CHECK(kind(d) == RequestKind::acquire);
   CHECK(d.now < kStart + Duration::seconds(4));
   CHECK(d.now >= kStart + ms(3500));
-  SUBCASE("the lock is free, and nobody had called") {
+  SUBCASE("the lock is free, but no notification arrived") {
     CHECK(only<Granted>(d.grant(0)));
   }
-  SUBCASE("it is held, and there is no other attempt") {
-    d.held(0, kFarOff);
-    d.queue(0, kFarOff);
+  SUBCASE("the lock is held, and no further attempt follows") {
+    d.held(0, kLongTtl);
+    d.queue(0, kLongTtl);
     CHECK(d.lease.wakeup() == kStart + Duration::seconds(4));
   }
 }
 
-TEST_CASE("in line one looks seldom, and the more seldom the more stand ahead") {
+TEST_CASE("the poll interval of a queued waiter grows with its position") {
   const Duration first = queued(waiting()).lease.wakeup() - kStart;
   CHECK(first >= Duration::seconds(5));
   CHECK(first <= Duration::seconds(10));
@@ -144,31 +143,31 @@ TEST_CASE("in line one looks seldom, and the more seldom the more stand ahead") 
   CHECK(last <= Duration::seconds(60));
 }
 
-TEST_CASE("whoever cannot be called asks now and then") {
-  SUBCASE("no right to listen") {
+TEST_CASE("a waiter that cannot be notified falls back to polling") {
+  SUBCASE("no permission to subscribe") {
     LeaseDriver d = refused(waiting());
-    d.queue(0, kFarOff, 0, false);
+    d.queue(0, kLongTtl, 0, false);
     CHECK(d.lease.wakeup() - d.now <= ms(450));
   }
-  SUBCASE("a holder that calls nobody") {
+  SUBCASE("the holder sends no notifications") {
     LeaseDriver d = refused(waiting());
     Outcome outcome;
     outcome.answer = Answer::held;
-    outcome.remaining = kFarOff;
+    outcome.remaining = kLongTtl;
     outcome.standing = {.place = 1, .ahead = 0, .listening = true};
-    d.answer(0, outcome);
+    d.reply(0, outcome);
     CHECK(d.lease.wakeup() - d.now <= ms(450));
   }
-  SUBCASE("a minority of the servers can") {
+  SUBCASE("only a minority of the servers can notify") {
     LeaseDriver d = refused(waiting(3));
-    d.queue(0, kFarOff);
-    d.queue(1, kFarOff, 0, false);
-    d.queue(2, kFarOff, 0, false);
+    d.queue(0, kLongTtl);
+    d.queue(1, kLongTtl, 0, false);
+    d.queue(2, kLongTtl, 0, false);
     CHECK(d.lease.wakeup() - d.now <= ms(450));
   }
 }
 
-TEST_CASE("when the holder's lease ends the first in line goes, the others a little later each") {
+TEST_CASE("when the holder's lease expires, waiters retry in queue order") {
   const auto tries_after = [](std::uint64_t ahead) {
     LeaseDriver d = refused(waiting());
     d.queue(0, ms(1000), ahead);
@@ -179,14 +178,14 @@ TEST_CASE("when the holder's lease ends the first in line goes, the others a lit
   CHECK(tries_after(3) == ms(1901));
 }
 
-TEST_CASE("a lock that has come free before we had a place is taken at once, if nobody is ahead") {
+TEST_CASE("a lock released before we queued is tried immediately unless a waiter is ahead") {
   LeaseDriver d = refused(waiting());
-  SUBCASE("nobody") {
+  SUBCASE("no waiter is ahead") {
     d.queue(0, Duration());
     d.tick();
     CHECK(kind(d) == RequestKind::acquire);
   }
-  SUBCASE("somebody, who was called") {
+  SUBCASE("a notified waiter is ahead") {
     d.queue(0, Duration(), 1);
     d.tick();
     CHECK_FALSE(d.asked(0));
@@ -194,8 +193,7 @@ TEST_CASE("a lock that has come free before we had a place is taken at once, if 
   }
 }
 
-TEST_CASE(
-    "nobody tries again before it is known who stands ahead, but for a server that is silent") {
+TEST_CASE("the next attempt waits for the queue reply, up to the node timeout") {
   LeaseDriver d(waiting());
   d.begin();
   d.held(0, ms(1));
@@ -206,10 +204,10 @@ TEST_CASE(
   CHECK(d.lease.state() == Lease::State::acquiring);
 }
 
-TEST_CASE("the line is left at the end of a wait, by a signal and to be suspended") {
+TEST_CASE("a waiter leaves the queue on timeout, on a signal and on suspension") {
   LeaseDriver d = queued(waiting(1, ms(3000)));
   LeaseEffects effects;
-  SUBCASE("the end") {
+  SUBCASE("timeout") {
     d.now = kStart + ms(3000);
     d.tick();
   }
@@ -217,7 +215,7 @@ TEST_CASE("the line is left at the end of a wait, by a signal and to be suspende
     d.step(GiveBack{ms(1000)});
   }
   SUBCASE("suspended") {
-    d.step(StandBack{ms(1000)});
+    d.step(Suspend{ms(1000)});
   }
   CHECK(kind(d) == RequestKind::release);
   CHECK(d.asked(0)->hand_over);
@@ -227,22 +225,22 @@ TEST_CASE("the line is left at the end of a wait, by a signal and to be suspende
   CHECK_FALSE(d.asked(0));
 }
 
-TEST_CASE("nobody waits for long to leave a line") {
+TEST_CASE("leaving the queue has a short timeout") {
   LeaseDriver d = queued(waiting(1, ms(3000)));
   d.now = kStart + ms(3000);
   d.tick();
   CHECK(only<GaveUp>(d.after(ms(80))));
 }
 
-TEST_CASE("a last attempt and the line behind it take no more than that either") {
+TEST_CASE("rolling back the final attempt and leaving the queue share one timeout") {
   LeaseDriver d = queued(waiting(3, ms(3000)));
   d.now = kStart + ms(2990);
-  d.call(0);
-  d.call(1);
+  d.notify(0);
+  d.notify(1);
   d.grant(0);
-  d.held(1, kFarOff);
-  d.held(2, kFarOff);
-  REQUIRE(d.lease.state() == Lease::State::clearing);
+  d.held(1, kLongTtl);
+  d.held(2, kLongTtl);
+  REQUIRE(d.lease.state() == Lease::State::rolling_back);
   const Duration left = ms(70);
   CHECK_FALSE(only<GaveUp>(d.after(left - ms(1))));
   d.after(ms(1));
@@ -251,24 +249,24 @@ TEST_CASE("a last attempt and the line behind it take no more than that either")
   CHECK(d.now <= kStart + ms(3060));
 }
 
-TEST_CASE("whoever gives up knows who holds the lock by now") {
+TEST_CASE("a waiter that gives up reports the current holder") {
   LeaseDriver d = queued(waiting(1, ms(3000)));
   d.now = kStart + ms(3000);
   d.tick();
   Outcome outcome;
   outcome.answer = Answer::foreign;
-  outcome.holder = "somebody new";
+  outcome.holder = "new holder";
   outcome.remaining = ms(7);
-  CHECK(only<GaveUp>(d.answer(0, outcome)));
-  CHECK(d.lease.last_held()->holder == "somebody new");
+  CHECK(only<GaveUp>(d.reply(0, outcome)));
+  CHECK(d.lease.last_held()->holder == "new holder");
   CHECK(d.lease.last_held()->remaining == ms(7));
 }
 
-TEST_CASE("a lease that ends is handed over; what a loser lets go of is not") {
+TEST_CASE("releasing a lease notifies the next waiter; rolling back a lost vote does not") {
   LeaseDriver d(waiting(3));
   d.begin();
   d.grant(0);
-  d.held(1, kFarOff);
+  d.held(1, kLongTtl);
   SUBCASE("held") {
     d.grant(2);
     REQUIRE(d.lease.state() == Lease::State::held);
@@ -277,38 +275,38 @@ TEST_CASE("a lease that ends is handed over; what a loser lets go of is not") {
     CHECK(d.asked(0)->hand_over);
   }
   SUBCASE("lost") {
-    d.held(2, kFarOff);
+    d.held(2, kLongTtl);
     CHECK(kind(d) == RequestKind::release);
     CHECK_FALSE(d.asked(0)->hand_over);
   }
 }
 
-TEST_CASE("a connection that breaks takes the place with it, and is not waited for") {
+TEST_CASE("a connection error drops the queue entry") {
   LeaseDriver d = queued(waiting(1, ms(3000)));
   d.link(0, false);
   CHECK(d.lease.wakeup() - d.now <= ms(300));
-  SUBCASE("it is asked again soon") {
+  SUBCASE("the server is retried soon") {
     d.wake();
     CHECK(kind(d) == RequestKind::acquire);
   }
-  SUBCASE("or left without a word") {
+  SUBCASE("no request is needed to leave the queue") {
     CHECK(only<Released>(d.step(GiveBack{ms(1000)})));
   }
 }
 
-TEST_CASE("whoever was granted too late waits in line again, and stays there") {
+TEST_CASE("after a grant that came too late, the run joins the queue and stays queued") {
   LeaseDriver d(waiting(3));
   d.begin();
   d.now = d.now + ms(2500);
-  // Not silent, only slow; most of the ttl is over.
+  // The replies arrive before the timeout, but most of the TTL has elapsed.
   d.grant(0);
   d.grant(1);
-  d.held(2, kFarOff);
+  d.held(2, kLongTtl);
   for (std::size_t i = 0; i < 2; ++i) d.say(i, Answer::granted);
   REQUIRE(d.lease.state() == Lease::State::pausing);
   REQUIRE(kind(d, 2) == RequestKind::queue);
   d.tick();
-  CHECK(d.unanswered(2) == 1);
+  CHECK(d.pending_count(2) == 1);
 }
 
 }  // namespace

@@ -1,5 +1,4 @@
-// Every lease the search has met, once, and what each of its steps gives. The steps are those of
-// the real core::Lease; only asking the same lease the same thing again is saved.
+// Interns the lease states that the search reaches, and memoizes the steps of the real core::Lease.
 #pragma once
 
 #include <array>
@@ -19,15 +18,15 @@ namespace redlock::model {
 using LeaseId = std::uint32_t;
 inline constexpr std::int64_t kNever = std::int64_t{1} << 60;
 
-/// One input in 12 bytes, to be told from others byte by byte.
+/// One input, packed into 12 bytes for bytewise comparison.
 struct Input {
-  enum Kind : std::uint8_t { begin, tick, link, answer, give_back, abandon };
+  enum Kind : std::uint8_t { begin, tick, link, reply, release, abandon };
   Kind kind = tick;
   std::uint8_t node = 0;
-  std::uint8_t up = 0;       ///< link
-  std::uint8_t release = 0;  ///< answer: to the release, not to the question
-  std::uint8_t answer_is = 0;
-  std::uint8_t number = 0;  ///< answer: the fencing counter
+  std::uint8_t up = 0;          ///< link
+  std::uint8_t to_release = 0;  ///< reply: to the pending release rather than the other request
+  std::uint8_t reply_code = 0;
+  std::uint8_t number = 0;  ///< reply: the fencing counter
   std::uint8_t raised = 0;
   std::uint8_t holder = 0;
   std::int32_t remaining = 0;
@@ -41,40 +40,40 @@ struct Effect {
   std::uint8_t attempt = 0;
   std::uint8_t fence = 0;
   bool everywhere = false;
-  std::uint8_t agreeing = 0;  ///< granted: the servers that count for the fencing number, as bits
+  std::uint8_t agreeing = 0;  ///< granted: bit mask of the servers in the fencing quorum
   friend bool operator==(const Effect&, const Effect&) = default;
 };
 
-/// What one step gives.
+/// The result of one step.
 struct Step {
   LeaseId lease = 0;
   std::vector<Effect> effects;
 };
 
-/// What can be read of a lease; times are spans from its last step.
-struct Facts {
+/// The observable state of a lease. Times are in nanoseconds from its last step.
+struct LeaseSummary {
   core::Lease::State state = core::Lease::State::idle;
   std::uint8_t attempt = 0;
   std::uint8_t round = 0;
   std::int64_t wakeup = kNever;
   std::int64_t valid_for = 0;
-  /// What it knows of each server, numbered: equal numbers are equal knowledge.
+  /// IDs of the interned per-server states.
   std::array<std::uint32_t, kNodes> views{};
 };
 
-class LeaseMemory {
+class LeaseCache {
  public:
-  /// All leases draw `chance` whenever they draw: their randomness is fixed.
-  LeaseMemory(const core::LeaseConfig& config, std::uint64_t chance);
-  LeaseMemory(const LeaseMemory&) = delete;
-  LeaseMemory& operator=(const LeaseMemory&) = delete;
+  /// Every random draw of every lease returns `random_bits`.
+  LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bits);
+  LeaseCache(const LeaseCache&) = delete;
+  LeaseCache& operator=(const LeaseCache&) = delete;
 
-  /// A lease that stands before Begin with connections to all servers.
+  /// A lease before Begin, connected to all servers.
   LeaseId fresh() const { return fresh_; }
-  /// Gives `input` to the lease, `age` ns after its last step.
+  /// Applies `input` to the lease, `age` ns after its last step.
   const Step& step(LeaseId lease, std::int32_t age, const Input& input);
-  const Facts& facts(LeaseId lease) const { return facts_[lease]; }
-  /// When the question or the release that `node` owes an answer was sent, before the last step.
+  const LeaseSummary& summary(LeaseId lease) const { return summaries_[lease]; }
+  /// LeaseText::sent_before() in nanoseconds.
   std::int64_t sent_before(LeaseId lease, std::size_t node, bool release) const;
   /// The lease with its servers in another order.
   LeaseId permuted(LeaseId lease, const Permutation& order);
@@ -84,34 +83,34 @@ class LeaseMemory {
   std::size_t steps() const { return steps_.size(); }
   const core::LeaseConfig& config() const { return config_; }
 
-  /// For leases that are not remembered: the same input in the terms of the core, and its effects
-  /// in ours.
+  /// Conversions between model and core types, also for uncached leases.
   static core::LeaseInput input_of(const core::Lease& lease, const Input& input);
-  static std::vector<Effect> effects_of(const core::Lease& after, const core::LeaseEffects& some);
+  static std::vector<Effect> effects_of(const core::Lease& after,
+                                        const core::LeaseEffects& core_effects);
   core::Lease concrete() const;
 
  private:
-  struct Asked {
+  struct StepKey {
     LeaseId lease;
     std::int32_t age;
     Input input;
-    friend bool operator==(const Asked& a, const Asked& b) {
-      return std::memcmp(&a, &b, sizeof(Asked)) == 0;
+    friend bool operator==(const StepKey& a, const StepKey& b) {
+      return std::memcmp(&a, &b, sizeof(StepKey)) == 0;
     }
   };
   struct Hash {
-    std::size_t operator()(const Asked& asked) const;
+    std::size_t operator()(const StepKey& key) const;
   };
-  LeaseId remember(const core::Lease& lease);
+  LeaseId intern(const core::Lease& lease);
 
   const core::LeaseConfig config_;
-  const core::Random draw_;
-  std::deque<core::Lease> leases_;  ///< leases_[0] is never asked
-  std::vector<Facts> facts_;
+  const core::Random random_;
+  std::deque<core::Lease> leases_;  ///< index 0 is a placeholder
+  std::vector<LeaseSummary> summaries_;
   std::vector<std::array<LeaseId, kNodes * kNodes * kNodes>> permuted_;
   std::unordered_map<std::string, LeaseId> known_;
   std::unordered_map<std::string, std::uint32_t> views_;
-  std::unordered_map<Asked, Step, Hash> steps_;
+  std::unordered_map<StepKey, Step, Hash> steps_;
   LeaseId fresh_ = 0;
 };
 

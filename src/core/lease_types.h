@@ -1,0 +1,178 @@
+// The configuration, inputs and effects of the Lease state machine (core/lease.h).
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "base/strong.h"
+#include "base/time.h"
+#include "core/node_io.h"
+#include "core/timing.h"
+
+namespace redlock::core {
+
+struct LeaseConfig {
+  std::size_t nodes = 1;
+  /// Maximum number of concurrent holders, each with its own key.
+  std::uint32_t slots = 1;
+  Timing timing;
+  /// How long to retry while the lock is unavailable; may be infinite. Zero: until a definite
+  /// result, within timing.connect_timeout.
+  Duration wait;
+  /// Whether to use the servers' wait queues. Without them a waiter only polls.
+  bool use_queue = true;
+  /// Whether to reacquire the key if too many servers lose it during a lease.
+  bool retakes = false;
+  /// The key outlives its holder until this long after the grant. The validity is not affected.
+  Duration min_hold = {};
+  /// This run's Outcome::holder_id, which breaks the tie after a split vote. If empty, random
+  /// backoff does.
+  std::string id = {};
+};
+
+/// Why a lock was not obtained.
+enum class Refusal {
+  held,           ///< a quorum reports another holder (for every slot)
+  contended,      ///< another run holds or held it, but no quorum confirms that for every slot
+  split,          ///< a quorum replied, but there is no known winner
+  unavailable,    ///< too few servers replied or were able to grant it
+  denied,         ///< authentication or permission errors on too many servers
+  misconfigured,  ///< too many servers cannot hold a lock, or the list names one server twice
+};
+
+/// Why a lease was lost.
+enum class Loss {
+  expired,  ///< it could not be renewed in time
+  foreign,  ///< too many servers lost the key, and one of them has another holder's key
+  gone,     ///< too many servers lost the key
+};
+
+// Inputs. Begin comes first and once.
+struct Begin {};
+/// The connection to a server was established (`up`), which sends the buffered requests, or lost.
+struct NodeLink {
+  NodeIndex node;
+  bool up = false;
+  /// This list entry may be a duplicate or otherwise invalid, so the attempt waits for its reply
+  /// even after a quorum has granted.
+  bool suspect = false;
+};
+struct NodeAnswer {
+  NodeIndex node;
+  RequestId request;
+  Outcome outcome;
+};
+/// A server's notification that `slot` is free. `turns` waiters were notified ahead of us; each
+/// gets one turn to acquire it before we try.
+struct Called {
+  NodeIndex node;
+  std::uint32_t turns = 0;
+  std::uint32_t slot = 0;
+};
+/// Release everything within `limit`; valid in any state. If the lease is held, the lock stays
+/// taken until `keep_until`, even after we exit; never() leaves the keys to expire.
+struct GiveBack {
+  Duration limit;
+  TimePoint keep_until = TimePoint::past();
+  /// Sent to all servers that granted the lock, including those that have since lost the key.
+  std::optional<RunEnd> end = {};
+};
+/// COMMAND could not be started in time: release the lock and begin a new attempt. Also resumes
+/// after Suspend.
+struct TryAgain {};
+/// End immediately and let the remaining keys expire.
+struct Abandon {};
+/// Since the last step the wall clock has advanced `missed` more than the monotonic clock: it was
+/// set, or this machine was paused and the monotonic clock did not count that time.
+struct TimeSlipped {
+  Duration missed;
+};
+/// Renew ahead of schedule.
+struct RenewNow {};
+/// This process is about to be stopped: roll back the attempt within `limit` and wait for TryAgain.
+struct Suspend {
+  Duration limit;
+};
+/// Only time has passed.
+struct Tick {};
+
+using LeaseInput = std::variant<Begin, NodeLink, NodeAnswer, Called, GiveBack, TryAgain, Abandon,
+                                TimeSlipped, RenewNow, Suspend, Tick>;
+
+// Effects.
+struct Send {
+  NodeIndex node;
+  Request request;
+};
+/// The lease is held, with at least one renewal interval left before the stop deadline.
+struct Granted {
+  Attempt attempt;
+  TimePoint valid_until;
+  FencingToken fence;
+};
+/// valid_until has changed. It moves backwards only when servers have lost the key.
+struct Extended {
+  TimePoint valid_until;
+};
+struct Lost {
+  Loss why;
+};
+/// A lost key was reacquired. COMMAND still has an older fencing token than `fence`.
+struct Retaken {
+  FencingToken fence;
+};
+struct GaveUp {
+  Refusal why;
+  /// A server reported a holder whose lease may still be valid.
+  bool seen_held = false;
+};
+/// Completes a Release.
+struct Released {
+  bool everywhere = true;         ///< no server can still have our key
+  bool free = true;               ///< a quorum is available to the next run (after `keep_until`)
+  bool untouched = true;          ///< no server had lost our key before the release
+  std::optional<Loss> loss = {};  ///< set if the release revealed that the lease was already lost
+};
+
+/// Completes a Suspend.
+struct Suspended {};
+
+using LeaseEffect =
+    std::variant<Send, Granted, Extended, Lost, Retaken, GaveUp, Released, Suspended>;
+using LeaseEffects = std::vector<LeaseEffect>;
+
+/// The latest reply of one server (see Outcome), for counting votes and for diagnostics.
+struct NodeReport {
+  Answer answer = Answer::unknown;
+  Duration remaining;
+  std::string holder;
+  std::string holder_id;
+  std::vector<std::string> slots;
+  bool calls_next = false;
+  bool runs = false;
+  bool finished = false;
+  bool transient = false;
+  std::string reason;
+  /// `reason` and `holder` of the previous attempt.
+  std::string previous_reason;
+  std::string previous_holder;
+  /// Response time of the last acquire, without and with the time to connect.
+  Duration round_trip;
+  Duration latency;
+  bool silent = false;
+  bool uptime_hidden = false;
+  TimePoint said;
+  /// Send time of the first of the consecutive requests that failed or have no reply yet; never()
+  /// if there is no such request.
+  TimePoint wanting_since = TimePoint::never();
+  /// Another entry of the list that is the same server.
+  std::optional<NodeIndex> twin;
+
+  /// Whether the holder's lease may still be valid, according to the reported TTL.
+  bool may_be_held(TimePoint now) const { return said + remaining > now; }
+};
+
+}  // namespace redlock::core

@@ -1,0 +1,157 @@
+#include "model/lease_cache.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "model/fingerprint.h"
+
+namespace redlock::model {
+namespace {
+
+constexpr Duration kReleaseTimeout = Duration::milliseconds(200);
+
+std::int64_t relative_ns(TimePoint when, TimePoint now) {
+  if (when.is_never()) return kNever;
+  if (when == TimePoint::past()) return -kNever;
+  return (when - now).ns();
+}
+
+core::Outcome outcome_of(const Input& input) {
+  core::Outcome outcome;
+  outcome.answer = static_cast<core::Answer>(input.reply_code);
+  outcome.fence = FencingToken(input.number);
+  outcome.raised = input.raised != 0;
+  outcome.remaining = Duration::nanoseconds(input.remaining);
+  if (input.holder != 0) outcome.holder_id = std::to_string(input.holder);
+  return outcome;
+}
+
+}  // namespace
+
+std::size_t LeaseCache::Hash::operator()(const StepKey& key) const {
+  return fingerprint(&key, sizeof(key)).low;
+}
+
+LeaseCache::LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bits)
+    : config_(config), random_([random_bits] { return random_bits; }) {
+  static_assert(sizeof(StepKey) == 20, "no padding: compared byte by byte");
+  leases_.push_back(concrete());
+  summaries_.emplace_back();
+  permuted_.emplace_back();
+  fresh_ = intern(leases_.front());
+}
+
+core::Lease LeaseCache::concrete() const {
+  core::Lease lease(config_, random_);
+  for (std::size_t i = 0; i < kNodes; ++i) {
+    RR_ASSERT(lease.step(TimePoint(), core::NodeLink{NodeIndex(i), true}).empty());
+  }
+  return lease;
+}
+
+LeaseId LeaseCache::intern(const core::Lease& lease) {
+  std::array<std::string, kNodes> servers;
+  std::string text = LeaseText::common(lease);
+  for (std::size_t i = 0; i < kNodes; ++i) {
+    servers[i] = LeaseText::server(lease, i);
+    text += '|' + servers[i];
+  }
+  const auto [known, is_new] = known_.try_emplace(text, static_cast<LeaseId>(leases_.size()));
+  if (!is_new) return known->second;
+  leases_.push_back(lease);
+  permuted_.emplace_back();
+  const TimePoint now = LeaseText::now(lease);
+  LeaseSummary summary;
+  summary.state = lease.state();
+  summary.attempt = static_cast<std::uint8_t>(LeaseText::attempt(lease));
+  summary.round = static_cast<std::uint8_t>(LeaseText::round(lease));
+  summary.wakeup = relative_ns(lease.wakeup(), now);
+  summary.valid_for = relative_ns(lease.valid_until(), now);
+  for (std::size_t i = 0; i < kNodes; ++i) {
+    const auto number = static_cast<std::uint32_t>(views_.size());
+    summary.views[i] = views_.try_emplace(servers[i], number).first->second;
+  }
+  summaries_.push_back(summary);
+  return known->second;
+}
+
+core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& input) {
+  const NodeIndex node(input.node);
+  switch (input.kind) {
+    case Input::begin:
+      return core::Begin{};
+    case Input::tick:
+      return core::Tick{};
+    case Input::link:
+      return core::NodeLink{node, input.up != 0};
+    case Input::reply:
+      return core::NodeAnswer{node, LeaseText::request(lease, input.node, input.to_release != 0),
+                              outcome_of(input)};
+    case Input::release:
+      return core::GiveBack{kReleaseTimeout};
+    case Input::abandon:
+      return core::Abandon{};
+  }
+  RR_ASSERT(false);
+  return core::Tick{};
+}
+
+std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,
+                                           const core::LeaseEffects& core_effects) {
+  std::vector<Effect> effects;
+  for (const core::LeaseEffect& effect : core_effects) {
+    Effect converted;
+    if (const auto* out = std::get_if<core::Send>(&effect)) {
+      converted.node = static_cast<std::uint8_t>(out->node.get());
+      converted.request = out->request.kind;
+      converted.attempt = static_cast<std::uint8_t>(out->request.attempt.get());
+      converted.fence = static_cast<std::uint8_t>(out->request.fence.get());
+    } else if (const auto* granted = std::get_if<core::Granted>(&effect)) {
+      converted.kind = Effect::granted;
+      converted.attempt = static_cast<std::uint8_t>(granted->attempt.get());
+      converted.fence = static_cast<std::uint8_t>(granted->fence.get());
+      for (std::size_t i = 0; i < kNodes; ++i) {
+        if (LeaseText::agrees(after, i)) converted.agreeing |= static_cast<std::uint8_t>(1U << i);
+      }
+    } else if (std::holds_alternative<core::Lost>(effect)) {
+      converted.kind = Effect::lost;
+    } else if (std::holds_alternative<core::GaveUp>(effect)) {
+      converted.kind = Effect::gave_up;
+    } else if (const auto* released = std::get_if<core::Released>(&effect)) {
+      converted.kind = Effect::released;
+      converted.everywhere = released->everywhere;
+    } else {
+      continue;  // Extended is covered by valid_until()
+    }
+    effects.push_back(converted);
+  }
+  return effects;
+}
+
+const Step& LeaseCache::step(LeaseId id, std::int32_t age, const Input& input) {
+  const auto [known, is_new] = steps_.try_emplace(StepKey{id, age, input});
+  if (is_new) {
+    core::Lease lease = leases_[id];
+    const TimePoint now = LeaseText::now(lease) + Duration::nanoseconds(age);
+    const core::LeaseEffects effects = lease.step(now, input_of(lease, input));
+    known->second.effects = effects_of(lease, effects);
+    known->second.lease = intern(lease);
+  }
+  return known->second;
+}
+
+std::int64_t LeaseCache::sent_before(LeaseId lease, std::size_t node, bool release) const {
+  return LeaseText::sent_before(leases_[lease], node, release).ns();
+}
+
+LeaseId LeaseCache::permuted(LeaseId id, const Permutation& order) {
+  if (id == 0 || order == Permutation{0, 1, 2}) return id;
+  const std::size_t index = order[0] + kNodes * (order[1] + kNodes * order[2]);
+  if (permuted_[id][index] == 0) {
+    const LeaseId other = intern(LeaseText::permuted(leases_[id], order));
+    permuted_[id][index] = other;
+  }
+  return permuted_[id][index];
+}
+
+}  // namespace redlock::model
