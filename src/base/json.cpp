@@ -1,5 +1,7 @@
 #include "base/json.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "base/utf8.h"
@@ -7,19 +9,11 @@
 namespace redlock {
 namespace {
 
-/// \uNNNN of one unit of UTF-16.
-std::string escaped_unit(std::uint32_t unit) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string text = "\\u";
-  for (const int shift : {12, 8, 4, 0})
-    text += kDigits[(unit >> static_cast<unsigned>(shift)) & 0xFU];
-  return text;
-}
-
-std::string escaped_point(std::uint32_t point) {
-  if (point < 0x10000) return escaped_unit(point);
+/// Formats a code point as JSON escapes, using a UTF-16 surrogate pair above U+FFFF.
+std::string escape_code_point(std::uint32_t point) {
+  if (point < 0x10000) return fmt::format("\\u{:04x}", point);
   const std::uint32_t rest = point - 0x10000;
-  return escaped_unit(0xD800 + (rest >> 10U)) + escaped_unit(0xDC00 + (rest & 0x3FFU));
+  return fmt::format("\\u{:04x}\\u{:04x}", 0xD800 + (rest >> 10U), 0xDC00 + (rest & 0x3FFU));
 }
 
 }  // namespace
@@ -37,8 +31,8 @@ std::string json_string(std::string_view text) {
     } else if (special != std::string_view::npos) {
       json.append(1, '\\').append(1, kLetters[special]);
     } else {
-      // Control characters are escaped, since people read JSON on terminals.
-      json += is_control(character.point) ? escaped_point(character.point)
+      // Escape all control characters, because the output may be displayed on a terminal.
+      json += is_control(character.point) ? escape_code_point(character.point)
                                           : std::string(text.substr(0, bytes));
     }
     text.remove_prefix(bytes);

@@ -1,4 +1,4 @@
-// JSON for programs that read what we write.
+// A minimal JSON writer for machine-readable output.
 #pragma once
 
 #include <cstdint>
@@ -9,23 +9,23 @@
 
 namespace redlock {
 
-/// `text` as a JSON string, in its quotes; bytes that are no UTF-8 are written as \xNN.
+/// Returns `text` as a quoted JSON string. Invalid UTF-8 bytes become the text \xNN.
 std::string json_string(std::string_view text);
 
-/// An object that grows member by member, in the order in which they are to stand.
+/// Builds a JSON object. Members appear in insertion order.
 class JsonObject {
  public:
   JsonObject& text(std::string_view name, std::string_view value) {
     return json(name, json_string(value));
   }
-  /// null without a value.
+  /// Writes null for nullopt.
   JsonObject& number(std::string_view name, std::optional<std::int64_t> value) {
     return json(name, value ? std::to_string(*value) : "null");
   }
   JsonObject& flag(std::string_view name, bool value) {
     return json(name, value ? "true" : "false");
   }
-  /// `value` is JSON already.
+  /// `value` must be serialized JSON.
   JsonObject& json(std::string_view name, std::string_view value);
 
   std::string done() const { return "{" + members_ + "}"; }
@@ -34,7 +34,7 @@ class JsonObject {
   std::string members_;
 };
 
-/// `elements` are JSON already.
+/// Each element must be serialized JSON.
 std::string json_array(const std::vector<std::string>& elements);
 
 }  // namespace redlock

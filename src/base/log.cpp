@@ -1,5 +1,6 @@
 #include "base/log.h"
 
+#include <fmt/format.h>
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
@@ -18,8 +19,8 @@
 namespace redlock {
 namespace {
 
-// PIPE_BUF: a pipe that is writable takes this much without blocking.
-constexpr std::size_t kLineMost = 4096;
+// PIPE_BUF: a writable pipe accepts this many bytes without blocking.
+constexpr std::size_t kMaxLineBytes = 4096;
 
 constexpr std::string_view kClearLine = "\r\x1b[K";
 
@@ -27,24 +28,24 @@ bool is_journal(int fd) {
   const char* const stream = std::getenv("JOURNAL_STREAM");
   struct stat file{};
   if (stream == nullptr || ::fstat(fd, &file) != 0) return false;
-  return stream == std::to_string(file.st_dev) + ":" + std::to_string(file.st_ino);
+  return stream == fmt::format("{}:{}", file.st_dev, file.st_ino);
 }
 
-/// As in syslog(3).
+/// The syslog(3) priority, as a digit.
 char priority_of(LogLevel level) {
   constexpr std::string_view kPriorities = "3467";
   return kPriorities[static_cast<std::size_t>(level)];
 }
 
-/// O_NONBLOCK would not do instead: it belongs to the open file, which COMMAND shares.
+/// Polls instead of setting O_NONBLOCK, because COMMAND shares the open file description.
 bool try_write(std::string_view line) {
   pollfd target{STDERR_FILENO, POLLOUT, 0};
   if (::poll(&target, 1, 0) != 1 || (target.revents & POLLOUT) == 0) return false;
   return ::write(STDERR_FILENO, line.data(), line.size()) >= 0;
 }
 
-/// Keeps a message on one line, and names and texts of servers from controlling the terminal.
-std::string harmless(std::string_view text) {
+/// Replaces line breaks and control characters, so that untrusted text cannot control the terminal.
+std::string sanitize(std::string_view text) {
   std::string line;
   while (!text.empty()) {
     const Utf8Character character = first_character(text);
@@ -62,8 +63,8 @@ std::string harmless(std::string_view text) {
 
 }  // namespace
 
-Log::Log(std::string prefix, LogLevel most)
-    : prefix_(std::move(prefix)), most_(most), to_journal_(is_journal(STDERR_FILENO)) {
+Log::Log(std::string prefix, LogLevel max_level)
+    : prefix_(std::move(prefix)), max_level_(max_level), to_journal_(is_journal(STDERR_FILENO)) {
   prefix_ += ": ";
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
 }
@@ -72,26 +73,26 @@ void Log::write_objects(const std::string& name) {
   name_ = name;
 }
 
-/// Cuts the text until the object fits into one line, whatever has to be escaped.
-std::string Log::object(LogLevel level, std::string_view text) const {
+/// Truncates `text` until the object, after escaping, fits the line limit.
+std::string Log::format_json(LogLevel level, std::string_view text) const {
   static constexpr const char* kLevels[] = {"error", "warning", "info", "debug"};
   char time[32] = "";
   const std::time_t now = std::time(nullptr);
   std::tm parts{};
   if (::gmtime_r(&now, &parts) != nullptr) std::strftime(time, sizeof time, "%FT%TZ", &parts);
-  std::string whole;
+  std::string json;
   do {
     JsonObject line;
     line.text("time", time).text("level", kLevels[static_cast<std::size_t>(level)]);
     if (!name_->empty()) line.text("name", std::string_view(*name_).substr(0, 500));
-    whole = line.text("message", text).done();
+    json = line.text("message", text).done();
     text = text.substr(0, text.size() / 2);
-  } while (whole.size() + 8 > kLineMost && !text.empty());
-  return whole;
+  } while (json.size() + 8 > kMaxLineBytes && !text.empty());
+  return json;
 }
 
 std::string Log::line_start(LogLevel level) const {
-  const std::string priority = to_journal_ ? std::string("<") + priority_of(level) + ">" : "";
+  const std::string priority = to_journal_ ? fmt::format("<{}>", priority_of(level)) : "";
   return name_ ? priority : priority + prefix_;
 }
 
@@ -99,15 +100,15 @@ void Log::write(LogLevel level, std::string_view text) {
   if (!shows(level)) return;
   const int saved_errno = errno;
   if (dropped_ > 0) {
-    const std::string words =
+    const std::string message =
         std::to_string(dropped_) + " earlier lines were dropped: stderr was not being read";
-    const std::string note = name_ ? object(LogLevel::warning, words) : words;
-    if (try_write(line_start(LogLevel::warning) + note + '\n')) dropped_ = 0;
+    const std::string notice = name_ ? format_json(LogLevel::warning, message) : message;
+    if (try_write(line_start(LogLevel::warning) + notice + '\n')) dropped_ = 0;
   }
   std::string line;
   if (std::exchange(status_shown_, false)) line = kClearLine;
-  line += harmless(line_start(level) + (name_ ? object(level, text) : std::string(text)));
-  if (line.size() >= kLineMost) line.resize(kLineMost - 1);
+  line += sanitize(line_start(level) + (name_ ? format_json(level, text) : std::string(text)));
+  if (line.size() >= kMaxLineBytes) line.resize(kMaxLineBytes - 1);
   line.push_back('\n');
   if (!try_write(line)) ++dropped_;
   errno = saved_errno;
@@ -120,11 +121,11 @@ void Log::show_status(std::string_view text) {
   std::string line(kClearLine);
   if (!text.empty()) {
     std::string shown = prefix_ + std::string(text);
-    shown = harmless(shown);
-    const std::size_t most = known ? window.ws_col - 1U : 79U;
-    // Better a whole part less than half a time.
-    const std::size_t comma = shown.size() > most ? shown.rfind(", ", most) : shown.size();
-    line += shown.substr(0, comma == std::string::npos ? most : comma);
+    shown = sanitize(shown);
+    const std::size_t width = known ? window.ws_col - 1U : 79U;
+    // Truncate at a comma if possible, so that no value is shown partially.
+    const std::size_t comma = shown.size() > width ? shown.rfind(", ", width) : shown.size();
+    line += shown.substr(0, comma == std::string::npos ? width : comma);
   }
   if (try_write(line)) status_shown_ = !text.empty();
 }

@@ -1,5 +1,5 @@
-// One line at a time to stderr, without ever waiting for its reader: a line that does not fit now
-// is dropped and counted. A log that blocks would hold up the lease it reports on.
+// Non-blocking logging to stderr. A line that cannot be written immediately is dropped and counted,
+// because a blocked write would delay lease renewal.
 #pragma once
 
 #include <optional>
@@ -9,30 +9,28 @@
 namespace redlock {
 
 enum class LogLevel {
-  error,    ///< a loss or a failure; always shown
-  warning,  ///< not with -q
+  error,    ///< lease loss or failure; always shown
+  warning,  ///< suppressed by -q
   info,     ///< -v: state changes
   debug,    ///< -vv: every request
 };
 
 class Log {
  public:
-  /// Lines begin with `prefix` (the program's name, then the lock's, if there is one) and a colon.
-  /// In the journal, which knows the program, a priority takes the place of its name.
-  /// JOURNAL_STREAM tells whether stderr is the journal, as in systemd.exec(5).
-  Log(std::string prefix, LogLevel most);
+  /// Lines start with `prefix` ("PROGRAM" or "PROGRAM: LOCK") and a colon. If stderr is the journal
+  /// (see JOURNAL_STREAM in systemd.exec(5)), a syslog priority replaces the program name.
+  Log(std::string prefix, LogLevel max_level);
 
-  /// From here on lines are JSON objects with the time, the level and the lock's `name`, and
-  /// show_status() shows nothing.
+  /// Switches to JSON lines with the time, the level and the lock `name`. Disables show_status().
   void write_objects(const std::string& name);
 
-  bool shows(LogLevel level) const { return level <= most_; }
-  /// Writes one line of at most 4096 bytes (so that the kernel keeps it in one piece, even in a
-  /// pipe that COMMAND writes to as well); a longer text is cut. errno is kept.
+  bool shows(LogLevel level) const { return level <= max_level_; }
+  /// Writes one line, truncated to 4096 bytes so that the write is atomic even on a pipe shared
+  /// with COMMAND. Preserves errno.
   void write(LogLevel level, std::string_view text);
 
-  /// Shows `text` as the one updating line at the bottom of a terminal; the next line that is
-  /// written takes its place, and so does an empty text.
+  /// Shows `text` as a status line that is updated in place on a terminal. The next log line or an
+  /// empty `text` clears it.
   void show_status(std::string_view text);
 
   void error(std::string_view text) { write(LogLevel::error, text); }
@@ -42,13 +40,13 @@ class Log {
 
  private:
   std::string line_start(LogLevel level) const;
-  std::string object(LogLevel level, std::string_view text) const;
+  std::string format_json(LogLevel level, std::string_view text) const;
 
-  /// With its colon.
+  /// Includes the trailing colon.
   std::string prefix_;
-  LogLevel most_;
+  LogLevel max_level_;
   bool to_journal_ = false;
-  /// The lock's name; set when lines are JSON objects.
+  /// The lock name; set only in JSON mode.
   std::optional<std::string> name_;
   int dropped_ = 0;
   bool status_shown_ = false;

@@ -13,8 +13,8 @@ std::string current_directory() {
 }
 
 std::string absolute_path(const std::string& path) {
-  const std::string here = path.starts_with('/') ? "" : current_directory();
-  return here.empty() ? path : here + "/" + path;
+  const std::string cwd = path.starts_with('/') ? "" : current_directory();
+  return cwd.empty() ? path : cwd + "/" + path;
 }
 
 std::string target_of_link(const std::string& path) {

@@ -1,18 +1,17 @@
-// Names of files. (std::filesystem would bring the library's locales with it, half as much code as
-// all of ours.)
+// Path helpers. std::filesystem is avoided because it links in the large C++ locale code.
 #pragma once
 
 #include <string>
 
 namespace redlock {
 
-/// The working directory; empty where it cannot be told.
+/// The working directory; empty on failure.
 std::string current_directory();
 
-/// `path` as it is found from any other working directory.
+/// Resolves `path` against the working directory; returns it unchanged if that is unknown.
 std::string absolute_path(const std::string& path);
 
-/// What the link `path` says; empty if it is none.
+/// The target of the symbolic link `path`; empty on failure.
 std::string target_of_link(const std::string& path);
 
 }  // namespace redlock

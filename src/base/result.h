@@ -1,5 +1,5 @@
-// A value, or the reason why there is none. For failures of the environment and of input; expected
-// outcomes are enums, bugs are RR_ASSERT.
+// Error handling for invalid input and system failures. Use enums for expected outcomes and
+// RR_ASSERT for bugs.
 #pragma once
 
 #include <string>
@@ -10,14 +10,14 @@
 
 namespace redlock {
 
-/// What went wrong, in words for the user: names the subject, what happened and the way out.
+/// A user-facing error. The message states the subject, the cause and the remedy.
 struct Error {
   std::string message;
-  /// The cause usually passes by itself, so a retry is worthwhile.
+  /// A retry may succeed.
   bool transient = false;
 };
 
-/// Holds a T or an Error. Reading the wrong one is a bug and aborts.
+/// Holds a T or an Error. Accessing the wrong alternative fails an assertion.
 template <class T>
 class [[nodiscard]] Result {
  public:

@@ -1,6 +1,7 @@
 #include "base/small_file.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -15,46 +16,46 @@
 namespace redlock {
 namespace {
 
-/// A pipe with a name may never get a writer; one without a name (`<(command)` of a shell) has one,
-/// which may have to log in somewhere first.
-constexpr int kPatienceMs = 5'000;
-constexpr int kLongPatienceMs = 60'000;
-constexpr std::size_t kLibraryMost = std::size_t{16} << 20U;
+/// A named pipe may never get a writer. An anonymous pipe (`<(command)` in a shell) already has
+/// one, but it may be slow, for example because it has to authenticate first.
+constexpr int kReadTimeoutMs = 5'000;
+constexpr int kAnonymousPipeTimeoutMs = 60'000;
+constexpr std::size_t kMaxLibraryFileBytes = std::size_t{16} << 20U;
 
-Error too_large(std::size_t most) {
-  return Error{"it has more than " + std::to_string(most >> 10U) + " KiB"};
+Error too_large(std::size_t max_bytes) {
+  return Error{fmt::format("file contains more than {} KiB", max_bytes >> 10U)};
 }
 
-bool is_nameless_pipe(int fd) {
+bool is_anonymous_pipe(int fd) {
   std::array<char, 8> target{};
   const std::string link = "/proc/self/fd/" + std::to_string(fd);
   return ::readlink(link.c_str(), target.data(), target.size() - 1) > 0 &&
          std::string_view(target.data()).starts_with("pipe:");
 }
 
-/// False when nobody has written to it for a while.
-bool has_data(int fd) {
+/// Returns false on timeout.
+bool wait_readable(int fd) {
   pollfd ready{fd, POLLIN, 0};
   return ::poll(&ready, 1, 0) > 0 ||
-         ::poll(&ready, 1, is_nameless_pipe(fd) ? kLongPatienceMs : kPatienceMs) > 0;
+         ::poll(&ready, 1, is_anonymous_pipe(fd) ? kAnonymousPipeTimeoutMs : kReadTimeoutMs) > 0;
 }
 
 }  // namespace
 
-Result<std::string> read_small_file(const std::string& path, std::size_t most) {
+Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes) {
   // O_NONBLOCK, since opening a pipe without a writer would block.
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!file) return Error{std::strerror(errno)};
   std::string text;
   std::array<char, 4096> buffer{};
   for (;;) {
-    if (!has_data(file.get())) return Error{"nobody writes to it"};
+    if (!wait_readable(file.get())) return Error{"timed out waiting for data"};
     const ssize_t got = ::read(file.get(), buffer.data(), buffer.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
     if (got < 0) return Error{std::strerror(errno)};
     if (got == 0) return text;
     text.append(buffer.data(), static_cast<std::size_t>(got));
-    if (text.size() > most) return too_large(most);
+    if (text.size() > max_bytes) return too_large(max_bytes);
   }
 }
 
@@ -62,11 +63,12 @@ Result<LibraryFile> for_library(const std::string& path) {
   struct stat file{};
   if (::stat(path.c_str(), &file) != 0) return LibraryFile{path, {}};
   if (S_ISREG(file.st_mode)) {
-    if (file.st_size > static_cast<off_t>(kLibraryMost)) return too_large(kLibraryMost);
+    if (file.st_size > static_cast<off_t>(kMaxLibraryFileBytes))
+      return too_large(kMaxLibraryFileBytes);
     return LibraryFile{path, {}};
   }
-  if (!S_ISFIFO(file.st_mode)) return Error{"it is no file"};
-  const Result<std::string> content = read_small_file(path, kLibraryMost);
+  if (!S_ISFIFO(file.st_mode)) return Error{"not a regular file or pipe"};
+  const Result<std::string> content = read_small_file(path, kMaxLibraryFileBytes);
   if (!content.ok()) return content.error();
   UniqueFd copy(::memfd_create("pipe", MFD_CLOEXEC));
   const std::string& text = content.value();

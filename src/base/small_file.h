@@ -1,5 +1,4 @@
-// Reads what a user names as a file, whatever it is, without waiting for ever or filling the
-// memory.
+// Reads user-specified files of any type with a timeout and a size limit.
 #pragma once
 
 #include <cstddef>
@@ -10,22 +9,22 @@
 
 namespace redlock {
 
-/// Reads a whole file, or a pipe, whose writer may be late. Fails if there are more than `most`
-/// bytes. The error is the reason alone, without the path.
-Result<std::string> read_small_file(const std::string& path, std::size_t most);
+/// Reads a file or pipe to EOF. Fails if it exceeds `max_bytes` or if no data arrives before the
+/// timeout. The error message does not include the path.
+Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes);
 
-/// A file that a library can open by `name` and read to its end, while this object lives.
+/// A file that a library can open as `name` and read to EOF for the lifetime of this object.
 struct LibraryFile {
   std::string name;
-  /// The content of a pipe, which can be read only once; otherwise empty.
+  /// An in-memory copy if the source is a pipe, which can be read only once; otherwise invalid.
   UniqueFd copy;
 };
-/// Fails if `path` is too large or no file or pipe. A missing one is left to the library to report.
+/// Fails if `path` is too large or is neither a regular file nor a pipe. A missing file is left for
+/// the library to report.
 Result<LibraryFile> for_library(const std::string& path);
 
 bool is_pipe(const std::string& path);
 
-/// Whether `path` is a regular file, which can be read again later, unlike a pipe.
 bool is_regular_file(const std::string& path);
 
 }  // namespace redlock

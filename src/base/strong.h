@@ -1,5 +1,5 @@
-// Types for the things that are easily confused because all of them are strings or numbers. None
-// converts to another: releasing a lock by its name instead of its token does not compile.
+// Distinct types for easily confused strings and numbers. For example, passing a lock name where a
+// token is expected does not compile.
 #pragma once
 
 #include <compare>
@@ -10,7 +10,7 @@
 
 namespace redlock {
 
-/// A value of type T that is only comparable with, and only assignable from, its own kind.
+/// Wraps a T that can be compared with and assigned from the same Tag only.
 template <class Tag, class T>
 class Strong {
  public:
@@ -26,15 +26,15 @@ class Strong {
   T value_{};
 };
 
-/// The lock's name as the user gave it: any non-empty bytes.
+/// The user-specified lock name: any non-empty byte string.
 using LockName = Strong<struct LockNameTag, std::string>;
-/// The Redis key made of it: prefix + name, exact bytes.
+/// The Redis key of a lock: prefix + name, unescaped.
 using LockKey = Strong<struct LockKeyTag, std::string>;
 /// Proof of ownership: the whole value stored under the key, unique to one attempt.
 using Token = Strong<struct TokenTag, std::string>;
-/// A server that votes, counted from 0.
+/// The zero-based index of a server in the quorum.
 using NodeIndex = Strong<struct NodeIndexTag, std::size_t>;
-/// The number that grows with each acquisition of a name. 0 means none.
+/// Increases with each acquisition of a lock. 0 means none.
 using FencingToken = Strong<struct FencingTokenTag, std::uint64_t>;
 
 }  // namespace redlock

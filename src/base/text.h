@@ -1,4 +1,4 @@
-// Reading pieces of text.
+// Text parsing helpers.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace redlock {
 
-/// `text` as a number, if it is one and nothing else, and fits into `Number`.
+/// Parses all of `text` as an integer; nullopt if it is malformed or out of range.
 template <class Number>
 std::optional<Number> whole_number(std::string_view text) {
   Number value{};
@@ -19,13 +19,13 @@ std::optional<Number> whole_number(std::string_view text) {
   return value;
 }
 
-/// Removes the text before the first of `separators` from the front of `text`, together with that
-/// separator, and returns it; all of `text` if there is no separator.
+/// Returns the text before the first of `separators` and removes it, with the separator, from
+/// `text`. Consumes all of `text` if there is no separator.
 inline std::string_view take_piece(std::string_view& text, std::string_view separators) {
   const std::size_t end = std::min(text.find_first_of(separators), text.size());
-  const std::string_view piece = text.substr(0, end);
+  const std::string_view field = text.substr(0, end);
   text.remove_prefix(std::min(end + 1, text.size()));
-  return piece;
+  return field;
 }
 
 }  // namespace redlock

@@ -1,5 +1,4 @@
-// Points and spans of time on one clock, in nanoseconds. The caller chooses the clock (os/clock.h:
-// CLOCK_BOOTTIME); nothing here can tell the time.
+// Durations and time points in nanoseconds. Nothing here reads a clock; see os/clock.h.
 #pragma once
 
 #include <compare>
@@ -8,8 +7,7 @@
 
 namespace redlock {
 
-/// A span of time in nanoseconds; may be negative. Addition and multiplication saturate, so that
-/// "for ever" stays for ever.
+/// A signed duration. Arithmetic saturates, so increasing infinite() leaves it infinite.
 class Duration {
  public:
   constexpr Duration() = default;
@@ -18,7 +16,7 @@ class Duration {
   static constexpr Duration microseconds(std::int64_t n) { return Duration(n) * 1'000; }
   static constexpr Duration milliseconds(std::int64_t n) { return Duration(n) * 1'000'000; }
   static constexpr Duration seconds(std::int64_t n) { return Duration(n) * 1'000'000'000; }
-  /// Longer than any span that occurs.
+  /// The maximum duration.
   static constexpr Duration infinite() {
     return Duration(std::numeric_limits<std::int64_t>::max());
   }
@@ -62,7 +60,7 @@ class Duration {
   std::int64_t ns_ = 0;
 };
 
-/// A point in time. Only differences mean anything outside the clock it was read from.
+/// A point in time. The epoch depends on the clock it was read from.
 class TimePoint {
  public:
   constexpr TimePoint() = default;
@@ -72,7 +70,7 @@ class TimePoint {
   }
   /// Later than any other point: "no deadline".
   static constexpr TimePoint never() { return TimePoint(Duration::infinite()); }
-  /// Earlier than any other point: "already over".
+  /// Earlier than any other point: "already expired".
   static constexpr TimePoint past() { return from_ns(std::numeric_limits<std::int64_t>::min()); }
 
   constexpr std::int64_t ns() const { return since_epoch_.ns(); }
@@ -80,7 +78,7 @@ class TimePoint {
 
   friend constexpr auto operator<=>(TimePoint, TimePoint) = default;
 
-  /// never() and past() stay what they are under any shift.
+  /// Adding or subtracting a duration leaves never() and past() unchanged.
   friend constexpr TimePoint operator+(TimePoint t, Duration d) {
     if (t == never() || t == past()) return t;
     return TimePoint(t.since_epoch_ + d);

@@ -7,7 +7,7 @@
 
 namespace redlock {
 
-/// Closes its descriptor when it dies; -1 means it owns none.
+/// Closes the descriptor on destruction. Holds -1 if it owns none.
 class UniqueFd {
  public:
   UniqueFd() = default;
@@ -25,7 +25,7 @@ class UniqueFd {
   explicit operator bool() const { return fd_ >= 0; }
   int release() { return std::exchange(fd_, -1); }
   void reset(int fd = -1) {
-    // Linux frees the descriptor even when close() fails, so there is nothing to repeat.
+    // Never retry: Linux frees the descriptor even if close() fails.
     if (fd_ >= 0) ::close(fd_);
     fd_ = fd;
   }

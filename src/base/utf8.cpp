@@ -1,5 +1,7 @@
 #include "base/utf8.h"
 
+#include <fmt/format.h>
+
 namespace redlock {
 namespace {
 
@@ -33,9 +35,7 @@ bool is_control(std::uint32_t point) {
 }
 
 std::string escaped_byte(char byte) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  const auto value = static_cast<unsigned char>(byte);
-  return {'\\', 'x', kDigits[value >> 4U], kDigits[value & 0x0FU]};
+  return fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
 }
 
 }  // namespace redlock

@@ -1,4 +1,4 @@
-// Characters in text that may come from anywhere.
+// UTF-8 decoding of untrusted text.
 #pragma once
 
 #include <cstddef>
@@ -9,18 +9,18 @@
 namespace redlock {
 
 struct Utf8Character {
-  std::size_t bytes = 0;  ///< 0: what stands there is not valid UTF-8
+  std::size_t bytes = 0;  ///< 0 for invalid UTF-8
   std::uint32_t point = 0;
 };
 
-/// The first character of `text`, which is not empty.
+/// Decodes the first character of `text`, which must not be empty.
 Utf8Character first_character(std::string_view text);
 
-/// Whether a terminal must not get this character: it is a control code, ends the line, changes the
-/// direction of the text, or is invisible.
+/// Whether a character is unsafe to print on a terminal: a control code, a line separator, a
+/// bidirectional control or an invisible character.
 bool is_control(std::uint32_t point);
 
-/// A byte that cannot be shown as it is: \xNN.
+/// Formats `byte` as \xNN.
 std::string escaped_byte(char byte);
 
 }  // namespace redlock

@@ -1,6 +1,7 @@
 #include "os/cgroup.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <linux/magic.h>
 #include <string.h>
 #include <sys/file.h>
@@ -19,10 +20,10 @@
 namespace redlock::os {
 namespace {
 
-constexpr int kNames = 64;
+constexpr int kMaxNameAttempts = 64;
 
-/// Opens the directory `name` in `parent` and locks it: shared to mark it as in use, exclusive to
-/// find out whether it is. Empty when it does not exist or the lock is taken.
+/// Opens and locks the directory `name` in `parent`. LOCK_SH marks it as in use; LOCK_EX tests for
+/// that. Returns an invalid descriptor if it does not exist or the lock is held.
 UniqueFd open_locked(int parent, const char* name, int operation) {
   UniqueFd directory(::openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
   if (directory && ::flock(directory.get(), operation | LOCK_NB) != 0) directory.reset();
@@ -32,7 +33,7 @@ UniqueFd open_locked(int parent, const char* name, int operation) {
 bool is_empty(int events) {
   std::array<char, 128> text{};
   const ssize_t got = ::pread(events, text.data(), text.size() - 1, 0);
-  // The group itself is gone.
+  // The cgroup has been removed.
   if (got < 0 && errno == ENODEV) return true;
   return got > 0 && ::strstr(text.data(), "populated 0") != nullptr;
 }
@@ -41,21 +42,21 @@ UniqueFd open_events(int directory) {
   return UniqueFd(::openat(directory, "cgroup.events", O_RDONLY | O_CLOEXEC));
 }
 
-/// Removes the groups of owners that died before they could do so. Nobody has those locked.
-void remove_leftovers(int parent) {
+/// Removes empty, unlocked cgroups, whose owners were killed before they could clean up.
+void remove_stale_cgroups(int parent) {
   for_each_entry_in(parent, ".", [parent](const dirent64& entry) {
     if (!std::string_view(entry.d_name).starts_with(kCgroupPrefix)) return;
     const UniqueFd directory = open_locked(parent, entry.d_name, LOCK_EX);
     if (!directory) return;
     const UniqueFd events = open_events(directory.get());
     if (!events || !is_empty(events.get())) return;
-    remove_groups_below(directory.get());
+    remove_child_cgroups(directory.get());
     ::unlinkat(parent, entry.d_name, AT_REMOVEDIR);
   });
 }
 
-/// Moves a child of ours to the group, as a test. Returns errno; 0 when it worked.
-int try_entrance(int procs) {
+/// Moves a temporary child into the cgroup to check permissions. Returns 0 or an errno value.
+int probe_join(int procs) {
   volatile int error = 0;
   const pid_t pid = ::vfork();
   if (pid == 0) {
@@ -67,41 +68,42 @@ int try_entrance(int procs) {
   return error;
 }
 
-Error cannot(const std::string& what, int error, const std::string& way_out) {
-  return {what + ": " + ::strerror(error) + "; " + way_out};
+Error cgroup_error(const char* action, const std::string& directory, int error,
+                   const char* remedy) {
+  return {
+      fmt::format("cannot {} cgroup '{}': {}; {}", action, directory, ::strerror(error), remedy)};
 }
 
 }  // namespace
 
 Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) {
-  const std::string subject = "control group '" + directory + "'";
   UniqueFd parent(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!parent) {
-    return cannot(subject, errno, "name a directory of cgroup v2 that you may write to");
+    return cgroup_error("open", directory, errno, "specify a writable cgroup v2 directory");
   }
   struct statfs system{};
   if (::fstatfs(parent.get(), &system) != 0 || system.f_type != CGROUP2_SUPER_MAGIC) {
-    return Error{
-        subject +
-        " is not one of version 2; name a directory where a cgroup2 file system is mounted"};
+    return Error{fmt::format(
+        "'{}' is not a cgroup v2 directory; specify one on a cgroup2 file system", directory)};
   }
-  remove_leftovers(parent.get());
+  remove_stale_cgroups(parent.get());
   std::unique_ptr<Cgroup> group(new Cgroup(std::move(parent)));
-  for (int number = 0; number < kNames && !group->procs_; ++number) {
+  for (int number = 0; number < kMaxNameAttempts && !group->procs_; ++number) {
     std::array<char, 48> name;
     std::snprintf(name.data(), name.size(), "%s%d.%d", kCgroupPrefix, ::getpid(), number);
     if (group->create(name.data())) continue;
-    // Taken by a process of another pid namespace, or removed as a leftover just now.
+    // The name is in use in another PID namespace, or another run is removing it as stale.
     if (errno == EEXIST || errno == ENOENT || errno == EWOULDBLOCK) continue;
-    return cannot("cannot create a group in " + subject, errno,
-                  "have it delegated to you (systemd: Delegate=yes), or leave --cgroup off");
+    return cgroup_error("create a child of", directory, errno,
+                        "delegate it to this user (systemd: Delegate=yes) or omit --cgroup");
   }
-  if (!group->procs_) return cannot("cannot create a group in " + subject, EEXIST, "clear it up");
+  if (!group->procs_) {
+    return cgroup_error("create a child of", directory, EEXIST, "remove its unused children");
+  }
   group->path_ = directory + "/" + group->name_.data();
-  if (const int error = try_entrance(group->procs_.get()); error != 0) {
-    return cannot(
-        "cannot move a process into " + subject, error,
-        "it has to be below a group that is delegated to you and that redlock-run itself runs in");
+  if (const int error = probe_join(group->procs_.get()); error != 0) {
+    return cgroup_error("move a process into", directory, error,
+                        "it must be inside a delegated cgroup that also contains redlock-run");
   }
   return group;
 }
@@ -146,7 +148,7 @@ std::size_t Cgroup::members(pid_t* pids, std::size_t capacity) const {
 
 void Cgroup::remove() {
   if (name_[0] == '\0' || !empty()) return;
-  remove_groups_below(directory_.get());
+  remove_child_cgroups(directory_.get());
   ::unlinkat(parent_.get(), name_.data(), AT_REMOVEDIR);
 }
 

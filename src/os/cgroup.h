@@ -1,9 +1,9 @@
-// A control group (version 2) for COMMAND alone: one write kills everything in it at once,
-// whichever user it runs as and however it has detached itself from us.
+// A dedicated cgroup (v2) for COMMAND. One write kills all its processes, including those that have
+// daemonized or changed user.
 //
-// It is created before the guard is forked, and both processes hold its descriptors. As long as one
-// of them does, its directory is locked (flock), so that nobody takes it for a leftover. Except for
-// create_in(), nothing here allocates.
+// It is created before the guard is forked, and both processes hold its descriptors. While either
+// does, a flock on the directory prevents other runs from removing it as stale. Only create_in()
+// allocates.
 #pragma once
 
 #include <sys/types.h>
@@ -19,31 +19,31 @@
 
 namespace redlock::os {
 
-/// What the names of our groups begin with.
+/// The name prefix of the cgroups that redlock-run creates.
 inline constexpr char kCgroupPrefix[] = "redlock-run.";
 
 class Cgroup {
  public:
-  /// Creates a group in the group `directory`, and makes sure that a process of ours can be moved
-  /// there. Empty groups that runs left behind when they were killed are removed on the way.
+  /// Creates a child of the cgroup `directory` and verifies that a process can be moved into it.
+  /// Also removes empty cgroups left there by killed runs.
   static Result<std::unique_ptr<Cgroup>> create_in(const std::string& directory);
-  /// Removes it if it is empty.
+  /// Calls remove().
   ~Cgroup();
   Cgroup(const Cgroup&) = delete;
   Cgroup& operator=(const Cgroup&) = delete;
 
   const std::string& path() const { return path_; }
-  /// A process that writes "0" there moves to this group.
+  /// The descriptor of cgroup.procs. A process joins the cgroup by writing "0" to it.
   int entrance() const { return procs_.get(); }
 
-  /// Sends SIGKILL to every member. Processes that are forked meanwhile die as well if the kernel
-  /// has cgroup.kill (5.14); otherwise the next call finds them.
+  /// Sends SIGKILL to every member. Without cgroup.kill (Linux 5.14), concurrently forked processes
+  /// may survive until the next call.
   void kill();
-  /// Nothing in it or below it lives. False when that cannot be told.
+  /// Whether the cgroup and its descendants contain no live process. False on error.
   bool empty() const;
-  /// Up to `capacity` of its members; returns how many were written.
+  /// Writes up to `capacity` member PIDs and returns their number.
   std::size_t members(pid_t* pids, std::size_t capacity) const;
-  /// Removes it and the groups below, if it is empty.
+  /// Removes the cgroup and its descendants if empty().
   void remove();
 
   /// The descriptors that a caller must keep open when it closes all others.
@@ -62,7 +62,7 @@ class Cgroup {
   UniqueFd directory_;
   UniqueFd procs_;
   UniqueFd events_;
-  /// None before Linux 5.14.
+  /// Invalid before Linux 5.14.
   UniqueFd kill_;
   std::array<char, 48> name_{};
   std::string path_;

@@ -14,19 +14,19 @@
 namespace redlock::os {
 namespace {
 
-/// No honest job nests groups deeper than this. The group's own cgroup.kill has no such limit.
-constexpr int kDeepest = 32;
+/// Bounds the recursion, far above any realistic nesting. cgroup.kill has no such limit.
+constexpr int kMaxCgroupDepth = 32;
 
-UniqueFd open_group(int base, const char* name) {
+UniqueFd open_cgroup(int base, const char* name) {
   return UniqueFd(::openat(base, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
 }
 
-bool is_group(const dirent64& entry) {
+bool is_child_cgroup(const dirent64& entry) {
   return entry.d_type == DT_DIR && std::strcmp(entry.d_name, ".") != 0 &&
          std::strcmp(entry.d_name, "..") != 0;
 }
 
-/// Calls `visit` with the pids of `directory` and of all groups below, until it returns false.
+/// Calls `visit` with each PID in `directory` and its descendant cgroups until it returns false.
 template <class Visit>
 bool for_each_member(int directory, const Visit& visit, int depth = 0) {
   std::array<pid_t, 512> pids;
@@ -34,18 +34,18 @@ bool for_each_member(int directory, const Visit& visit, int depth = 0) {
   for (std::size_t i = 0; i < found; ++i) {
     if (!visit(pids[i])) return false;
   }
-  bool go_on = true;
-  if (depth == kDeepest) return go_on;
+  bool proceed = true;
+  if (depth == kMaxCgroupDepth) return proceed;
   for_each_entry_in(directory, ".", [&](const dirent64& entry) {
-    if (!go_on || !is_group(entry)) return;
-    if (const UniqueFd below = open_group(directory, entry.d_name)) {
-      go_on = for_each_member(below.get(), visit, depth + 1);
+    if (!proceed || !is_child_cgroup(entry)) return;
+    if (const UniqueFd child = open_cgroup(directory, entry.d_name)) {
+      proceed = for_each_member(child.get(), visit, depth + 1);
     }
   });
-  return go_on;
+  return proceed;
 }
 
-/// Whether `pid` is in the group `name`, or in one below it; true when that cannot be told.
+/// Whether `pid` is in the cgroup `name` or a descendant of it; true if unknown.
 bool is_member(pid_t pid, const char* name) {
   std::array<char, 4096> text;
   const std::size_t got = read_process_file(pid, "cgroup", text.data(), text.size());
@@ -58,12 +58,12 @@ bool is_member(pid_t pid, const char* name) {
   return false;
 }
 
-void remove_below(int directory, int depth) {
-  if (depth == kDeepest) return;
+void remove_recursively(int directory, int depth) {
+  if (depth == kMaxCgroupDepth) return;
   for_each_entry_in(directory, ".", [&](const dirent64& entry) {
-    if (!is_group(entry)) return;
-    if (const UniqueFd below = open_group(directory, entry.d_name)) {
-      remove_below(below.get(), depth + 1);
+    if (!is_child_cgroup(entry)) return;
+    if (const UniqueFd child = open_cgroup(directory, entry.d_name)) {
+      remove_recursively(child.get(), depth + 1);
     }
     ::unlinkat(directory, entry.d_name, AT_REMOVEDIR);
   });
@@ -83,11 +83,11 @@ std::size_t list_members(int directory, pid_t* pids, std::size_t capacity) {
 void kill_members(int directory, const char* name) {
   for_each_member(directory, [name](pid_t pid) {
     if (pid <= 1) return true;
-    const UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
-    // Since the listing the pid may have passed to another process; the handle will not.
+    const UniqueFd pidfd(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
+    // The PID may have been reused since it was listed, so check again after opening the pidfd.
     if (!is_member(pid, name)) return true;
-    if (handle) {
-      ::syscall(SYS_pidfd_send_signal, handle.get(), SIGKILL, nullptr, 0);
+    if (pidfd) {
+      ::syscall(SYS_pidfd_send_signal, pidfd.get(), SIGKILL, nullptr, 0);
     } else {
       ::kill(pid, SIGKILL);
     }
@@ -95,8 +95,8 @@ void kill_members(int directory, const char* name) {
   });
 }
 
-void remove_groups_below(int directory) {
-  remove_below(directory, 0);
+void remove_child_cgroups(int directory) {
+  remove_recursively(directory, 0);
 }
 
 }  // namespace redlock::os

@@ -1,5 +1,4 @@
-// What is in a control group of version 2 and in the groups below it. Groups are named by open
-// descriptors of their directories. Allocates nothing.
+// Recursive operations on a cgroup (v2), given as a directory descriptor. Does not allocate.
 #pragma once
 
 #include <sys/types.h>
@@ -8,15 +7,15 @@
 
 namespace redlock::os {
 
-/// Writes the processes to `pids`; returns how many fitted. Those of other pid namespaces cannot be
-/// named and are left out.
+/// Writes up to `capacity` member PIDs and returns their number. Omits processes that are not
+/// visible in this PID namespace.
 std::size_t list_members(int directory, pid_t* pids, std::size_t capacity);
 
-/// Sends SIGKILL to each process that is still in the group `name`, for kernels before 5.14, which
-/// have no cgroup.kill. The next call finds what is forked meanwhile.
+/// Sends SIGKILL to each process in the cgroup `name`. Fallback for kernels without cgroup.kill
+/// (before 5.14); concurrently forked processes may survive until the next call.
 void kill_members(int directory, const char* name);
 
-/// Removes the groups below, deepest first; those that are in use stay.
-void remove_groups_below(int directory);
+/// Removes all unused descendant cgroups, deepest first.
+void remove_child_cgroups(int directory);
 
 }  // namespace redlock::os

@@ -1,6 +1,6 @@
-// Clocks and timers: CLOCK_BOOTTIME for everything that is measured, since it goes on during
-// suspend as the leases on the servers do; the wall clock only for texts, as a floor for fencing
-// tokens, and to notice that this machine was paused.
+// Clocks and timers. All intervals use CLOCK_BOOTTIME, which advances during suspend, as leases on
+// the servers do. The wall clock is used only for timestamps, as a lower bound for fencing tokens,
+// and to detect that this machine was paused.
 #pragma once
 
 #include <cstdint>
@@ -10,20 +10,20 @@
 
 namespace redlock::os {
 
-/// Now, on CLOCK_BOOTTIME. Async-signal-safe.
+/// The current CLOCK_BOOTTIME. Async-signal-safe.
 TimePoint boot_now();
 
-/// Milliseconds since 1970. May jump either way.
+/// Unix time in milliseconds. Not monotonic.
 std::int64_t wall_ms();
 
-/// A timer that is not set. Close-on-exec; never blocks. Owns nothing, with errno set, when the
-/// process has no descriptor left for it.
+/// Creates a disarmed, non-blocking, close-on-exec timerfd. On failure, returns an invalid
+/// descriptor and sets errno.
 UniqueFd make_timer();
 
-/// Makes the timer readable from `when` on; never() stops it.
+/// Arms the timer to become readable at `when`; never() disarms it.
 void set_timer(int timer, TimePoint when);
 
-/// Makes it silent until it is set again. True if it had fired.
+/// Consumes a pending expiration and returns whether there was one.
 bool clear_timer(int timer);
 
 }  // namespace redlock::os

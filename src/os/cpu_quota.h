@@ -1,4 +1,4 @@
-// How much CPU time this process is allowed at most.
+// The cgroup CPU limit of this process.
 #pragma once
 
 #include <optional>
@@ -7,8 +7,8 @@
 
 namespace redlock::os {
 
-/// The least quota of our control group and those above it, of either version, as a share of one
-/// CPU: 0.2 is a fifth. nullopt when there is none. Allocates.
-std::optional<double> cpu_quota(const CgroupTexts& texts);
+/// The smallest quota of this process's cgroup (v1 or v2) and its ancestors, in CPUs: 0.2 is 20% of
+/// one CPU. nullopt if unlimited. Allocates.
+std::optional<double> cpu_quota(const CgroupTexts& files);
 
 }  // namespace redlock::os

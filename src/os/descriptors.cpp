@@ -14,9 +14,9 @@ namespace redlock::os {
 void occupy_standard_descriptors() {
   for (int fd = 0; fd <= 2; ++fd) {
     if (::fcntl(fd, F_GETFD) >= 0) continue;
-    // The lowest free descriptor is `fd`, since those below are open by now.
+    // open() returns `fd`, because all lower descriptors are open.
     const int opened = ::open("/dev/null", O_RDWR | O_CLOEXEC);
-    // No /dev/null (a bare chroot): anything that cannot be written will do.
+    // Without /dev/null (a minimal chroot), use any descriptor that is not writable.
     if (opened < 0) static_cast<void>(::open("/", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   }
 }
@@ -47,18 +47,18 @@ void close_all_but(std::span<int> kept) {
     next = fd + 1;
   }
   if (::syscall(SYS_close_range, next, ~0U, 0) == 0 && closed) return;
-  // A kernel before 5.9.
+  // Fallback for kernels without close_range (before 5.9).
   for_each_descriptor([kept](int fd) {
     if (fd >= 3 && !std::binary_search(kept.begin(), kept.end(), fd)) ::close(fd);
   });
 }
 
-void let_go_of_surroundings(bool stderr_too) {
-  // Stays where it is if "/" is not to be entered; nothing depends on it.
+void let_go_of_surroundings(bool include_stderr) {
+  // Best effort: nothing depends on this succeeding.
   if (::chdir("/") != 0) return;
   const UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
   if (!null) return;
-  for (int fd = 0; fd <= (stderr_too ? 2 : 1); ++fd) ::dup2(null.get(), fd);
+  for (int fd = 0; fd <= (include_stderr ? 2 : 1); ++fd) ::dup2(null.get(), fd);
 }
 
 }  // namespace redlock::os

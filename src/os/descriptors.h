@@ -1,4 +1,4 @@
-// Descriptors that came with the process and are COMMAND's, not ours.
+// Handling of inherited file descriptors, which are intended for COMMAND.
 #pragma once
 
 #include <span>
@@ -7,23 +7,23 @@
 
 namespace redlock::os {
 
-/// Occupies each of 0, 1 and 2 that is closed, so that no descriptor of ours lands there and no log
-/// line is written into it. What is opened is close-on-exec: for COMMAND they stay closed.
+/// Opens a placeholder for each of 0, 1 and 2 that is closed, so that no internal descriptor gets
+/// that number and receives log output. Placeholders are close-on-exec: COMMAND sees them closed.
 void occupy_standard_descriptors();
 
-/// Closes every descriptor from 3 on that is not close-on-exec. Those are exactly the inherited
-/// ones: exec closed the others before we began, and all of ours are marked. Pipes and locks behind
-/// them then end with COMMAND and not with us.
+/// Closes every descriptor above 2 that is not close-on-exec. These are exactly the inherited ones,
+/// because all internal descriptors have the flag. Inherited pipes and file locks are then released
+/// when COMMAND exits rather than when this process does.
 void close_inherited_descriptors();
 
-/// The opposite: closes those that are ours, except `kept`, which it sorts.
+/// Closes every close-on-exec descriptor above 2 that is not in `kept`. Sorts `kept`.
 void close_own_descriptors_but(std::span<int> kept);
 
-/// Closes every descriptor from 3 on except `kept`, which it sorts. Negative ones are ignored.
+/// Closes every descriptor above 2 that is not in `kept`. Sorts `kept`; ignores negative entries.
 void close_all_but(std::span<int> kept);
 
-/// Points 0 and 1, and 2 if asked for, to /dev/null, and moves to "/", so that no pipe end and no
-/// mount is kept alive by us.
-void let_go_of_surroundings(bool stderr_too);
+/// Changes to "/" and redirects stdin, stdout and optionally stderr to /dev/null, so that this
+/// process keeps no mount busy and no pipe open.
+void let_go_of_surroundings(bool include_stderr);
 
 }  // namespace redlock::os

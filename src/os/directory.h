@@ -12,8 +12,8 @@
 
 namespace redlock::os {
 
-/// Calls `visit` with each entry of `directory` (relative to `base`, as in openat()); with none
-/// when it cannot be read.
+/// Calls `visit` with each entry of `directory` (relative to `base`, as in openat()). An unreadable
+/// directory is treated as empty.
 template <class Visit>
 void for_each_entry_in(int base, const char* directory, const Visit& visit) {
   const UniqueFd opened(::openat(base, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));

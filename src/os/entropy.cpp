@@ -1,5 +1,6 @@
 #include "os/entropy.h"
 
+#include <fmt/format.h>
 #include <sys/random.h>
 
 #include "base/assert.h"
@@ -8,20 +9,13 @@ namespace redlock::os {
 
 std::uint64_t random_bits() {
   std::uint64_t bits = 0;
-  // Requests of up to 256 bytes are never cut short nor interrupted once the pool is ready.
+  // Once the pool is initialized, reads of up to 256 bytes are neither short nor interrupted.
   RR_ASSERT(::getrandom(&bits, sizeof bits, 0) == sizeof bits);
   return bits;
 }
 
 std::string random_id() {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string id;
-  id.reserve(32);
-  for (int half = 0; half < 2; ++half) {
-    std::uint64_t bits = random_bits();
-    for (int digit = 0; digit < 16; ++digit, bits >>= 4) id.push_back(kDigits[bits & 15]);
-  }
-  return id;
+  return fmt::format("{:016x}{:016x}", random_bits(), random_bits());
 }
 
 }  // namespace redlock::os

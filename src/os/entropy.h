@@ -1,4 +1,4 @@
-// Random numbers from the kernel, for tokens that must not repeat and for jitter.
+// Random numbers from the kernel, for unique tokens and jitter.
 #pragma once
 
 #include <cstdint>

@@ -79,35 +79,35 @@ void EventLoop::wait_until(TimePoint deadline) {
   if (polled.front().revents != 0 && clear_timer(timer_.get())) armed_for_ = TimePoint::never();
   polled.erase(polled.begin());
   dispatch(polled);
-  ring();
+  fire_alarms();
 }
 
 void EventLoop::dispatch(const std::vector<pollfd>& ready) {
   for (const pollfd& polled : ready) {
     if (polled.revents == 0) continue;
-    // An earlier callback of this turn may have forgotten this one.
+    // An earlier callback in this iteration may have removed the watch.
     Watch* watch = find(polled.fd);
     if (watch == nullptr) continue;
     const bool broken = (polled.revents & (POLLERR | POLLHUP | POLLNVAL)) != 0;
     const Readiness what{broken || (polled.revents & POLLIN) != 0,
                          broken || (polled.revents & POLLOUT) != 0};
-    const Callback callback = watch->callback;  // survives its own forget()
+    const Callback callback = watch->callback;  // copied: it may remove its own watch
     callback(what);
   }
 }
 
-void EventLoop::ring() {
+void EventLoop::fire_alarms() {
   const TimePoint now = boot_now();
   const auto is_due = [now](const Alarm* alarm) { return alarm->when_ <= now; };
-  // An alarm that a callback sets waits for the next turn, even if it is due already.
+  // Collect first, so that an alarm armed by one of these callbacks waits for the next iteration.
   std::vector<Alarm*> due;
   std::copy_if(alarms_.begin(), alarms_.end(), std::back_inserter(due), is_due);
   for (Alarm* const alarm : due) {
-    // An earlier callback may have destroyed it or set it anew.
+    // An earlier callback may have destroyed or rescheduled the alarm.
     const bool exists = std::find(alarms_.begin(), alarms_.end(), alarm) != alarms_.end();
     if (!exists || !is_due(alarm)) continue;
     alarm->when_ = TimePoint::never();
-    const std::function<void()> callback = alarm->callback_;  // survives the end of the alarm
+    const std::function<void()> callback = alarm->callback_;  // copied: it may destroy the alarm
     callback();
   }
 }

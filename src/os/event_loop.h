@@ -1,6 +1,5 @@
-// The one place where the program waits: poll(2) over descriptors and one CLOCK_BOOTTIME timer. (A
-// poll timeout would run on CLOCK_MONOTONIC, which stands still during suspend while leases on the
-// servers run on.) It decides nothing, and only calls the callbacks of descriptors and alarms.
+// The event loop: poll(2) over descriptors and one CLOCK_BOOTTIME timerfd. A poll timeout would use
+// CLOCK_MONOTONIC, which stops during suspend while leases on the servers continue to expire.
 #pragma once
 
 #include <functional>
@@ -13,8 +12,8 @@ struct pollfd;
 
 namespace redlock::os {
 
-/// What may be watched for, and what happened. Errors and hang-ups are reported as both, so that
-/// the next read or write shows them.
+/// Requested or reported events. Errors and hangups set both flags, so that the next read or write
+/// returns the error.
 struct Readiness {
   bool readable = false;
   bool writable = false;
@@ -22,20 +21,20 @@ struct Readiness {
 
 class Alarm;
 
-/// Single-threaded. Callbacks may watch and forget any descriptor, their own included.
+/// Single-threaded. Callbacks may add or remove any watch, including their own.
 class EventLoop {
  public:
   using Callback = std::function<void(Readiness)>;
 
-  /// Throws std::system_error when the process has no descriptor left.
+  /// Throws std::system_error if the timerfd cannot be created.
   EventLoop();
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
   ~EventLoop();
 
-  /// Calls `callback` whenever `fd` is ready for `interest`; replaces what was watched on `fd`.
-  /// Watching for nothing keeps the callback and is silent (errors are then not reported either).
-  /// The descriptor stays the caller's, who must forget() it before closing it.
+  /// Calls `callback` whenever `fd` is ready for `interest`, replacing any existing watch on `fd`.
+  /// An empty interest keeps the callback but reports nothing, not even errors. The caller owns
+  /// `fd` and must forget() it before closing it.
   void watch(int fd, Readiness interest, Callback callback);
   /// Changes the interest of a watched descriptor, keeping its callback.
   void set_interest(int fd, Readiness interest);
@@ -43,9 +42,8 @@ class EventLoop {
 
   /// The clock of deadlines and alarms (CLOCK_BOOTTIME).
   static TimePoint now();
-  /// Sleeps until a watched descriptor is ready, an alarm is due or `deadline` is reached. Then
-  /// runs the callbacks that are due: those of descriptors, in the order in which they were first
-  /// watched, and then those of alarms.
+  /// Blocks until a watched descriptor is ready, an alarm is due or `deadline` is reached. Then
+  /// runs descriptor callbacks, in order of first registration, followed by alarm callbacks.
   void wait_until(TimePoint deadline);
   /// When the next alarm is due; never() if none is set.
   TimePoint next_alarm() const;
@@ -60,7 +58,7 @@ class EventLoop {
 
   void arm(TimePoint deadline);
   void dispatch(const std::vector<pollfd>& ready);
-  void ring();
+  void fire_alarms();
   Watch* find(int fd);
 
   UniqueFd timer_;
@@ -69,17 +67,17 @@ class EventLoop {
   std::vector<Alarm*> alarms_;
 };
 
-/// Calls back once, from EventLoop::wait_until(), when its time has come. Any callback may set or
-/// destroy it, its own included.
+/// A one-shot timer whose callback runs from EventLoop::wait_until(). Any callback, including its
+/// own, may set or destroy it.
 class Alarm {
  public:
-  /// `loop` must outlive the alarm, which is not set yet.
+  /// Initially disarmed. `loop` must outlive the alarm.
   Alarm(EventLoop& loop, std::function<void()> callback);
   Alarm(const Alarm&) = delete;
   Alarm& operator=(const Alarm&) = delete;
   ~Alarm();
 
-  /// Replaces the time that was set before; never() switches the alarm off.
+  /// Reschedules the alarm; never() disarms it.
   void set(TimePoint when) { when_ = when; }
   bool is_set() const { return !when_.is_never(); }
 

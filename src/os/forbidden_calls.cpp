@@ -13,7 +13,7 @@ bool survives(void (*call)()) {
   if (::prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER) return true;
   const pid_t child = ::fork();
   if (child == 0) {
-    // If the filter kills it, that must not leave a core file.
+    // Avoid a core dump if the filter kills the child.
     ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
     call();
     ::_exit(0);

@@ -1,11 +1,11 @@
-// For system calls that we can do without. A filter (seccomp(2), SystemCallFilter= of systemd) may
-// kill a process for a forbidden call, instead of refusing the call.
+// Probes optional system calls. A seccomp(2) filter, such as systemd's SystemCallFilter=, may kill
+// the process instead of returning an error.
 #pragma once
 
 namespace redlock::os {
 
-/// Whether this process would live on after `call`: where there is a filter, a child tries it
-/// first.
+/// Whether `call` can run without seccomp killing this process. If a filter is active, tries it in
+/// a child process; returns false if fork fails.
 bool survives(void (*call)());
 
 }  // namespace redlock::os

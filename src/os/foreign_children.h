@@ -1,6 +1,6 @@
-// Children that this process did not start: those it had already when it was executed (a shell that
-// execs us leaves us its background jobs), and orphans that were given to it as init of a pid
-// namespace. They are reaped and otherwise left alone.
+// Tracks children that are not part of the job: those inherited across exec (such as a shell's
+// background jobs) and orphans adopted as init of a PID namespace. They are reaped, never
+// signalled.
 #pragma once
 
 #include <sys/types.h>
@@ -13,19 +13,19 @@ namespace redlock::os {
 
 class ForeignChildren {
  public:
-  /// To be created before this process starts children of its own.
+  /// Must be constructed before this process forks.
   ForeignChildren();
 
-  /// Whether there can ever be any; if not, note() and reap() do nothing.
+  /// Whether foreign children can exist. If not, refresh() and reap() do nothing.
   bool possible() const { return possible_; }
-  /// Notes all children but `ours`, in place of those noted before. Asks `still_valid` after the
-  /// listing, and changes nothing if it is false: then others may have been among them.
+  /// Replaces the set with all current children except `ours`. Keeps the old set if `still_valid`,
+  /// called after listing, returns false to indicate that the list may include job processes.
   void note(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
-  /// Adds processes that this process started for its own purposes.
+  /// Adds helper processes started by this process.
   void add(std::span<const pid_t> pids);
-  /// Reaps children that have ended, except for `ours`.
+  /// Reaps exited children except `ours`.
   void reap(std::span<const pid_t> ours);
-  bool contain(pid_t pid) const;
+  bool contains(pid_t pid) const;
   bool empty() const { return pids_.empty(); }
 
  private:

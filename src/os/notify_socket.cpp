@@ -11,7 +11,7 @@ NotifySocket::NotifySocket(const char* address) {
   if (size >= sizeof address_.sun_path) return;
   address_.sun_family = AF_UNIX;
   std::memcpy(address_.sun_path, address, size);
-  // An abstract name begins with a NUL, and its length alone says where it ends.
+  // An abstract address starts with a NUL byte and is not NUL-terminated.
   if (address[0] == '@') address_.sun_path[0] = '\0';
   length_ = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + size);
   socket_.reset(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));

@@ -1,5 +1,4 @@
-// Tells the service manager about us, as sd_notify(3) does but without its library: each message is
-// one datagram to the socket that the manager names.
+// The sd_notify(3) protocol without libsystemd: one datagram per message to the service manager.
 #pragma once
 
 #include <sys/socket.h>
@@ -13,12 +12,12 @@ namespace redlock::os {
 
 class NotifySocket {
  public:
-  /// `address`: the value of NOTIFY_SOCKET, a path or `@` and an abstract name. With nullptr or
-  /// anything else there is no socket, and send() does nothing.
+  /// `address` is the value of NOTIFY_SOCKET: an absolute path, or `@` and an abstract name. For
+  /// nullptr or any other value, no socket is created and send() does nothing.
   explicit NotifySocket(const char* address);
 
   bool exists() const { return static_cast<bool>(socket_); }
-  /// Never waits. What cannot be delivered now is lost: nothing depends on it.
+  /// Non-blocking and best effort: drops a message that cannot be sent immediately.
   void send(std::string_view text) const;
 
  private:

@@ -11,11 +11,11 @@
 
 namespace redlock::os {
 
-// popen(3) would use calls that the filter of an older container refuses.
-std::optional<Output> output_of(const char* const* argv, Until until, std::size_t most) {
+// popen(3) uses system calls that the seccomp filters of older container runtimes reject.
+std::optional<Output> output_of(const char* const* argv, Until until, std::size_t max_bytes) {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
-  // Open until it is over: a SIGPIPE would look like a failure.
+  // Keep the read end open until the child exits: a SIGPIPE would look like a failure.
   const UniqueFd in(ends[0]);
   UniqueFd out(ends[1]);
   const pid_t child = ::fork();
@@ -28,9 +28,8 @@ std::optional<Output> output_of(const char* const* argv, Until until, std::size_
   out.reset();
   Output output;
   std::array<char, 4096> buffer{};
-  // What it has left behind may keep its end open: who wants a line does not wait for that to
-  // close.
-  while (output.text.size() <= most &&
+  // A background process may keep the pipe open, so do not wait for EOF if one line is enough.
+  while (output.text.size() <= max_bytes &&
          (until == Until::end || output.text.find('\n') == std::string::npos)) {
     const ssize_t got = ::read(in.get(), buffer.data(), buffer.size());
     if (got < 0 && errno == EINTR) continue;

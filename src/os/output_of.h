@@ -1,4 +1,4 @@
-// What another program prints.
+// Runs a program and captures its standard output.
 #pragma once
 
 #include <cstddef>
@@ -9,15 +9,15 @@ namespace redlock::os {
 
 struct Output {
   std::string text;
-  /// As of waitpid(2); exit status 127 if the program is not there.
+  /// The waitpid(2) status; the exit status is 127 if exec failed.
   int status = 0;
 };
 
 enum class Until { end, line_end };
 
-/// Runs `argv` (ends with nullptr; looked up in PATH) and waits for its end. What it prints is read
-/// up to `until`, and no further than a little over `most` bytes. nullopt, with errno set, when the
-/// system has no process for it.
-std::optional<Output> output_of(const char* const* argv, Until until, std::size_t most);
+/// Runs `argv` (null-terminated; searched in PATH) and waits for it to exit. Stops reading at
+/// `until` or once the output exceeds `max_bytes`. Returns nullopt and sets errno if pipe or fork
+/// fails.
+std::optional<Output> output_of(const char* const* argv, Until until, std::size_t max_bytes);
 
 }  // namespace redlock::os

@@ -16,9 +16,9 @@
 namespace redlock::os {
 namespace {
 
-std::string text_of(const char* path) {
-  constexpr std::size_t kMost = std::size_t{16} << 20U;
-  const Result<std::string> text = read_small_file(path, kMost);
+std::string read_or_empty(const char* path) {
+  constexpr std::size_t kMaxBytes = std::size_t{16} << 20U;
+  const Result<std::string> text = read_small_file(path, kMaxBytes);
   return text.ok() ? text.value() : std::string();
 }
 
@@ -26,12 +26,12 @@ std::string text_of(const char* path) {
 struct Mount {
   /// Which directory of the hierarchy is mounted.
   std::string root;
-  std::string place;
+  std::string mount_point;
   std::string type;
   std::string options;
 };
 
-/// Decodes blanks and backslashes, which mountinfo writes as \ooo.
+/// Decodes the \ooo escapes that mountinfo uses for whitespace and backslashes.
 std::string unescaped(std::string_view text) {
   std::string plain;
   for (std::size_t at = 0; at < text.size(); ++at) {
@@ -47,45 +47,46 @@ std::string unescaped(std::string_view text) {
 }
 
 Mount parse_mount(std::string_view line) {
-  std::vector<std::string_view> before;
-  // The number of fields varies; a dash ends them.
+  std::vector<std::string_view> fields;
+  // A dash terminates the variable number of optional fields.
   while (!line.empty()) {
-    const std::string_view word = take_piece(line, " ");
-    if (word == "-") break;
-    before.push_back(word);
+    const std::string_view field = take_piece(line, " ");
+    if (field == "-") break;
+    fields.push_back(field);
   }
-  if (before.size() < 6) return {};
+  if (fields.size() < 6) return {};
   Mount mount;
   mount.type = take_piece(line, " ");
   take_piece(line, " ");  // the device
   mount.options = take_piece(line, " ");
-  mount.root = unescaped(before[3]);
-  mount.place = unescaped(before[4]);
+  mount.root = unescaped(fields[3]);
+  mount.mount_point = unescaped(fields[4]);
   return mount;
 }
 
-/// Whether `word` is one of the words of `list`, which are separated by commas.
-bool lists(std::string_view list, std::string_view word) {
+/// Whether the comma-separated `list` contains `field`.
+bool list_contains(std::string_view list, std::string_view field) {
   while (!list.empty()) {
-    if (take_piece(list, ",") == word) return true;
+    if (take_piece(list, ",") == field) return true;
   }
   return false;
 }
 
-/// The path in /proc/self/cgroup; empty when there is none.
-std::string name_of_own(std::string_view groups, std::string_view controller) {
+/// The cgroup path from /proc/self/cgroup; empty if not found.
+std::string own_cgroup_path(std::string_view groups, std::string_view controller) {
   while (!groups.empty()) {
     std::string_view line = take_piece(groups, "\n");
     const std::string_view hierarchy = take_piece(line, ":");
     const std::string_view controllers = take_piece(line, ":");
     const bool wanted = controller.empty() ? hierarchy == "0" && controllers.empty()
-                                           : lists(controllers, controller);
+                                           : list_contains(controllers, controller);
     if (wanted && !line.empty()) return std::string(line);
   }
   return {};
 }
 
-/// `path` seen from `root`: empty, or with a leading slash; nullopt when it is not below.
+/// `path` relative to `root`, either empty or with a leading slash; nullopt if it is outside
+/// `root`.
 std::optional<std::string> relative(const std::string& path, const std::string& root) {
   if (root == "/") return path == "/" ? std::string() : path;
   if (!path.starts_with(root)) return std::nullopt;
@@ -94,7 +95,7 @@ std::optional<std::string> relative(const std::string& path, const std::string& 
   return rest;
 }
 
-bool has_delegation_mark(const std::string& directory) {
+bool has_delegate_xattr(const std::string& directory) {
   for (const char* const name : {"user.delegate", "trusted.delegate"}) {
     std::array<char, 4> value{};
     if (::getxattr(directory.c_str(), name, value.data(), value.size()) == 1 && value[0] == '1') {
@@ -104,52 +105,53 @@ bool has_delegation_mark(const std::string& directory) {
   return false;
 }
 
-bool may_write(const std::string& path) {
+bool is_writable(const std::string& path) {
   return ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) == 0;
 }
 
 }  // namespace
 
 CgroupTexts CgroupTexts::of_self() {
-  return {.groups = text_of("/proc/self/cgroup"), .mounts = text_of("/proc/self/mountinfo")};
+  return {.groups = read_or_empty("/proc/self/cgroup"),
+          .mounts = read_or_empty("/proc/self/mountinfo")};
 }
 
-std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& texts, std::string_view controller) {
-  const std::string name = name_of_own(texts.groups, controller);
-  // Our group lies outside of our cgroup namespace.
+std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& files, std::string_view controller) {
+  const std::string name = own_cgroup_path(files.groups, controller);
+  // A leading "/.." means that the cgroup is outside this cgroup namespace.
   if (name.empty() || name.starts_with("/..")) return std::nullopt;
   std::optional<CgroupPlace> found;
-  for (std::string_view lines = texts.mounts; !lines.empty();) {
+  for (std::string_view lines = files.mounts; !lines.empty();) {
     const Mount mount = parse_mount(take_piece(lines, "\n"));
     const bool wanted = controller.empty()
                             ? mount.type == "cgroup2"
-                            : mount.type == "cgroup" && lists(mount.options, controller);
+                            : mount.type == "cgroup" && list_contains(mount.options, controller);
     if (!wanted) continue;
-    // Of several mounts at the same place, the last one is on top.
-    if (const std::optional<std::string> below = relative(name, mount.root)) {
-      found = {.mount = mount.place, .below = *below, .name = name};
+    // Use the last match: it hides earlier mounts at the same mount point.
+    if (const std::optional<std::string> subpath = relative(name, mount.root)) {
+      found = {.mount = mount.mount_point, .subpath = *subpath, .name = name};
     }
   }
   return found;
 }
 
-bool is_delegated(const CgroupPlace& place, bool root, bool managed) {
-  const std::string directory = place.directory();
-  if (!may_write(directory) || !may_write(directory + "/cgroup.procs")) return false;
-  // The topmost group of a cgroup namespace belongs to the processes in it, and a group that a
-  // redlock-run has created belongs to its COMMAND.
-  const std::size_t slash = place.name.rfind('/');
-  const std::string last = place.name.substr(slash + 1);
+bool is_delegated(const CgroupPlace& location, bool root, bool managed) {
+  const std::string directory = location.directory();
+  if (!is_writable(directory) || !is_writable(directory + "/cgroup.procs")) return false;
+  // The root of a cgroup namespace is owned by its processes, and a cgroup created by another
+  // redlock-run is owned by that run's COMMAND.
+  const std::size_t slash = location.name.rfind('/');
+  const std::string last = location.name.substr(slash + 1);
   if (!managed || last.empty() || last.starts_with(kCgroupPrefix)) return true;
-  // Where a user other than root may write, systemd has delegated the group to that user. Groups
-  // below the user's own manager belong to that manager, unless it has delegated them in turn.
-  const bool users_manager = place.name.find("/user@") != std::string::npos;
-  if (!root && !users_manager) return true;
-  return has_delegation_mark(directory);
+  // For a non-root user, write permission implies delegation, except under the systemd user
+  // instance, which manages its cgroups unless it has marked them as delegated.
+  const bool under_user_instance = location.name.find("/user@") != std::string::npos;
+  if (!root && !under_user_instance) return true;
+  return has_delegate_xattr(directory);
 }
 
-bool is_delegated(const CgroupPlace& place) {
-  return is_delegated(place, ::geteuid() == 0, ::access("/run/systemd/system", F_OK) == 0);
+bool is_delegated(const CgroupPlace& location) {
+  return is_delegated(location, ::geteuid() == 0, ::access("/run/systemd/system", F_OK) == 0);
 }
 
 }  // namespace redlock::os

@@ -1,4 +1,4 @@
-// Where this process stands in the control groups, as /proc tells it. Allocates: not for the guard.
+// Locates the cgroup of this process through /proc. Allocates, so the guard must not use it.
 #pragma once
 
 #include <optional>
@@ -7,7 +7,7 @@
 
 namespace redlock::os {
 
-/// What /proc/self/cgroup and /proc/self/mountinfo say; empty where there is no such file.
+/// The contents of /proc/self/cgroup and /proc/self/mountinfo; empty if unreadable.
 struct CgroupTexts {
   std::string groups;
   std::string mounts;
@@ -15,29 +15,28 @@ struct CgroupTexts {
   static CgroupTexts of_self();
 };
 
-/// A control group that can be reached in the file system.
+/// The location of a cgroup in the file system.
 struct CgroupPlace {
-  /// Where its hierarchy is mounted.
+  /// The mount point of its hierarchy.
   std::string mount;
-  /// The path from there to the group: empty, or "/a/b".
-  std::string below;
-  /// Its name in our namespace, "/" for the topmost.
+  /// Relative to the mount point: empty or "/a/b".
+  std::string subpath;
+  /// The path within the cgroup namespace; "/" for the root.
   std::string name;
 
-  std::string directory() const { return mount + below; }
+  std::string directory() const { return mount + subpath; }
 };
 
-/// Our group in the hierarchy of version 2, or, when `controller` is given, in that controller's of
-/// version 1. nullopt when there is none or it is not mounted where we can see it.
-std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& texts,
+/// This process's cgroup in the v2 hierarchy, or in the v1 hierarchy of `controller` if given.
+/// nullopt if there is none or it has no visible mount.
+std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& files,
                                            std::string_view controller = {});
 
-/// Whether we may create groups in `place`, our own group: it belongs to our user (not root), or no
-/// systemd manages it, or systemd has delegated it. In a unit that is not delegated only systemd
-/// may do so.
-bool is_delegated(const CgroupPlace& place);
+/// Whether this process may create children of its own cgroup, `location`. The cgroup must be
+/// writable, and either owned by a non-root user, not managed by systemd, or delegated by systemd.
+bool is_delegated(const CgroupPlace& location);
 
-/// The same for a made-up user (`root` or not) on a made-up machine (`managed` by systemd or not).
-bool is_delegated(const CgroupPlace& place, bool root, bool managed);
+/// For tests: takes whether the user is `root` and the host is `managed` by systemd as arguments.
+bool is_delegated(const CgroupPlace& location, bool root, bool managed);
 
 }  // namespace redlock::os

@@ -20,10 +20,9 @@
 namespace redlock::os {
 namespace {
 
-/// Calls `send` with the signal, and then with CONT: a stopped process could not act on it. False
-/// when the signal was not allowed.
+/// Sends `signal`, then SIGCONT so that a stopped process can handle it. Returns false on EPERM.
 template <class Send>
-bool send_awake(int signal, const Send& send) {
+bool send_and_continue(int signal, const Send& send) {
   const bool allowed = send(signal) == 0 || errno != EPERM;
   if (signal != SIGSTOP && signal != SIGCONT && signal != SIGKILL) send(SIGCONT);
   return allowed;
@@ -40,12 +39,12 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
       guard_name_(spec.guard_name),
       listing_(spec.listing),
       main_reaped_(spec.main == 0) {
-  // Nothing below may ever become kill(-1) or kill(0).
+  // Rules out kill(-1) and kill(0).
   RR_ASSERT(main_ == 0 || main_ > 1);
 }
 
-/// COMMAND's process group; 0 when it is not certain any more. It is certain while COMMAND is in
-/// it, even dead, until it is reaped; after that the number may be anybody's.
+/// COMMAND's process group, or 0 if the ID may have been reused. The ID is reserved while COMMAND
+/// is a member, even as a zombie.
 pid_t ProcessTree::own_group() const {
   return group_ > 1 && !main_reaped_ && ::getpgid(main_) == group_ ? group_ : 0;
 }
@@ -53,17 +52,17 @@ pid_t ProcessTree::own_group() const {
 bool ProcessTree::in_job(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!main_reaped_ && session == ::getsid(main_))) return true;
-  const bool gathered =
-      session > 0 && std::find(gathered_.begin(), gathered_.end(), session) != gathered_.end();
-  // While COMMAND runs, it looks after the gathered sessions itself.
-  if (gathered && (main_end_ || main_reaped_)) return true;
+  const bool recorded = session > 0 && std::find(job_sessions_.begin(), job_sessions_.end(),
+                                                 session) != job_sessions_.end();
+  // While COMMAND runs, it is responsible for the recorded sessions.
+  if (recorded && (main_exit_ || main_reaped_)) return true;
   if (member_name_ == nullptr) return false;
   char name[16];
   process_name(pid, name);
   return std::strcmp(name, member_name_) == 0;
 }
 
-/// Returns whether there may be more.
+/// Returns whether the list may be truncated.
 bool ProcessTree::add_children_of(pid_t parent) {
   const std::size_t found = children_of(parent, children_.data(), children_.size(), listing_);
   for (std::size_t i = 0; i < found && count_ < kCapacity; ++i) {
@@ -72,21 +71,21 @@ bool ProcessTree::add_children_of(pid_t parent) {
   return found == children_.size();
 }
 
-/// Returns whether there may be more.
+/// Returns whether the list may be truncated.
 bool ProcessTree::list_children() {
   count_ = 0;
   const bool more = add_children_of(::getpid());
   if (foreign_children_ == nullptr) return more;
   const auto end =
       std::remove_if(members_.begin(), members_.begin() + static_cast<std::ptrdiff_t>(count_),
-                     [this](const Member& one) { return foreign_children_->contain(one.pid); });
+                     [this](const Member& one) { return foreign_children_->contains(one.pid); });
   count_ = static_cast<std::size_t>(end - members_.begin());
   return more;
 }
 
-/// Reaps our dead children, except COMMAND, and lists what is left. The dead come first in a
-/// listing, and a storm of forks may leave more of them than we can reap before our caller's
-/// deadlines: returns false when there may be more children.
+/// Reaps zombie children except COMMAND and lists the rest. Zombies come first in the list, and a
+/// fork storm can create more than can be reaped within the caller's deadlines, so the work is
+/// bounded. Returns false if the list may be incomplete.
 bool ProcessTree::list_living_children() {
   constexpr int kListings = 2;
   for (int listing = 0; listing < kListings; ++listing) {
@@ -95,10 +94,10 @@ bool ProcessTree::list_living_children() {
     for (std::size_t i = 0; i < found; ++i) {
       const Member member = members_[i];
       const bool pinned = member.pid == main_ && !main_reaped_;
-      if (!pinned && job_moved_ == false && process_stat(member.pid).state == 'Z') {
-        job_moved_ = in_job(member.pid);
+      if (!pinned && job_process_exited_ == false && process_stat(member.pid).state == 'Z') {
+        job_process_exited_ = in_job(member.pid);
       }
-      // Once reaped, its pid may be anybody's.
+      // Drop reaped PIDs, which may be reused.
       if (pinned || ::waitpid(member.pid, nullptr, WNOHANG) != member.pid) {
         members_[count_++] = member;
       }
@@ -108,20 +107,20 @@ bool ProcessTree::list_living_children() {
   return false;
 }
 
-/// Lists everything, and calls `visit` with each member before its own children are looked for;
-/// ends early when that returns false. Returns false when not all of our children could be listed.
+/// Lists the tree breadth-first, calling `visit` on each member before listing its children, until
+/// `visit` returns false. Returns false if the list of direct children may be incomplete.
 template <class Visit>
 bool ProcessTree::walk(const Visit& visit) {
-  // The dead have no children, but asking them takes as long.
+  // Reap first: zombies have no children, but querying them costs just as much.
   const bool complete = list_living_children();
   if (listing_ == Listing::by_scan) add_by_scan();
-  // A process that keeps forking and exiting is always a generation ahead, and no job is this deep.
-  // What is left out becomes our child when its parents end.
-  constexpr int kGenerations = 128;
+  // Limit the depth, or a fork-and-exit loop would keep the walk going. Deeper processes are
+  // reparented to this process when their ancestors exit.
+  constexpr int kMaxGenerations = 128;
   std::size_t generation_end = count_;
   int generation = 0;
   for (std::size_t next = 0; next < count_ && visit(members_[next]); ++next) {
-    if (listing_ == Listing::by_kernel && generation < kGenerations) {
+    if (listing_ == Listing::by_kernel && generation < kMaxGenerations) {
       add_children_of(members_[next].pid);
     }
     if (next + 1 == generation_end) {
@@ -141,8 +140,8 @@ bool ProcessTree::listed(pid_t pid) const {
                      [pid](const Member& one) { return one.pid == pid; });
 }
 
-/// Scans all processes of the system until a scan finds no new member: mostly twice, since children
-/// tend to have greater pids than their parents.
+/// Scans all processes until no new member is found. Two passes usually suffice, because children
+/// tend to have higher PIDs than their parents.
 void ProcessTree::add_by_scan() {
   std::size_t before = 0;
   do {
@@ -154,41 +153,41 @@ void ProcessTree::add_by_scan() {
   } while (count_ > before);
 }
 
-/// False only when the process lives and may not be signalled by us.
+/// Returns false only if the process exists and permission to signal it is denied.
 bool ProcessTree::deliver(const Member& member, int signal) const {
   const auto kill = [&member](int number) { return ::kill(member.pid, number); };
   if (member.pid <= 1) return true;
-  if (member.parent == ::getpid()) return send_awake(signal, kill);
-  const UniqueFd handle(static_cast<int>(::syscall(SYS_pidfd_open, member.pid, 0)));
-  // Since the listing the pid may have passed to another process; the handle will not.
+  if (member.parent == ::getpid()) return send_and_continue(signal, kill);
+  const UniqueFd pidfd(static_cast<int>(::syscall(SYS_pidfd_open, member.pid, 0)));
+  // The PID may have been reused since it was listed, so check again after opening the pidfd.
   const pid_t parent = process_stat(member.pid).parent;
   if (parent != member.parent && parent != ::getpid()) return true;
-  if (!handle) return send_awake(signal, kill);  // a kernel without pidfds
-  return send_awake(signal, [&handle](int number) {
-    return static_cast<int>(::syscall(SYS_pidfd_send_signal, handle.get(), number, nullptr, 0));
+  if (!pidfd) return send_and_continue(signal, kill);  // a kernel without pidfds
+  return send_and_continue(signal, [&pidfd](int number) {
+    return static_cast<int>(::syscall(SYS_pidfd_send_signal, pidfd.get(), number, nullptr, 0));
   });
 }
 
 void ProcessTree::signal_main(int signal) {
-  // Where its first thread has ended, nobody can tell whether it is stopped.
+  // If the main thread has exited, the state is Z whether or not the process is stopped.
   const char state = signal == SIGCONT ? process_stat(main_).state : 'T';
   if (state != 'T' && state != 'Z') return;
   if (!main_reaped_) ::kill(main_, signal);
 }
 
-/// Takes what is below the guard of a run inside this one off the list.
-void ProcessTree::leave_out_guarded() {
+/// Removes the guards of nested runs and their descendants from the list.
+void ProcessTree::exclude_nested_runs() {
   std::array<pid_t, 16> guards{};
   std::size_t found = 0;
   const auto end = members_.begin() + static_cast<std::ptrdiff_t>(count_);
   for (auto member = members_.begin(); member != end && found < guards.size(); ++member) {
-    // A guard leads a session of its own.
+    // A guard is a session leader.
     if (guard_name_ == nullptr || ::getsid(member->pid) != member->pid) continue;
     char name[16];
     process_name(member->pid, name);
-    const bool guards_a_run = std::strcmp(name, guard_name_) == 0 ||
-                              (member_name_ != nullptr && std::strcmp(name, member_name_) == 0);
-    if (guards_a_run) guards[found++] = member->pid;
+    const bool is_guard = std::strcmp(name, guard_name_) == 0 ||
+                          (member_name_ != nullptr && std::strcmp(name, member_name_) == 0);
+    if (is_guard) guards[found++] = member->pid;
   }
   const auto is_guarded = [&guards, found](const Member& member) {
     return std::any_of(guards.begin(), guards.begin() + static_cast<std::ptrdiff_t>(found),
@@ -200,24 +199,24 @@ void ProcessTree::leave_out_guarded() {
   }
 }
 
-/// Signals the others and then COMMAND's group, that in one piece, which no fork can slip through.
+/// Signals COMMAND's process group with one kill(), which cannot race with fork, and all other
+/// members individually.
 void ProcessTree::signal_members(int signal, bool job_only) {
   const pid_t group = own_group();
-  // COMMAND and its group come last: when a parent ends, its children belong to nobody for a
-  // moment, and are not found.
+  // Signal COMMAND and its group last: children are missed while they are being reparented.
   list_all();
-  // Nobody passes these on.
-  const bool comes_once = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
-  if (!comes_once) leave_out_guarded();
+  // A nested run does not forward these signals.
+  const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
+  if (!never_forwarded) exclude_nested_runs();
   for (std::size_t i = 0; i < count_; ++i) {
     const pid_t pid = members_[i].pid;
-    const bool gets_it = pid == main_ || (group != 0 && ::getpgid(pid) == group);
-    if (!gets_it && (!job_only || in_job(pid))) deliver(members_[i], signal);
+    const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
+    if (!signalled_last && (!job_only || in_job(pid))) deliver(members_[i], signal);
   }
   if (group != 0) {
-    send_awake(signal, [group](int number) { return ::kill(-group, number); });
+    send_and_continue(signal, [group](int number) { return ::kill(-group, number); });
   } else {
-    send_awake(signal, [this](int number) {
+    send_and_continue(signal, [this](int number) {
       signal_main(number);
       return 0;
     });
@@ -226,18 +225,18 @@ void ProcessTree::signal_members(int signal, bool job_only) {
 
 int ProcessTree::kill_all() {
   if (!std::exchange(killed_, true)) {
-    // Listing takes longest while a storm of forks has the CPUs: most of it is halted first.
+    // Stop the process group first, because a fork storm would slow down the listing.
     if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGSTOP);
-    // Once, children before parents: in a pid namespace that COMMAND has only joined (nsenter(1)),
-    // orphans go to that namespace's init, not to us.
+    // In the first round, kill children before parents: if COMMAND has joined another PID namespace
+    // (nsenter(1)), orphans are reparented to that namespace's init instead of this process.
     list_all();
     while (count_ > 0) deliver(members_[--count_], SIGKILL);
   }
-  // The kernel walks a group in one pass that a fork cannot slip through.
+  // Signalling a process group is atomic with respect to fork.
   if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGKILL);
   kill_newest_children();
   int denied = 0;
-  // Each is killed before its children are listed: then it cannot fork any more.
+  // Kill each process before listing its children, so that it cannot fork new ones.
   walk([&](const Member& member) {
     if (!deliver(member, SIGKILL)) ++denied;
     return true;
@@ -245,16 +244,16 @@ int ProcessTree::kill_all() {
   return denied;
 }
 
-/// A process that keeps forking and exiting escapes every listing. Once its parent exits, it is our
-/// newest child.
+/// Catches fork-and-exit loops, which outrun a full listing: the live process becomes the newest
+/// child of this process when its parent exits.
 void ProcessTree::kill_newest_children() {
   if (listing_ == Listing::by_kernel) {
     list_living_children();
     std::array<pid_t, 256> newest;
     const std::size_t found = newest_children(newest.data(), newest.size());
     for (std::size_t i = 0; i < found; ++i) {
-      const bool stranger = foreign_children_ != nullptr && foreign_children_->contain(newest[i]);
-      if (!stranger) deliver({newest[i], ::getpid()}, SIGKILL);
+      const bool foreign = foreign_children_ != nullptr && foreign_children_->contains(newest[i]);
+      if (!foreign) deliver({newest[i], ::getpid()}, SIGKILL);
     }
     return;
   }
@@ -262,7 +261,7 @@ void ProcessTree::kill_newest_children() {
   for_each_process([this](pid_t pid) {
     const ProcessStat stat = process_stat(pid);
     const bool ours = stat.parent == ::getpid();
-    if (foreign_children_ != nullptr && foreign_children_->contain(pid)) return;
+    if (foreign_children_ != nullptr && foreign_children_->contains(pid)) return;
     if (!stat.alive()) {
       if (ours && (pid != main_ || main_reaped_)) ::waitpid(pid, nullptr, WNOHANG);
     } else if ((ours || listed(stat.parent)) && count_ < kCapacity) {
@@ -273,13 +272,13 @@ void ProcessTree::kill_newest_children() {
 }
 
 void ProcessTree::note_main_end() {
-  if (main_end_ || main_reaped_) return;
+  if (main_exit_ || main_reaped_) return;
   siginfo_t info{};
   if (::waitid(P_PID, static_cast<id_t>(main_), &info, WEXITED | WNOHANG | WNOWAIT) != 0) return;
   if (info.si_pid != main_) return;
-  main_end_ = ChildEnd{.signalled = info.si_code != CLD_EXITED,
-                       .value = info.si_status,
-                       .dumped_core = info.si_code == CLD_DUMPED};
+  main_exit_ = ChildEnd{.signalled = info.si_code != CLD_EXITED,
+                        .value = info.si_status,
+                        .dumped_core = info.si_code == CLD_DUMPED};
 }
 
 std::optional<int> ProcessTree::main_stop_changed() {
@@ -293,52 +292,52 @@ std::optional<int> ProcessTree::main_stop_changed() {
 
 void ProcessTree::gather() {
   list_all();
-  auto next = std::find(gathered_.begin(), gathered_.end(), 0);
-  for (std::size_t i = 0; i < count_ && next != gathered_.end(); ++i) {
+  auto next = std::find(job_sessions_.begin(), job_sessions_.end(), 0);
+  for (std::size_t i = 0; i < count_ && next != job_sessions_.end(); ++i) {
     const pid_t session = ::getsid(members_[i].pid);
-    const bool known =
-        session <= 0 || session == session_ || std::find(gathered_.begin(), next, session) != next;
+    const bool known = session <= 0 || session == session_ ||
+                       std::find(job_sessions_.begin(), next, session) != next;
     if (!known && descends_from(members_[i].pid, main_)) *next++ = session;
   }
 }
 
-/// Whether all our children have ended. "No" may be wrong, and takes no list to be found out.
+/// Whether all children have exited, without reading /proc. May return a false negative.
 bool has_only_dead_children() {
   siginfo_t info{};
-  // The dead cannot stop any more, so there is nothing to wait for.
+  // A zombie cannot stop, so WSTOPPED fails with ECHILD if only zombies remain.
   return ::waitid(P_ALL, 0, &info, WSTOPPED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD;
 }
 
 TreeCensus ProcessTree::census() {
   note_main_end();
-  TreeCensus census;
-  census.main_ended = main_end_.has_value() || main_reaped_;
-  if (main_end_ && !main_reaped_ && has_only_dead_children()) {
+  TreeCensus status;
+  status.main_ended = main_exit_.has_value() || main_reaped_;
+  if (main_exit_ && !main_reaped_ && has_only_dead_children()) {
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
     main_reaped_ = true;
     return {.main_ended = true, .job_empty = true, .tree_empty = true};
   }
   const bool complete = list_living_children();
   const bool others = !complete || count_ > (!main_reaped_ && listed(main_) ? 1U : 0U);
-  if (!census.main_ended) return census;
+  if (!status.main_ended) return status;
   if (!others) {
     if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
     siginfo_t info{};
     const int probe = ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT);
-    // Listing children is not atomic; having none to wait for is certain.
+    // Listing children is not atomic, but ECHILD is conclusive.
     if ((probe != 0 && errno == ECHILD) || only_foreign_children_left()) {
-      census.tree_empty = true;
-      census.job_empty = true;
-      return census;
+      status.tree_empty = true;
+      status.job_empty = true;
+      return status;
     }
-    // A child is left that we could not list: too many files are open in this system.
-    if (probe == 0 && main_reaped_) return census;
+    // A child exists but could not be listed, for example because the system file table is full.
+    if (probe == 0 && main_reaped_) return status;
   }
-  census.job_empty = !job_lives();
-  return census;
+  status.job_empty = !is_job_alive();
+  return status;
 }
 
-/// While foreign children live there is always a child to wait for, so the listings have to do.
+/// waitid() never fails with ECHILD while foreign children exist, so rely on repeated listings.
 bool ProcessTree::only_foreign_children_left() {
   if (foreign_children_ == nullptr || foreign_children_->empty()) return false;
   constexpr int kListings = 3;
@@ -349,33 +348,33 @@ bool ProcessTree::only_foreign_children_left() {
   return true;
 }
 
-bool ProcessTree::lives(pid_t pid) const {
+bool ProcessTree::is_alive(pid_t pid) const {
   const ProcessStat stat = process_stat(pid);
-  // Where /proc does not show the processes of others (hidepid) they live all the same.
+  // With hidepid, /proc omits other users' processes, so fall back to kill().
   return stat.state != 0 ? stat.alive() : ::kill(pid, 0) == 0 || errno == EPERM;
 }
 
-/// Whether a process of the job is alive. One that becomes our child while we list, because its
-/// parent ends, is missed by that listing and found by the next, so "none" is believed only after
-/// several. Their number is fixed, since processes that left the job may fork for ever.
-bool ProcessTree::job_lives() {
+/// Whether any job process is alive. A listing misses a process that is reparented concurrently, so
+/// false requires several empty listings. Their number is bounded, because processes that have left
+/// the job may fork indefinitely.
+bool ProcessTree::is_job_alive() {
   constexpr int kListings = 3;
-  job_moved_ = false;
+  job_process_exited_ = false;
   for (int listing = 0; listing < kListings; ++listing) {
     bool found = false;
     const bool complete = walk([&](const Member& member) {
       if (!in_job(member.pid)) return true;
-      found = lives(member.pid);
-      // It ended while we looked, and may have left a child that does its work.
-      if (!found && member.pid != main_ && member.parent == ::getpid()) job_moved_ = true;
+      found = is_alive(member.pid);
+      // It exited during the listing and may have left a child running.
+      if (!found && member.pid != main_ && member.parent == ::getpid()) job_process_exited_ = true;
       return !found;
     });
-    if (found || !complete || job_moved_ == true) {
-      job_moved_.reset();
+    if (found || !complete || job_process_exited_ == true) {
+      job_process_exited_.reset();
       return true;
     }
   }
-  job_moved_.reset();
+  job_process_exited_.reset();
   return false;
 }
 
@@ -385,28 +384,28 @@ std::size_t ProcessTree::living(pid_t* pids, std::size_t capacity, bool job_only
   for (std::size_t i = 0; i < count_ && written < capacity; ++i) {
     const pid_t pid = members_[i].pid;
     if (job_only && !in_job(pid)) continue;
-    if (lives(pid)) pids[written++] = pid;
+    if (is_alive(pid)) pids[written++] = pid;
   }
   return written;
 }
 
 std::size_t count_descendants(pid_t ancestor) {
   if (listing() != Listing::by_kernel) return 0;
-  // A job that forks without end is never listed completely.
-  constexpr std::size_t kMost = 100'000;
-  constexpr std::size_t kChildrenMost = 20'000;
-  // Not initialised: most jobs touch a page of it.
-  const auto children = std::make_unique_for_overwrite<pid_t[]>(kChildrenMost);
+  // Bound the work in case the job forks indefinitely.
+  constexpr std::size_t kMaxDescendants = 100'000;
+  constexpr std::size_t kMaxChildren = 20'000;
+  // Uninitialized, so that typically only one page is touched.
+  const auto children = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
   std::vector<pid_t> found{ancestor};
-  for (std::size_t next = 0; next < found.size() && found.size() < kMost; ++next) {
-    const std::size_t count = children_of(found[next], children.get(), kChildrenMost);
+  for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
+    const std::size_t count = children_of(found[next], children.get(), kMaxChildren);
     found.insert(found.end(), children.get(), children.get() + count);
   }
   return found.size() - 1;
 }
 
 bool descends_from(pid_t pid, pid_t ancestor) {
-  // A loop can only come from pids that are reused while we climb; no chain is that long.
+  // Bounded, because PID reuse during the traversal could create a cycle.
   for (int step = 0; step < 4096 && pid > 1; ++step) {
     if (pid == ancestor) return true;
     pid = process_stat(pid).parent;

@@ -1,10 +1,10 @@
-// Everything that descends from this process, which has to be a child subreaper: whatever COMMAND
-// starts ends up below us, however it forks, detaches or daemonises. Lists, signals, kills, reaps.
-// Allocates nothing, so that it works when memory is short.
+// Lists, signals and reaps the descendants of this process. It must be a child subreaper, so that
+// everything COMMAND starts remains a descendant even after daemonizing. ProcessTree does not
+// allocate, so it works under memory pressure.
 //
-// Safety of pids: direct children are ours to reap, so their pids cannot be reused while we look at
-// them; COMMAND's is kept unreaped until nothing else is left, which pins its process group too.
-// Deeper descendants are signalled through a pidfd after their parent was checked again.
+// PID reuse: the PID of a direct child is reserved until this process reaps it. COMMAND is reaped
+// last, which also reserves its process group ID. Other descendants are signalled through a pidfd
+// after verifying their parent again.
 #pragma once
 
 #include <sys/types.h>
@@ -18,35 +18,33 @@
 
 namespace redlock::os {
 
-/// How COMMAND ended.
+/// COMMAND's exit status or terminating signal.
 struct ChildEnd {
   bool signalled = false;
   int value = 0;
   bool dumped_core = false;
 };
 
-/// What a tree is made of.
 struct TreeSpec {
   /// COMMAND, a child of this process; 0 when it is unknown or already reaped.
   pid_t main = 0;
-  /// It is in a process group that is not ours.
+  /// Whether COMMAND is in a different process group than this process.
   bool own_group = false;
-  /// Children of this process that are not part of the tree, and what descends from them;
-  /// must outlive the tree. nullptr: there are none.
+  /// Optional. Children to exclude, along with their descendants. Must outlive the tree.
   const ForeignChildren* foreign_children = nullptr;
-  /// Processes of this name belong to COMMAND's job, whatever their session.
+  /// Processes with this name belong to the job regardless of their session.
   const char* member_name = nullptr;
-  /// The guard of a run inside this one is called so, or has the name above. That run passes
-  /// signals on to what is below its guard: from here they would come twice.
+  /// The guard of a nested run has this name or `member_name`. That run forwards signals to its own
+  /// job, so the guard's subtree is skipped to avoid duplicate delivery.
   const char* guard_name = nullptr;
   Listing listing = os::listing();
 };
 
 struct TreeCensus {
   bool main_ended = false;
-  /// No process lives that is in COMMAND's session, or was gathered.
+  /// No live process remains in COMMAND's session or in a session recorded by gather().
   bool job_empty = false;
-  /// No process lives at all.
+  /// No live descendant remains.
   bool tree_empty = false;
 };
 
@@ -54,34 +52,33 @@ class ProcessTree {
  public:
   explicit ProcessTree(const TreeSpec& spec);
 
-  /// Signals COMMAND; with CONT only if it is stopped, since it may have a handler for that.
+  /// Signals COMMAND. SIGCONT is sent only if it is stopped, because it may have a handler.
   void signal_main(int signal);
-  /// Signal each process of the job, or of the whole tree, once, and then send it CONT, so that a
-  /// stopped one can act on the signal.
+  /// Send `signal` once to each process of the job or of the whole tree, followed by SIGCONT so
+  /// that stopped processes can handle it.
   void signal_job(int signal) { signal_members(signal, true); }
   void signal_all(int signal) { signal_members(signal, false); }
-  /// One round of SIGKILL; what forks meanwhile is caught by the next. Returns how many could not
-  /// be signalled for want of permission.
+  /// Sends one round of SIGKILL; concurrently forked processes may survive until the next. Returns
+  /// the number of processes for which permission was denied.
   int kill_all();
 
-  /// All present descendants of COMMAND count as its job once it has ended, whatever their session.
+  /// Records the sessions of COMMAND's current descendants. They count as part of the job once
+  /// COMMAND has exited.
   void gather();
 
-  /// Reaps what has ended, except COMMAND while anything else is left, and says what remains.
+  /// Reaps exited processes and reports what remains. COMMAND is reaped only after all others.
   TreeCensus census();
-  /// Looks whether COMMAND has ended; census() does that too, but takes longer.
+  /// Updates main_end() without reaping; cheaper than tree_status(), which also does so.
   void note_main_end();
-  /// COMMAND's end, once it has been seen.
-  const std::optional<ChildEnd>& main_end() const { return main_end_; }
-  /// The signal that COMMAND was stopped by since the last call, 0 when it was continued; nullopt
-  /// when neither.
+  /// Set once COMMAND's exit has been observed.
+  const std::optional<ChildEnd>& main_end() const { return main_exit_; }
+  /// COMMAND's state change since the last call: the stop signal, 0 if continued, nullopt if none.
   std::optional<int> main_stop_changed();
   bool main_reaped() const { return main_reaped_; }
-  /// How many processes signal_job() or signal_all() has just found in the tree.
+  /// The number of processes listed by the immediately preceding signal_job() or signal_all().
   std::size_t listed_count() const { return count_; }
 
-  /// Up to `capacity` of the processes that are alive, of the job or all; returns how many were
-  /// written.
+  /// Writes up to `capacity` PIDs of live processes and returns their number.
   std::size_t living(pid_t* pids, std::size_t capacity, bool job_only = false);
 
  private:
@@ -90,7 +87,7 @@ class ProcessTree {
     pid_t pid;
     pid_t parent;
   };
-  // Enough for one pass over any sane tree; a larger one is worked off in several passes.
+  // Larger trees are handled in several passes.
   static constexpr std::size_t kCapacity = 8192;
 
   bool list_children();
@@ -99,7 +96,7 @@ class ProcessTree {
   bool walk(const Visit& visit);
   void list_all();
   void signal_members(int signal, bool job_only);
-  void leave_out_guarded();
+  void exclude_nested_runs();
   pid_t own_group() const;
   bool add_children_of(pid_t parent);
   void add_by_scan();
@@ -107,14 +104,14 @@ class ProcessTree {
   bool only_foreign_children_left();
   void kill_newest_children();
   bool in_job(pid_t pid) const;
-  bool lives(pid_t pid) const;
-  bool job_lives();
+  bool is_alive(pid_t pid) const;
+  bool is_job_alive();
   bool deliver(const Member& member, int signal) const;
 
   const pid_t main_;
-  /// COMMAND's session when it began; it may create a new one.
+  /// COMMAND's initial session; it may call setsid() later.
   const pid_t session_;
-  /// COMMAND's process group when it began; 0 if that is ours.
+  /// COMMAND's initial process group; 0 if shared with this process.
   const pid_t group_;
   const ForeignChildren* const foreign_children_;
   const char* const member_name_;
@@ -122,21 +119,20 @@ class ProcessTree {
   const Listing listing_;
   bool main_reaped_ = false;
   bool killed_ = false;
-  /// While job_lives() looks: whether a process of the job has ended since it began.
-  std::optional<bool> job_moved_;
-  std::optional<ChildEnd> main_end_;
-  /// Other sessions that belong to the job, see gather(); the rest of the array is 0.
-  std::array<pid_t, 16> gathered_{};
+  /// Set only during is_job_alive(): whether a job process has exited during the call.
+  std::optional<bool> job_process_exited_;
+  std::optional<ChildEnd> main_exit_;
+  /// Sessions recorded by gather(); unused entries are 0.
+  std::array<pid_t, 16> job_sessions_{};
   std::array<pid_t, kCapacity> children_;
   std::array<Member, kCapacity> members_;
   std::size_t count_ = 0;
 };
 
-/// How many processes descend from `ancestor`, as far as the kernel lists children; 0 where it does
-/// not. Allocates.
+/// The number of descendants of `ancestor`; 0 without CONFIG_PROC_CHILDREN. Allocates.
 std::size_t count_descendants(pid_t ancestor);
 
-/// Whether `pid` descends from `ancestor`; false when it is gone.
+/// Whether `pid` is `ancestor` or an existing descendant of it.
 bool descends_from(pid_t pid, pid_t ancestor);
 
 }  // namespace redlock::os

@@ -17,8 +17,8 @@
 namespace redlock::os {
 namespace {
 
-/// The path of a file about one process, relative to get_root(). (printf(3) is half as much code as
-/// all that the guard runs through before COMMAND begins.)
+/// Builds a path relative to get_root() without allocating, and without paging in printf(3) before
+/// the guard starts COMMAND.
 class Path {
  public:
   Path& operator<<(std::string_view text) {
@@ -38,17 +38,16 @@ class Path {
   std::size_t size_ = 0;
 };
 
-UniqueFd mounted_by_us;
+UniqueFd private_procfs;
 
-/// Where paths about processes begin: in the procfs that we have mounted, or else in "/proc", which
-/// is looked up each time.
+/// The base of procfs paths: the private mount if there is one, otherwise "/proc".
 struct Root {
   int base;
   const char* prefix;
 };
 
 Root get_root() {
-  return mounted_by_us ? Root{mounted_by_us.get(), ""} : Root{AT_FDCWD, "/proc/"};
+  return private_procfs ? Root{private_procfs.get(), ""} : Root{AT_FDCWD, "/proc/"};
 }
 
 Path path_of(const char* process, const char* file) {
@@ -71,18 +70,18 @@ std::size_t read_file(const Path& path, char* text, std::size_t size) {
   return length;
 }
 
-/// False when nothing was there.
+/// Returns false if the file is empty or unreadable.
 template <std::size_t Size>
 bool read_file(const Path& path, std::array<char, Size>& text) {
   return read_file(path, text.data(), Size) > 0;
 }
 
-/// Reads the content of a `stat` file; all zero when it is incomplete.
+/// Parses /proc/PID/stat. Missing fields are zero.
 ProcessStat parse_stat(const char* text) {
-  // The name stands in parentheses and may contain any byte, parentheses included.
+  // The name is in parentheses and may itself contain parentheses.
   const char* const name_end = std::strrchr(text, ')');
   if (name_end == nullptr || name_end[1] == '\0' || name_end[2] == '\0') return {};
-  // From the 3rd field on, which is the state; the 20th is the number of threads.
+  // Field 3 is the state, 4 the parent and 20 the number of threads.
   std::string_view rest = name_end + 2;
   ProcessStat stat;
   stat.state = take_piece(rest, " ").front();
@@ -92,8 +91,8 @@ ProcessStat parse_stat(const char* text) {
   return stat;
 }
 
-/// Whether the procfs is that of our pid namespace: it shows our pid and our parent's.
-bool shows_us() {
+/// Whether procfs belongs to this PID namespace, that is, agrees with getpid() and getppid().
+bool matches_pid_namespace() {
   std::array<char, 512> text;
   if (!read_file(path_of("self", "stat"), text)) return false;
   std::string_view rest = text.data();
@@ -102,27 +101,27 @@ bool shows_us() {
 }
 
 UniqueFd mount_procfs() {
-  const UniqueFd made(::fsopen("proc", FSOPEN_CLOEXEC));
-  if (!made || ::fsconfig(made.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) return {};
-  return UniqueFd(::fsmount(made.get(), FSMOUNT_CLOEXEC, 0));
+  const UniqueFd context(::fsopen("proc", FSOPEN_CLOEXEC));
+  if (!context || ::fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0)
+    return {};
+  return UniqueFd(::fsmount(context.get(), FSMOUNT_CLOEXEC, 0));
 }
 
 }  // namespace
 
 bool prepare_procfs() {
-  if (shows_us()) return true;
-  mounted_by_us = mount_procfs();
-  return mounted_by_us && shows_us();
+  if (matches_pid_namespace()) return true;
+  private_procfs = mount_procfs();
+  return private_procfs && matches_pid_namespace();
 }
 
 int own_procfs() {
-  return mounted_by_us.get();
+  return private_procfs.get();
 }
 
 namespace {
 
-/// Calls `visit` with each number in a file of numbers and blanks until it returns false. Zeros are
-/// left out.
+/// Calls `visit` with each non-zero number in a whitespace-separated file until it returns false.
 template <class Visit>
 void for_each_number_of(int base, const char* path, const Visit& visit) {
   const UniqueFd file(::openat(base, path, O_RDONLY | O_CLOEXEC));
@@ -202,9 +201,9 @@ std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listin
 
 bool waits_for_child(pid_t pid) {
   std::array<char, 64> text;
-  // The function of the kernel in which it sleeps; "0" when it runs or we may not know.
+  // The kernel function that the process is blocked in; "0" if it is running or access is denied.
   if (!read_file(path_of(pid, "wchan"), text)) return true;
-  // zsh waits for the signal instead.
+  // zsh waits for SIGCHLD instead.
   return std::strcmp(text.data(), "0") == 0 || std::strncmp(text.data(), "do_wait", 7) == 0 ||
          std::strstr(text.data(), "sigsuspend") != nullptr;
 }
@@ -218,7 +217,7 @@ std::uint64_t pending_signals_of(pid_t pid) {
   if (label == std::string_view::npos) return 0;
   std::uint64_t bits = 0;
   std::from_chars(all.data() + label + kLabel.size(), all.data() + all.size(), bits, 16);
-  // There the first bit is signal 1.
+  // In /proc, bit 0 is signal 1.
   return bits << 1;
 }
 

@@ -1,5 +1,4 @@
-// The few facts about other processes that only /proc tells. Except for prepare_procfs(), nothing
-// here allocates.
+// Process information from /proc. Only prepare_procfs() may allocate.
 #pragma once
 
 #include <fcntl.h>
@@ -13,13 +12,12 @@
 
 namespace redlock::os {
 
-/// Makes sure that the functions below see our own pid namespace. If /proc shows another one
-/// (unshare --pid without --mount-proc), a procfs is mounted that nobody else sees, which takes the
-/// right to mount and Linux 5.2. Returns false if that fails.
+/// Ensures that the functions below see this PID namespace. If /proc belongs to another one
+/// (unshare --pid without --mount-proc), mounts a private procfs, which requires mount permission
+/// and Linux 5.2. Returns false on failure.
 bool prepare_procfs();
 
-/// The directory that prepare_procfs() mounted, which must stay open when all others are closed; -1
-/// if /proc is used.
+/// The descriptor of the private procfs, which callers must keep open; -1 if /proc is used.
 int own_procfs();
 
 struct ProcessStat {
@@ -29,7 +27,7 @@ struct ProcessStat {
 
   int threads = 0;
 
-  /// A process whose first thread has ended looks like a zombie as long as the others live.
+  /// A process whose main thread has exited is shown as a zombie while other threads still run.
   bool alive() const { return state != 0 && state != 'X' && (state != 'Z' || threads > 1); }
 };
 
@@ -64,32 +62,31 @@ void for_each_descriptor(const Visit& visit) {
   for_each_number_in(own ? own_procfs() : AT_FDCWD, own ? "self/fd" : "/proc/self/fd", visit);
 }
 
-/// Reads the beginning of /proc/PID/`file`, up to `size` - 1 bytes, and ends it with a NUL; returns
-/// how many there were, 0 where it cannot be read.
+/// Reads up to `size` - 1 bytes of /proc/PID/`file` and appends a NUL. Returns the number of bytes
+/// read; 0 on failure.
 std::size_t read_process_file(pid_t pid, const char* file, char* text, std::size_t size);
 
-/// How children are found. Kernels without CONFIG_PROC_CHILDREN do not list them.
+/// How to list children: from /proc/PID/task/TID/children (CONFIG_PROC_CHILDREN) or by a full scan.
 enum class Listing { by_kernel, by_scan };
 
-/// How they can be found here.
+/// The best method that this kernel supports.
 Listing listing();
 
-/// Reads numbers separated by blanks from the file `path` (relative to `base`, as in openat());
-/// returns how many fitted. Zeros are left out.
+/// Reads up to `capacity` whitespace-separated numbers from `path` (relative to `base`, as in
+/// openat()), skipping zeros. Returns the count.
 std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t capacity);
 
-/// Writes the children of all threads of `pid` to `children`; returns how many fitted.
+/// Writes up to `capacity` children of any thread of `pid` and returns their number.
 std::size_t children_of(pid_t pid, pid_t* children, std::size_t capacity, Listing how = listing());
 
-/// Writes the children that this process got last, up to `capacity` of them, which is at least 1.
-/// Only for a process with one thread and Listing::by_kernel.
+/// Writes the `capacity` (at least 1) most recently forked or adopted children and returns their
+/// number. Requires a single-threaded process and Listing::by_kernel.
 std::size_t newest_children(pid_t* children, std::size_t capacity);
 
-/// Whether the process waits for a child of its own; true as well where that cannot be told.
+/// Whether the process is blocked waiting for a child; true if unknown.
 bool waits_for_child(pid_t pid);
 
-/// The signals to the whole of that process that it has not taken yet, as pending_signals() has
-/// them; 0 where /proc does not tell.
+/// The pending process-directed signals of `pid`, in the format of pending_signals(); 0 if unknown.
 std::uint64_t pending_signals_of(pid_t pid);
 
 /// Writes the process's name (at most 15 bytes and a NUL) to `name`.

@@ -12,8 +12,8 @@
 namespace redlock::os {
 namespace {
 
-constexpr int kBugSignals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
-/// Blocked and never read: it is about files that we write ourselves.
+constexpr int kProgramErrorSignals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
+/// Blocked but never read, because it is caused by this process's own writes.
 constexpr int kUnreadSignal = SIGXFSZ;
 
 void set_disposition(int signal, void (*handler)(int)) {
@@ -43,22 +43,22 @@ InheritedSignals block_signals() {
   InheritedSignals inherited;
   sigset_t blocked;
   ::sigfillset(&blocked);
-  for (const int signal : kBugSignals) ::sigdelset(&blocked, signal);
+  for (const int signal : kProgramErrorSignals) ::sigdelset(&blocked, signal);
   RR_ASSERT(::sigprocmask(SIG_SETMASK, &blocked, &inherited.mask) == 0);
-  inherited.ignores_children = is_ignored(SIGCHLD);
-  if (inherited.ignores_children) set_disposition(SIGCHLD, SIG_DFL);
+  inherited.sigchld_ignored = is_ignored(SIGCHLD);
+  if (inherited.sigchld_ignored) set_disposition(SIGCHLD, SIG_DFL);
   return inherited;
 }
 
 void restore_signals(const InheritedSignals& inherited) {
-  if (inherited.ignores_children) set_disposition(SIGCHLD, SIG_IGN);
+  if (inherited.sigchld_ignored) set_disposition(SIGCHLD, SIG_IGN);
   ::sigprocmask(SIG_SETMASK, &inherited.mask, nullptr);
 }
 
 UniqueFd watch_blocked_signals() {
   sigset_t read;
   ::sigfillset(&read);
-  for (const int signal : kBugSignals) ::sigdelset(&read, signal);
+  for (const int signal : kProgramErrorSignals) ::sigdelset(&read, signal);
   ::sigdelset(&read, kUnreadSignal);
   return UniqueFd(::signalfd(-1, &read, SFD_CLOEXEC | SFD_NONBLOCK));
 }
@@ -69,7 +69,7 @@ SignalInbox::SignalInbox() : fd_(watch_blocked_signals()) {
 
 std::optional<Signal> SignalInbox::next() {
   signalfd_siginfo info{};
-  // It also gets blocked signals that are ignored.
+  // signalfd also returns ignored signals if they are blocked.
   do {
     if (::read(fd_.get(), &info, sizeof info) != sizeof info) return std::nullopt;
   } while (is_ignored(static_cast<int>(info.ssi_signo)));
@@ -79,24 +79,24 @@ std::optional<Signal> SignalInbox::next() {
 }
 
 void stop_by(int signal) {
-  struct sigaction standard{};
-  struct sigaction found{};
-  standard.sa_handler = SIG_DFL;
-  // Both fail for STOP, which is always unblocked and has no other disposition.
-  ::sigaction(signal, &standard, &found);
+  struct sigaction default_action{};
+  struct sigaction previous{};
+  default_action.sa_handler = SIG_DFL;
+  // Both sigaction() calls fail harmlessly for SIGSTOP, which cannot be ignored or blocked.
+  ::sigaction(signal, &default_action, &previous);
   ::raise(signal);
   sigset_t only;
   sigset_t mask;
   ::sigemptyset(&only);
   ::sigaddset(&only, signal);
-  // Stopped in here, since a pending signal is delivered before this returns.
+  // The process stops here: the pending signal is delivered before sigprocmask() returns.
   ::sigprocmask(SIG_UNBLOCK, &only, &mask);
   ::sigprocmask(SIG_SETMASK, &mask, nullptr);
-  ::sigaction(signal, &found, nullptr);
+  ::sigaction(signal, &previous, nullptr);
 }
 
 void die_by(int signal) {
-  // A core limit of zero would not keep a core_pattern pipe from being run.
+  // RLIMIT_CORE = 0 would not prevent a dump to a core_pattern pipe.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   set_disposition(signal, SIG_DFL);
   sigset_t only;

@@ -18,17 +18,17 @@
 namespace redlock::os {
 namespace {
 
-// Where a long has 32 bits and a time 64, there are two calls.
+// 32-bit platforms have a separate system call for a 64-bit time_t.
 #ifdef SYS_timer_settime64
 constexpr long kSetTimer = sizeof(time_t) > sizeof(long) ? SYS_timer_settime64 : SYS_timer_settime;
 #else
 constexpr long kSetTimer = SYS_timer_settime;
 #endif
 
-/// Has the kernel kill us if exec takes too long: our caller waits for the exec, and its parent may
-/// be gone. exec removes the timer (timer_create(2)). Made by system calls, since the library's
-/// functions keep state. If there can be no timer (no signals may be queued), exec has no limit.
-void limit_exec(std::int64_t kill_at_ns) {
+/// Arms a SIGKILL timer in case exec hangs: the parent is suspended in vfork, and its own parent
+/// may have died. A successful exec deletes the timer. Uses raw system calls, because the libc
+/// wrappers keep state. If timer_create(2) fails (RLIMIT_SIGPENDING), exec has no time limit.
+void arm_exec_timeout(std::int64_t kill_at_ns) {
   sigevent event{};
   event.sigev_notify = SIGEV_SIGNAL;
   event.sigev_signo = SIGKILL;
@@ -40,20 +40,19 @@ void limit_exec(std::int64_t kill_at_ns) {
   ::syscall(kSetTimer, timer, TIMER_ABSTIME, &when, nullptr);
 }
 
-/// Runs on the parent's memory (vfork), so it calls nothing that keeps state, and reports through
-/// `result` what an exec-error pipe would carry otherwise.
-[[noreturn]] void become_command(const SpawnSpec& spec, pid_t parent,
-                                 volatile SpawnResult* result) {
-  // What comes after the fork comes to both. The parent's first, so that nothing is counted that
-  // comes meanwhile.
+/// Shares the parent's memory (vfork), so it must not call functions that keep state. Reports
+/// failures through `result` instead of a pipe.
+[[noreturn]] void exec_child(const SpawnSpec& spec, pid_t parent, volatile SpawnResult* result) {
+  // Group signals sent after the fork are pending in both processes. Read the parent's set first,
+  // so that a signal arriving between the two reads is not counted as missed.
   if (spec.missed != nullptr) {
     const std::uint64_t parents = pending_signals_of(parent);
     *spec.missed |= parents & ~pending_signals();
   }
   if (spec.group > 0) ::setpgid(0, spec.group);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-  // The parent may have died before that took effect. Compare with its pid, not with 1: a
-  // subreaper may have adopted us, and the parent may be init of its namespace.
+  // The parent may have died before prctl(). Compare with its PID rather than 1: a subreaper may
+  // have adopted this process, and the parent may itself be PID 1.
   if (::getppid() != parent) ::_exit(71);
   if (spec.listen_pid != nullptr)
     *std::to_chars(spec.listen_pid, spec.listen_pid + 11, ::getpid()).ptr = '\0';
@@ -67,7 +66,7 @@ void limit_exec(std::int64_t kill_at_ns) {
     result->outcome = SpawnOutcome::too_late;
     ::_exit(71);
   }
-  if (spec.kill_at != nullptr) limit_exec(spec.kill_at->load());
+  if (spec.kill_at != nullptr) arm_exec_timeout(spec.kill_at->load());
   ::execvpe(spec.argv[0], spec.argv, spec.envp);
   result->error = errno;
   result->outcome = SpawnOutcome::exec_failed;
@@ -77,22 +76,21 @@ void limit_exec(std::int64_t kill_at_ns) {
 }  // namespace
 
 pid_t found_group() {
-  const pid_t founder = ::vfork();
-  if (founder == 0) ::_exit(0);
-  if (founder > 0) ::setpgid(founder, founder);
-  return founder;
+  const pid_t leader = ::vfork();
+  if (leader == 0) ::_exit(0);
+  if (leader > 0) ::setpgid(leader, leader);
+  return leader;
 }
 
-/// vfork and not fork: copying the page tables and then both processes' pages costs a millisecond.
-/// Not posix_spawn: it cannot tell a failed exec from a command that exits with 127, nor set the
-/// parent-death signal. While exec hangs on a dead file system the caller hangs too, and takes the
-/// child with it when it is killed.
+/// Uses vfork because fork costs about 1 ms in page table copies and page faults. posix_spawn
+/// cannot distinguish a failed exec from exit status 127 or set the parent-death signal. If exec
+/// hangs on an unresponsive file system, so does the caller; killing the caller kills the child.
 SpawnResult spawn(const SpawnSpec& spec) {
   volatile SpawnResult result;
   result.outcome = SpawnOutcome::started;
   const pid_t parent = ::getpid();
   const pid_t pid = ::vfork();
-  if (pid == 0) become_command(spec, parent, &result);
+  if (pid == 0) exec_child(spec, parent, &result);
   if (pid < 0) return {.outcome = SpawnOutcome::fork_failed, .error = errno};
   if (result.outcome == SpawnOutcome::started) {
     return {.outcome = SpawnOutcome::started, .pid = pid};

@@ -11,22 +11,22 @@
 namespace redlock::os {
 
 struct SpawnSpec {
-  /// Both end with nullptr; argv[0] is looked up in PATH as the shell does.
+  /// Both are null-terminated. argv[0] is searched in PATH.
   char* const* argv = nullptr;
   char* const* envp = nullptr;
-  /// Room within envp for the child's pid in decimal digits (12 bytes), if it is wanted there.
+  /// Optional 12-byte buffer within envp that receives the child's PID in decimal.
   char* listen_pid = nullptr;
   InheritedSignals signals;
-  /// The process group that it joins, of those in this session; 0: it stays in ours.
+  /// A process group in this session for the child to join; 0 to inherit the caller's.
   pid_t group = 0;
-  /// Gets the signals (1 << number each) that were sent to our whole group before the child was in
-  /// it; nullptr: nobody wants to know. For a caller that has all of them blocked.
+  /// Optional. Receives the signals (1 << number) sent to the caller's process group before the
+  /// child existed. The caller must have them blocked.
   std::atomic<std::uint64_t>* missed = nullptr;
-  /// Where it writes itself into its control group (os::Cgroup::entrance); -1: it stays in ours.
+  /// The cgroup to join (Cgroup::entrance()); -1 to inherit the caller's.
   int cgroup = -1;
-  /// CLOCK_BOOTTIME in nanoseconds; looked at immediately before exec.
+  /// Start deadline in CLOCK_BOOTTIME nanoseconds, checked immediately before exec.
   const std::atomic<std::int64_t>* latest_start = nullptr;
-  /// On the same clock, read at the same moment: an exec still under way at this time gets SIGKILL.
+  /// Optional, same clock, read before exec. The child is killed if exec is still in progress then.
   const std::atomic<std::int64_t>* kill_at = nullptr;
 };
 
@@ -34,7 +34,7 @@ enum class SpawnOutcome {
   started,         ///< exec succeeded
   too_late,        ///< latest_start had passed; nothing was run
   exec_failed,     ///< error: errno
-  cgroup_refused,  ///< error: errno; its control group did not take it, and nothing was run
+  cgroup_refused,  ///< error: errno; joining the cgroup failed and nothing was run
   fork_failed,     ///< error: errno
 };
 
@@ -44,14 +44,13 @@ struct SpawnResult {
   int error = 0;
 };
 
-/// Returns when exec has succeeded or failed. The child dies with the calling process (SIGKILL). It
-/// gets this process's standard descriptors, directory and umask, and the signals of `signals`.
+/// Returns once exec has succeeded or failed. The child gets SIGKILL when the caller dies. It
+/// inherits the standard descriptors, working directory and umask, and the state in `signals`.
 SpawnResult spawn(const SpawnSpec& spec);
 
-/// Makes a process group without a leader, so that setsid() works for all that join it. Returns the
-/// group, which is also the pid of a child that has ended: others can join until it is reaped, and
-/// the group lasts as long as one of them. Returns -1 with errno set when there is no process for
-/// it.
+/// Creates a process group with no live leader, so that every member can call setsid(). Returns its
+/// ID, which is the PID of a zombie child; the caller reaps that after another process has joined.
+/// Returns -1 and sets errno if fork fails.
 pid_t found_group();
 
 }  // namespace redlock::os

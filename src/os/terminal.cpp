@@ -17,18 +17,18 @@ UniqueFd open_terminal() {
   return UniqueFd(::open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC));
 }
 
-bool is_ours(const UniqueFd& terminal) {
+bool is_foreground(const UniqueFd& terminal) {
   return ::tcgetpgrp(terminal.get()) == ::getpgrp();
 }
 
-/// False for 0, too, which stands for a group of another pid namespace.
+/// False for 0, which denotes a group in another PID namespace.
 bool is_dead_group(pid_t group) {
   return group > 1 && ::kill(-group, 0) != 0 && errno == ESRCH;
 }
 
-/// Whether it matters to somebody in our session which group has the terminal after us: to the
-/// session's leader, when we are in its group, or to a shell above us.
-bool somebody_goes_on() {
+/// Whether another process in this session will use the terminal after this one exits: the session
+/// leader, if it is in the same process group, or an ancestor shell.
+bool terminal_still_needed() {
   const pid_t group = ::getpgrp();
   const pid_t session = ::getsid(0);
   if (group == session) return true;
@@ -37,8 +37,7 @@ bool somebody_goes_on() {
   return ancestor > 0 && ::getsid(ancestor) == session;
 }
 
-/// Whether another part of a pipeline lives, such as a pager. A script that waits for us does not
-/// count.
+/// Whether another process of the pipeline, such as a pager, is alive. Ancestors do not count.
 bool has_siblings() {
   const pid_t self = ::getpid();
   const pid_t group = ::getpgrp();
@@ -50,11 +49,11 @@ bool has_siblings() {
   return found;
 }
 
-/// The modes of `terminal`, if our group has it. Modes without echo or without lines are not ours
-/// to remember: a pager beside us in a pipeline may have set them, and will set them back.
+/// The terminal modes, if this process is in the foreground. Ignores non-canonical and no-echo
+/// modes: a pager in the same pipeline may have set them and will restore the originals itself.
 std::optional<termios> modes_of(const UniqueFd& terminal) {
   termios modes{};
-  if (!is_ours(terminal) || ::tcgetattr(terminal.get(), &modes) != 0) return std::nullopt;
+  if (!is_foreground(terminal) || ::tcgetattr(terminal.get(), &modes) != 0) return std::nullopt;
   if ((modes.c_lflag & ICANON) == 0 || (modes.c_lflag & ECHO) == 0) return std::nullopt;
   return modes;
 }
@@ -78,7 +77,7 @@ void Terminal::before_stop(pid_t guard) {
 void Terminal::after_stop() {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
-  if (!terminal || !is_ours(terminal)) return;
+  if (!terminal || !is_foreground(terminal)) return;
   if (!modes_ && !in_background_) modes_ = modes_of(terminal);
   if (foreground_ > 1 && !is_dead_group(foreground_)) ::tcsetpgrp(terminal.get(), foreground_);
 }
@@ -87,10 +86,10 @@ void Terminal::give_back() const {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   if (!terminal) return;
-  if (is_dead_group(::tcgetpgrp(terminal.get())) && somebody_goes_on()) {
+  if (is_dead_group(::tcgetpgrp(terminal.get())) && terminal_still_needed()) {
     ::tcsetpgrp(terminal.get(), ::getpgrp());
   }
-  if (modes_ && is_ours(terminal) && !has_siblings() && waits_for_child(::getppid())) {
+  if (modes_ && is_foreground(terminal) && !has_siblings() && waits_for_child(::getppid())) {
     ::tcsetattr(terminal.get(), TCSANOW, &*modes_);
   }
 }

@@ -1,6 +1,5 @@
-// The controlling terminal as we were given it, so that it can be given back like that when COMMAND
-// was killed before it could do so itself. Nothing here waits: neither for the terminal's output to
-// drain nor, since SIGTTOU is blocked (os/signals.h), for the foreground.
+// Saves the state of the controlling terminal and restores it if COMMAND is killed before it can.
+// Never blocks: output is not drained, and SIGTTOU is blocked (os/signals.h).
 #pragma once
 
 #include <sys/types.h>
@@ -12,30 +11,30 @@ namespace redlock::os {
 
 class Terminal {
  public:
-  /// Finds out whether there is one, and remembers its modes; not in the background job of a script
-  /// (it ignores SIGINT), whose terminal is the script's.
+  /// Detects the terminal and saves its modes. `in_background` marks a script's background job
+  /// (SIGINT ignored); the script then owns the modes, so they are not saved.
   explicit Terminal(bool in_background = false);
 
-  /// Being in its foreground does not matter: a background job may be brought there later.
+  /// Also true in the background, because the job may be moved to the foreground later.
   bool exists() const { return exists_; }
 
-  /// To be called before this process is stopped along with COMMAND, and when it goes on. If
-  /// COMMAND (a shell) had made a group of its own the foreground, led by a descendant of `guard`,
-  /// that group gets the terminal back from us, if we have it. The modes are remembered now if we
-  /// started in the background and could not do so before.
+  /// Call these before stopping together with COMMAND and after continuing. If a descendant of
+  /// `guard` led the foreground group (COMMAND is a shell), after_stop() returns the terminal to
+  /// that group, provided this process has it. It also saves the modes if that was not possible
+  /// earlier.
   void before_stop(pid_t guard);
   void after_stop();
 
-  /// To be called when COMMAND was killed. If the foreground group is dead (a shell run as COMMAND
-  /// leaves its job's), ours takes its place; a living group keeps the terminal, and so does the
-  /// caller's shell. Then restores the remembered modes, provided that our group is in the
-  /// foreground, no other process in it may have set them, and our parent waits for us.
+  /// Call after COMMAND was killed. Reclaims the foreground only if the foreground group is dead,
+  /// as when COMMAND was a shell running a job. Then restores the saved modes if this process is in
+  /// the foreground, no other member of its group may have set them, and its parent is waiting for
+  /// it.
   void give_back() const;
 
  private:
   const bool in_background_;
   bool exists_ = false;
-  /// COMMAND's own group that was the foreground when we were stopped, or 0.
+  /// The job's process group that was in the foreground at before_stop(), or 0.
   pid_t foreground_ = 0;
   std::optional<termios> modes_;
 };

@@ -9,14 +9,14 @@ TEST_SUITE_BEGIN("base.json");
 namespace redlock {
 namespace {
 
-TEST_CASE("whatever the bytes, the string is JSON, and other bytes are another string") {
+TEST_CASE("json_string encodes arbitrary bytes as valid JSON and keeps them distinct") {
   CHECK(json_string("J\xC3\xB6rg \"x\"\n") == "\"J\xC3\xB6rg \\\"x\\\"\\n\"");
   CHECK(json_string("a\xFE") == "\"a\\\\xfe\"");
   CHECK(json_string("a\xFF") == "\"a\\\\xff\"");
-  // What would command a terminal, or turn the line around.
+  // Terminal control and bidirectional override characters.
   CHECK(json_string("a\xC2\x9B"
                     "31m\xE2\x80\xAE") == "\"a\\u009b31m\\u202e\"");
-  // Cut in the middle of a character.
+  // A truncated multi-byte sequence.
   CHECK(json_string("\xE2\x82") == "\"\\\\xe2\\\\x82\"");
 }
 

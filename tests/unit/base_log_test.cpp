@@ -26,15 +26,15 @@ namespace {
 
 const std::string kClear = "\r\x1b[K";
 
-/// Stands in for stderr while it lives. (doctest reports on stdout.)
-class StderrIs {
+/// Redirects stderr for its lifetime. doctest reports on stdout.
+class ScopedStderr {
  public:
-  explicit StderrIs(int fd) : original_(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3)) {
+  explicit ScopedStderr(int fd) : original_(::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 3)) {
     ::dup2(fd, STDERR_FILENO);
   }
-  StderrIs(const StderrIs&) = delete;
-  StderrIs& operator=(const StderrIs&) = delete;
-  ~StderrIs() { ::dup2(original_.get(), STDERR_FILENO); }
+  ScopedStderr(const ScopedStderr&) = delete;
+  ScopedStderr& operator=(const ScopedStderr&) = delete;
+  ~ScopedStderr() { ::dup2(original_.get(), STDERR_FILENO); }
 
  private:
   UniqueFd original_;
@@ -48,7 +48,7 @@ std::vector<std::string> writes_of(const Use& use) {
   const UniqueFd reader(ends[0]);
   const UniqueFd writer(ends[1]);
   {
-    const StderrIs stderr_is(writer.get());
+    const ScopedStderr redirect(writer.get());
     use();
   }
   std::vector<std::string> writes;
@@ -62,14 +62,13 @@ std::vector<std::string> writes_of(const Use& use) {
 
 using Lines = std::vector<std::string>;
 
-/// A pipe that takes nothing more.
 struct FullPipe {
   FullPipe() {
     std::array<int, 2> ends{};
     REQUIRE(::pipe2(ends.data(), O_CLOEXEC) == 0);
     reader.reset(ends[0]);
     writer.reset(ends[1]);
-    // Filled page by page through a non-blocking description of its own.
+    // Fill it through a separate non-blocking open file description.
     const std::string path = "/proc/self/fd/" + std::to_string(writer.get());
     const UniqueFd filler(::open(path.c_str(), O_WRONLY | O_NONBLOCK | O_CLOEXEC));
     REQUIRE(filler);
@@ -112,15 +111,15 @@ TEST_CASE("each line is one write with the prefix, a colon and one newline") {
                         "redlock-run: nightly: lease lost\n", "redlock-run: nightly: \n"});
 }
 
-/// Sets JOURNAL_STREAM while it lives.
-class JournalStreamIs {
+/// Sets JOURNAL_STREAM for its lifetime.
+class ScopedJournalStream {
  public:
-  explicit JournalStreamIs(const std::string& value) {
+  explicit ScopedJournalStream(const std::string& value) {
     ::setenv("JOURNAL_STREAM", value.c_str(), 1);
   }
-  JournalStreamIs(const JournalStreamIs&) = delete;
-  JournalStreamIs& operator=(const JournalStreamIs&) = delete;
-  ~JournalStreamIs() { ::unsetenv("JOURNAL_STREAM"); }
+  ScopedJournalStream(const ScopedJournalStream&) = delete;
+  ScopedJournalStream& operator=(const ScopedJournalStream&) = delete;
+  ~ScopedJournalStream() { ::unsetenv("JOURNAL_STREAM"); }
 };
 
 std::string stream_of_stderr() {
@@ -129,9 +128,9 @@ std::string stream_of_stderr() {
   return std::to_string(file.st_dev) + ":" + std::to_string(file.st_ino);
 }
 
-TEST_CASE("in the journal a line begins with its priority, and not with the program's name") {
+TEST_CASE("journal lines start with the priority instead of the program name") {
   const Lines lines = writes_of([] {
-    const JournalStreamIs stream(stream_of_stderr());
+    const ScopedJournalStream stream(stream_of_stderr());
     Log log("redlock-run: nightly", LogLevel::debug);
     log.error("a");
     log.warning("b");
@@ -144,42 +143,43 @@ TEST_CASE("in the journal a line begins with its priority, and not with the prog
                        "<3>e\n", "<3>redlock-run: x: f g\n"});
 }
 
-TEST_CASE("a JOURNAL_STREAM that is not our stderr, or nonsense, changes nothing") {
+TEST_CASE("a JOURNAL_STREAM that is malformed or does not match stderr is ignored") {
   const Lines lines = writes_of([] {
     const std::string real = stream_of_stderr();
     for (const std::string& value : {std::string("1:2"), std::string(), real + "0", ":" + real,
                                      real.substr(0, real.find(':'))}) {
-      const JournalStreamIs stream(value);
+      const ScopedJournalStream stream(value);
       Log("redlock-run: nightly", LogLevel::error).error("a");
     }
   });
   CHECK(lines == Lines(5, "redlock-run: nightly: a\n"));
 }
 
-TEST_CASE("a line shows when its level is at most the log's") {
+TEST_CASE("lines above the log level are suppressed") {
   const std::array all = {LogLevel::error, LogLevel::warning, LogLevel::info, LogLevel::debug};
-  for (const LogLevel most : all) {
-    const auto writes = writes_of([most] {
-      Log log("p", most);
+  for (const LogLevel max_level : all) {
+    const auto writes = writes_of([max_level] {
+      Log log("p", max_level);
       log.error("e");
       log.warning("w");
       log.info("i");
       log.debug("d");
     });
     const Lines every = {"p: e\n", "p: w\n", "p: i\n", "p: d\n"};
-    const std::size_t shown = static_cast<std::size_t>(most) + 1;
+    const std::size_t shown = static_cast<std::size_t>(max_level) + 1;
     CHECK(writes == Lines(every.begin(), every.begin() + static_cast<std::ptrdiff_t>(shown)));
-    for (const LogLevel level : all) CHECK(Log("p", most).shows(level) == (level <= most));
+    for (const LogLevel level : all)
+      CHECK(Log("p", max_level).shows(level) == (level <= max_level));
   }
 }
 
-TEST_CASE("a line break in a text or in a prefix becomes a blank") {
+TEST_CASE("line breaks in the text or prefix become spaces") {
   const auto writes = writes_of([] { Log("a\nb", LogLevel::error).error("c\nd\r\ne\r"); });
   CHECK(writes == Lines{"a b: c d  e \n"});
 }
 
-TEST_CASE("a line of 4096 bytes is whole, a longer one is cut to that and still ends") {
-  // "p: " before and the newline behind.
+TEST_CASE("lines are truncated to 4096 bytes including the newline") {
+  // "p: " and the newline add 4 bytes.
   for (const std::size_t size : {4091UL, 4092UL, 4093UL, 5000UL, 100'000UL}) {
     CAPTURE(size);
     const auto writes =
@@ -191,7 +191,7 @@ TEST_CASE("a line of 4096 bytes is whole, a longer one is cut to that and still 
   }
 }
 
-TEST_CASE("as objects lines are whole however long, and have the lock's name in place of ours") {
+TEST_CASE("JSON lines contain the lock name and remain valid when truncated") {
   for (const std::size_t size : {10U, 4000U, 100'000U}) {
     const std::vector<std::string> writes = writes_of([size] {
       Log log("redlock-run: job", LogLevel::info);
@@ -208,7 +208,7 @@ TEST_CASE("as objects lines are whole however long, and have the lock's name in 
   }
 }
 
-TEST_CASE("a pipe that nobody reads never blocks, and what was dropped is counted once") {
+TEST_CASE("logging to a full pipe does not block, and dropped lines are reported once") {
   test::in_child([] {
     FullPipe pipe;
     ::dup2(pipe.writer.get(), STDERR_FILENO);
@@ -227,33 +227,33 @@ TEST_CASE("a pipe that nobody reads never blocks, and what was dropped is counte
   });
 }
 
-TEST_CASE("a status line does not block on a full pipe either") {
+TEST_CASE("a status line does not block on a full pipe") {
   test::in_child([] {
     FullPipe pipe;
     ::dup2(pipe.writer.get(), STDERR_FILENO);
     Log log("p", LogLevel::info);
     log.show_status("waiting");
     pipe.drain();
-    // It was never shown, so there is nothing to wipe away.
+    // The status was never written, so it must not be cleared.
     log.error("held");
     EXPECT_IN_CHILD(pipe.available() == "p: held\n");
   });
 }
 
-TEST_CASE("the pipe stays blocking for whoever shares it") {
+TEST_CASE("logging does not set O_NONBLOCK on stderr") {
   FullPipe pipe;
   pipe.drain();
-  const StderrIs stderr_is(pipe.writer.get());
+  const ScopedStderr redirect(pipe.writer.get());
   Log("p", LogLevel::error).error("x");
   CHECK((::fcntl(STDERR_FILENO, F_GETFL) & O_NONBLOCK) == 0);
 }
 
-TEST_CASE("errno is kept when a line cannot be written, and the line is counted") {
+TEST_CASE("a failed write preserves errno and counts as a dropped line") {
   const UniqueFd full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
   REQUIRE(full);
   Log log("p", LogLevel::error);
   {
-    const StderrIs stderr_is(full.get());
+    const ScopedStderr redirect(full.get());
     errno = EXDEV;
     log.error("lost");
     CHECK(errno == EXDEV);
@@ -262,7 +262,7 @@ TEST_CASE("errno is kept when a line cannot be written, and the line is counted"
         Lines{"p: 1 earlier lines were dropped: stderr was not being read\n", "p: x\n"});
 }
 
-TEST_CASE("a closed stderr and a reader that is gone do no harm") {
+TEST_CASE("logging tolerates a closed stderr and a broken pipe") {
   test::in_child([] {
     ::close(STDERR_FILENO);
     Log("p", LogLevel::error).error("x");
@@ -276,12 +276,12 @@ TEST_CASE("a closed stderr and a reader that is gone do no harm") {
   });
 }
 
-TEST_CASE("the status line is replaced by the next status, and wiped by the next line") {
+TEST_CASE("the status line is replaced by the next status and cleared by the next log line") {
   const auto writes = writes_of([] {
     Log log("p", LogLevel::warning);
     log.show_status("waiting 1s");
     log.show_status("waiting 2s");
-    log.info("not shown, so it wipes nothing");
+    log.info("not shown, so it clears nothing");
     log.error("held");
     log.error("again");
   });
@@ -289,7 +289,7 @@ TEST_CASE("the status line is replaced by the next status, and wiped by the next
                         "p: again\n"});
 }
 
-TEST_CASE("an empty status wipes what is shown, and only that") {
+TEST_CASE("an empty status clears the line only if a status is displayed") {
   const auto writes = writes_of([] {
     Log log("p", LogLevel::warning);
     log.show_status("");
@@ -301,7 +301,7 @@ TEST_CASE("an empty status wipes what is shown, and only that") {
   CHECK(writes == Lines{kClear + "p: waiting", kClear, "p: held\n"});
 }
 
-TEST_CASE("a status fits on one row of the terminal, or on 79 columns where there is none") {
+TEST_CASE("a status is truncated to the terminal width, or to 79 columns without a terminal") {
   const auto writes =
       writes_of([] { Log("p", LogLevel::warning).show_status(std::string(200, 'x')); });
   REQUIRE(writes.size() == 1);
@@ -317,7 +317,7 @@ TEST_CASE("a status fits on one row of the terminal, or on 79 columns where ther
   const winsize window{.ws_row = 24, .ws_col = 20, .ws_xpixel = 0, .ws_ypixel = 0};
   REQUIRE(::ioctl(screen.get(), TIOCSWINSZ, &window) == 0);
   {
-    const StderrIs stderr_is(screen.get());
+    const ScopedStderr redirect(screen.get());
     Log("p", LogLevel::warning).show_status(std::string(200, 'x'));
   }
   CHECK(terminal.shown() == kClear + "p: " + std::string(16, 'x'));

@@ -11,14 +11,14 @@ TEST_SUITE_BEGIN("base.time");
 namespace redlock {
 namespace {
 
-constexpr std::int64_t kMost = std::numeric_limits<std::int64_t>::max();
-constexpr std::int64_t kLeast = std::numeric_limits<std::int64_t>::min();
+constexpr std::int64_t kMaxNs = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kMinNs = std::numeric_limits<std::int64_t>::min();
 
 Duration ns(std::int64_t n) {
   return Duration::nanoseconds(n);
 }
 
-TEST_CASE("every unit is so many nanoseconds") {
+TEST_CASE("units convert to nanoseconds") {
   CHECK(Duration().ns() == 0);
   CHECK(Duration::nanoseconds(-7).ns() == -7);
   CHECK(Duration::microseconds(3).ns() == 3'000);
@@ -33,41 +33,41 @@ TEST_CASE("whole milliseconds are rounded towards zero") {
   CHECK(Duration::seconds(2).ms() == 2000);
 }
 
-TEST_CASE("a sum that does not fit stays at the limit it went over") {
-  CHECK((ns(kMost) + ns(1)).ns() == kMost);
-  CHECK((ns(kMost) + ns(kMost)).ns() == kMost);
-  CHECK((ns(kLeast) + ns(-1)).ns() == kLeast);
-  CHECK((ns(kMost) + ns(-1)).ns() == kMost - 1);
-  CHECK((ns(kMost) + ns(kLeast)).ns() == -1);
+TEST_CASE("addition saturates") {
+  CHECK((ns(kMaxNs) + ns(1)).ns() == kMaxNs);
+  CHECK((ns(kMaxNs) + ns(kMaxNs)).ns() == kMaxNs);
+  CHECK((ns(kMinNs) + ns(-1)).ns() == kMinNs);
+  CHECK((ns(kMaxNs) + ns(-1)).ns() == kMaxNs - 1);
+  CHECK((ns(kMaxNs) + ns(kMinNs)).ns() == -1);
   CHECK((ns(2) + ns(3)).ns() == 5);
 }
 
-TEST_CASE("a difference that does not fit stays at the limit it went over") {
-  CHECK((ns(kLeast) - ns(1)).ns() == kLeast);
-  CHECK((ns(kMost) - ns(-1)).ns() == kMost);
-  CHECK((ns(0) - ns(kLeast)).ns() == kMost);
-  CHECK((ns(-2) - ns(kMost)).ns() == kLeast);
-  CHECK((ns(-1) - ns(kLeast)).ns() == kMost);
+TEST_CASE("subtraction saturates") {
+  CHECK((ns(kMinNs) - ns(1)).ns() == kMinNs);
+  CHECK((ns(kMaxNs) - ns(-1)).ns() == kMaxNs);
+  CHECK((ns(0) - ns(kMinNs)).ns() == kMaxNs);
+  CHECK((ns(-2) - ns(kMaxNs)).ns() == kMinNs);
+  CHECK((ns(-1) - ns(kMinNs)).ns() == kMaxNs);
   CHECK((ns(2) - ns(3)).ns() == -1);
 }
 
-TEST_CASE("a product that does not fit stays at the limit of its sign") {
-  CHECK((ns(kMost) * 2).ns() == kMost);
-  CHECK((ns(kMost) * -2).ns() == kLeast);
-  CHECK((ns(kLeast) * 2).ns() == kLeast);
-  CHECK((ns(kLeast) * -1).ns() == kMost);
-  CHECK((ns(kMost) * 0).ns() == 0);
+TEST_CASE("multiplication saturates with the correct sign") {
+  CHECK((ns(kMaxNs) * 2).ns() == kMaxNs);
+  CHECK((ns(kMaxNs) * -2).ns() == kMinNs);
+  CHECK((ns(kMinNs) * 2).ns() == kMinNs);
+  CHECK((ns(kMinNs) * -1).ns() == kMaxNs);
+  CHECK((ns(kMaxNs) * 0).ns() == 0);
   CHECK((ns(-6) * 7).ns() == -42);
-  CHECK(Duration::seconds(kMost).is_infinite());
-  CHECK(Duration::seconds(kLeast).ns() == kLeast);
+  CHECK(Duration::seconds(kMaxNs).is_infinite());
+  CHECK(Duration::seconds(kMinNs).ns() == kMinNs);
 }
 
-TEST_CASE("division is exact arithmetic on nanoseconds") {
+TEST_CASE("division truncates to whole nanoseconds") {
   CHECK((Duration::seconds(30) / 3) == Duration::seconds(10));
   CHECK((ns(7) / 2).ns() == 3);
 }
 
-TEST_CASE("for ever is longer than anything and does not get longer") {
+TEST_CASE("infinite() is the maximum duration and does not overflow") {
   CHECK(Duration::infinite().is_infinite());
   CHECK(!Duration::seconds(1'000'000'000).is_infinite());
   CHECK(Duration::infinite() > Duration::seconds(9'000'000'000));
@@ -75,17 +75,17 @@ TEST_CASE("for ever is longer than anything and does not get longer") {
   CHECK((Duration::infinite() * 3).is_infinite());
 }
 
-TEST_CASE("spans and points are ordered by their length and place") {
+TEST_CASE("durations and time points are ordered by value") {
   CHECK(ns(-1) < ns(0));
   CHECK(ns(5) == ns(5));
   CHECK(TimePoint::from_ns(1) < TimePoint::from_ns(2));
-  CHECK(TimePoint::past() < TimePoint::from_ns(kLeast + 1));
-  CHECK(TimePoint::from_ns(kMost - 1) < TimePoint::never());
+  CHECK(TimePoint::past() < TimePoint::from_ns(kMinNs + 1));
+  CHECK(TimePoint::from_ns(kMaxNs - 1) < TimePoint::never());
   CHECK(TimePoint() == TimePoint::from_ns(0));
 }
 
-TEST_CASE("never and past stay what they are under any shift") {
-  for (const std::int64_t shift : {kLeast, std::int64_t{-1}, std::int64_t{0}, kMost}) {
+TEST_CASE("arithmetic leaves never() and past() unchanged") {
+  for (const std::int64_t shift : {kMinNs, std::int64_t{-1}, std::int64_t{0}, kMaxNs}) {
     CAPTURE(shift);
     CHECK((TimePoint::never() + ns(shift)).is_never());
     CHECK((TimePoint::never() - ns(shift)).is_never());
@@ -94,7 +94,7 @@ TEST_CASE("never and past stay what they are under any shift") {
   }
 }
 
-TEST_CASE("a point moves by a span and back") {
+TEST_CASE("durations can be added to and subtracted from time points") {
   const TimePoint start = TimePoint::from_ns(1'000);
   CHECK((start + ns(500)).ns() == 1'500);
   CHECK((start - ns(500)).ns() == 500);
@@ -103,16 +103,16 @@ TEST_CASE("a point moves by a span and back") {
   CHECK((start + ns(500) - ns(500)) == start);
 }
 
-TEST_CASE("a shift that leaves the clock ends at never or past") {
-  CHECK((TimePoint::from_ns(kMost - 5) + ns(6)).is_never());
+TEST_CASE("time point arithmetic saturates at never() and past()") {
+  CHECK((TimePoint::from_ns(kMaxNs - 5) + ns(6)).is_never());
   CHECK((TimePoint::from_ns(10) + Duration::infinite()).is_never());
-  CHECK((TimePoint::from_ns(kLeast + 5) - ns(6)) == TimePoint::past());
+  CHECK((TimePoint::from_ns(kMinNs + 5) - ns(6)) == TimePoint::past());
 }
 
-TEST_CASE("the way to never is endless and the way from past is, too") {
+TEST_CASE("differences involving never() or past() saturate") {
   CHECK((TimePoint::never() - TimePoint::from_ns(-1)).is_infinite());
   CHECK((TimePoint::from_ns(0) - TimePoint::past()).is_infinite());
-  CHECK((TimePoint::past() - TimePoint::from_ns(1)).ns() == kLeast);
+  CHECK((TimePoint::past() - TimePoint::from_ns(1)).ns() == kMinNs);
 }
 
 }  // namespace

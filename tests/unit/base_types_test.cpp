@@ -18,7 +18,7 @@ TEST_SUITE_BEGIN("base.types");
 namespace redlock {
 namespace {
 
-// What must not compile: one kind of text for another, or a bare text for any of them.
+// Conversions and copies that must not compile.
 static_assert(!std::is_convertible_v<LockName, LockKey>);
 static_assert(!std::is_convertible_v<Token, LockKey>);
 static_assert(!std::is_convertible_v<std::string, Token>);
@@ -39,8 +39,7 @@ UniqueFd open_null() {
   return null;
 }
 
-/// For children that are to end without a word on the test's stderr.
-void hush() {
+void discard_stderr() {
   ::dup2(::open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
 }
 
@@ -67,30 +66,30 @@ TEST_CASE("a result holds its value or its error") {
   CHECK(bad.error().message == "no such file");
 }
 
-TEST_CASE("a result gives away a value that cannot be copied") {
+TEST_CASE("a move-only value can be moved out of a result") {
   Result<std::unique_ptr<int>> result = std::make_unique<int>(3);
   const std::unique_ptr<int> taken = std::move(result).value();
   REQUIRE(taken != nullptr);
   CHECK(*taken == 3);
 }
 
-TEST_CASE("reading the half of a result that is not there ends the process") {
+TEST_CASE("accessing the wrong alternative of a result terminates the process") {
   const std::string bug = "exit 70";
   test::in_child(
       [] {
-        hush();
+        discard_stderr();
         static_cast<void>(Result<int>(Error{"x"}).value());
       },
       bug);
   test::in_child(
       [] {
-        hush();
+        discard_stderr();
         static_cast<void>(Result<int>(1).error());
       },
       bug);
 }
 
-TEST_CASE("an assertion that holds does nothing, one that does not names itself and ends us") {
+TEST_CASE("RR_ASSERT prints the condition and location and exits only on failure") {
   test::in_child([] { RR_ASSERT(1 + 1 == 2); });
   int ends[2];
   REQUIRE(::pipe2(ends, O_CLOEXEC) == 0);
@@ -112,7 +111,7 @@ TEST_CASE("an assertion that holds does nothing, one that does not names itself 
   CHECK(text.find("base_types_test.cpp:") != std::string::npos);
 }
 
-TEST_CASE("a descriptor is closed when its owner dies") {
+TEST_CASE("UniqueFd closes its descriptor on destruction") {
   int fd = -1;
   {
     const UniqueFd owner = open_null();
@@ -122,12 +121,12 @@ TEST_CASE("a descriptor is closed when its owner dies") {
   CHECK(!is_open(fd));
 }
 
-TEST_CASE("an owner without a descriptor says so") {
+TEST_CASE("an empty UniqueFd converts to false") {
   const UniqueFd none;
   CHECK(!none);
   CHECK(none.get() == -1);
   CHECK(!UniqueFd(-1));
-  CHECK(UniqueFd(0).release() == 0);  // 0 is a descriptor like any other
+  CHECK(UniqueFd(0).release() == 0);  // 0 is a valid descriptor
 }
 
 TEST_CASE("a moved descriptor has one owner") {

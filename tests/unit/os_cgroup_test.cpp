@@ -1,4 +1,4 @@
-// What can be said about control groups without one; tests/e2e/cgroup_test.cpp has real ones.
+// Tests on ordinary directories. tests/e2e/cgroup_test.cpp uses real cgroups.
 #include <doctest/doctest.h>
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -35,7 +35,7 @@ std::vector<pid_t> members_of(const std::string& directory, std::size_t capacity
   return pids;
 }
 
-TEST_CASE("the members of a group are its processes and those of all groups below it") {
+TEST_CASE("list_members includes the processes of descendant cgroups") {
   const test::TempDir dir;
   make_directory(dir.file("a"));
   make_directory(dir.file("a/b"));
@@ -49,38 +49,38 @@ TEST_CASE("the members of a group are its processes and those of all groups belo
   CHECK(members_of(dir.file("c"), 8) == std::vector<pid_t>{7});
 }
 
-TEST_CASE("a link is not taken for a group below") {
+TEST_CASE("symbolic links are not followed") {
   const test::TempDir dir;
   const test::TempDir elsewhere;
   make_directory(elsewhere.file("kept"));
   elsewhere.write("cgroup.procs", "7\n");
   REQUIRE(::symlink(elsewhere.path().c_str(), dir.file("link").c_str()) == 0);
   CHECK(members_of(dir.path(), 8).empty());
-  remove_groups_below(opened(dir.path()).get());
+  remove_child_cgroups(opened(dir.path()).get());
   CHECK(test::exists(elsewhere.file("kept")));
 }
 
-TEST_CASE("groups below are removed deepest first; one in use stays, and those above it") {
+TEST_CASE("descendant cgroups are removed, except those in use and their ancestors") {
   const test::TempDir dir;
   for (const char* const name : {"a", "a/b", "a/b/c", "d", "d/used", "d/unused"}) {
     make_directory(dir.file(name));
   }
   dir.write("d/used/file", "");
-  remove_groups_below(opened(dir.path()).get());
+  remove_child_cgroups(opened(dir.path()).get());
   CHECK(!test::exists(dir.file("a")));
   CHECK(test::exists(dir.file("d/used/file")));
   CHECK(!test::exists(dir.file("d/unused")));
 }
 
-TEST_CASE("a directory that is missing or no group of version 2 is refused, with a way out") {
+TEST_CASE("a missing or non-cgroup2 directory is rejected with a remedy") {
   const test::TempDir dir;
   const auto missing = Cgroup::create_in(dir.file("none"));
   REQUIRE(!missing.ok());
   CHECK(missing.error().message.find("No such file") != std::string::npos);
-  CHECK(missing.error().message.find("name a directory") != std::string::npos);
+  CHECK(missing.error().message.find("specify a writable") != std::string::npos);
   const auto plain = Cgroup::create_in(dir.path());
   REQUIRE(!plain.ok());
-  CHECK(plain.error().message.find("not one of version 2; name a") != std::string::npos);
+  CHECK(plain.error().message.find("not a cgroup v2 directory; specify") != std::string::npos);
 }
 
 }  // namespace

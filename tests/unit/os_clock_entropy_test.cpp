@@ -15,7 +15,7 @@ TEST_SUITE_BEGIN("os.clock_entropy");
 namespace redlock::os {
 namespace {
 
-TEST_CASE("the clock of spans is CLOCK_BOOTTIME and never goes back") {
+TEST_CASE("boot_now reads CLOCK_BOOTTIME and is monotonic") {
   const std::int64_t before = test::boottime_ns();
   TimePoint last = boot_now();
   CHECK(last.ns() >= before);
@@ -34,7 +34,7 @@ TEST_CASE("the wall clock counts milliseconds since 1970") {
   CHECK(now <= (std::int64_t{std::time(nullptr)} + 2) * 1000);
 }
 
-TEST_CASE("an id is 32 lower-case hex digits, and no two are the same") {
+TEST_CASE("random IDs are unique and have 32 lower-case hex digits") {
   std::set<std::string> ids;
   std::set<char> digits;
   for (int i = 0; i < 1000; ++i) {
@@ -48,7 +48,7 @@ TEST_CASE("an id is 32 lower-case hex digits, and no two are the same") {
   CHECK(digits.size() == 16);
 }
 
-TEST_CASE("every bit of the random numbers comes both ways") {
+TEST_CASE("every random bit takes both values") {
   std::uint64_t ever_set = 0;
   std::uint64_t ever_clear = 0;
   std::set<std::uint64_t> numbers;

@@ -12,7 +12,7 @@ TEST_SUITE_BEGIN("os.cpu_quota");
 namespace redlock::os {
 namespace {
 
-/// Groups /outer/inner of both versions, of which we are in the inner ones.
+/// Fake hierarchies. The process is in /outer/inner (v2) and /outer (v1).
 struct Tree {
   Tree() {
     for (const char* const name : {"v2", "v2/outer", "v2/outer/inner", "v1", "v1/outer"}) {
@@ -39,7 +39,7 @@ struct Tree {
   test::TempDir dir;
 };
 
-TEST_CASE("without files, or with no limit in them, there is no quota") {
+TEST_CASE("there is no quota if the files are missing or set no limit") {
   const Tree tree;
   CHECK(tree.quota() == -1);
   tree.set_v2("/outer", "max 100000\n");
@@ -48,7 +48,7 @@ TEST_CASE("without files, or with no limit in them, there is no quota") {
   CHECK(!cpu_quota({}));
 }
 
-TEST_CASE("the quota of our group, of either version, is a share of one CPU") {
+TEST_CASE("v1 and v2 quotas are returned in CPUs") {
   const Tree two;
   two.set_v2("/outer/inner", "20000 100000\n");
   CHECK(two.quota() == 200);
@@ -57,7 +57,7 @@ TEST_CASE("the quota of our group, of either version, is a share of one CPU") {
   CHECK(one.quota() == 1500);
 }
 
-TEST_CASE("the least quota counts, however far above, the mount included") {
+TEST_CASE("the smallest quota of any ancestor applies, including the root") {
   const Tree tree;
   tree.set_v2("/outer/inner", "50000 100000\n");
   tree.set_v2("", "10000 100000\n");
@@ -67,7 +67,7 @@ TEST_CASE("the least quota counts, however far above, the mount included") {
   CHECK(tree.quota() == 10);
 }
 
-TEST_CASE("files that make no sense are no quota") {
+TEST_CASE("malformed quota files are ignored") {
   const Tree tree;
   tree.set_v2("/outer/inner", "");
   tree.set_v2("/outer", "garbage\n");

@@ -29,7 +29,7 @@ bool same_file(const struct stat& a, const struct stat& b) {
   return a.st_dev == b.st_dev && a.st_ino == b.st_ino && a.st_rdev == b.st_rdev;
 }
 
-struct stat file_behind(int fd) {
+struct stat stat_of_fd(int fd) {
   struct stat result{};
   ::fstat(fd, &result);
   return result;
@@ -38,7 +38,7 @@ struct stat file_behind(int fd) {
 bool is_null(int fd) {
   struct stat null{};
   ::stat("/dev/null", &null);
-  return is_open(fd) && same_file(file_behind(fd), null);
+  return is_open(fd) && same_file(stat_of_fd(fd), null);
 }
 
 /// The lowest free descriptor.
@@ -47,18 +47,18 @@ int next_descriptor() {
   return next.get();
 }
 
-TEST_CASE("whichever of 0, 1 and 2 are closed get occupied, the others are not touched") {
+TEST_CASE("closed standard descriptors are reserved and open ones are unchanged") {
   for (unsigned closed = 0; closed < 8; ++closed) {
     CAPTURE(closed);
     const test::TempDir directory;
     test::in_child([closed, &directory] {
       std::array<struct stat, 3> before{};
       for (int fd = 0; fd <= 2; ++fd) {
-        // A file of its own for each, so that a mix-up shows.
+        // Use distinct files to detect swapped descriptors.
         const std::string path = directory.file(std::to_string(fd));
         const UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
         ::dup2(file.get(), fd);
-        before[static_cast<std::size_t>(fd)] = file_behind(fd);
+        before[static_cast<std::size_t>(fd)] = stat_of_fd(fd);
       }
       for (int fd = 0; fd <= 2; ++fd) {
         if ((closed >> fd & 1U) != 0) ::close(fd);
@@ -71,7 +71,7 @@ TEST_CASE("whichever of 0, 1 and 2 are closed get occupied, the others are not t
           EXPECT_IN_CHILD(closes_on_exec(fd));
           EXPECT_IN_CHILD((::fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDWR);
         } else {
-          EXPECT_IN_CHILD(same_file(file_behind(fd), before[static_cast<std::size_t>(fd)]));
+          EXPECT_IN_CHILD(same_file(stat_of_fd(fd), before[static_cast<std::size_t>(fd)]));
           EXPECT_IN_CHILD(!closes_on_exec(fd));
         }
       }
@@ -80,9 +80,9 @@ TEST_CASE("whichever of 0, 1 and 2 are closed get occupied, the others are not t
   }
 }
 
-TEST_CASE("inherited descriptors from 3 on are closed, ours and the standard ones stay") {
+TEST_CASE("close_inherited_descriptors keeps standard and close-on-exec descriptors") {
   test::in_child([] {
-    close_inherited_descriptors();  // whatever the test runner was given
+    close_inherited_descriptors();  // those that the test runner inherited
     const int ours = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
     std::array<int, 200> inherited{};
     for (int& fd : inherited) fd = ::open("/dev/null", O_RDONLY);
@@ -100,7 +100,7 @@ TEST_CASE("inherited descriptors from 3 on are closed, ours and the standard one
   });
 }
 
-TEST_CASE("what is kept stays where it stands, and all else from 3 on is closed") {
+TEST_CASE("close_all_except keeps only the listed and the standard descriptors") {
   for (const std::array<int, 2> places : {std::array{3, 4}, std::array{4, 3}, std::array{57, 3},
                                           std::array{4, 60}, std::array{30, 31}}) {
     CAPTURE(places[0]);
@@ -108,8 +108,8 @@ TEST_CASE("what is kept stays where it stands, and all else from 3 on is closed"
     test::in_child([&places] {
       const int one = ::open("/proc/self/exe", O_RDONLY | O_CLOEXEC);
       const int other = ::open("/proc/self/status", O_RDONLY | O_CLOEXEC);
-      const struct stat of_one = file_behind(one);
-      const struct stat of_other = file_behind(other);
+      const struct stat of_one = stat_of_fd(one);
+      const struct stat of_other = stat_of_fd(other);
       const int high_one = ::fcntl(one, F_DUPFD_CLOEXEC, 900);
       const int high_other = ::fcntl(other, F_DUPFD_CLOEXEC, 900);
       for (int fd = 3; fd < 80; ++fd) ::dup2(STDIN_FILENO, fd);
@@ -117,8 +117,8 @@ TEST_CASE("what is kept stays where it stands, and all else from 3 on is closed"
       ::dup3(high_other, places[1], O_CLOEXEC);
       std::array<int, 3> kept{places[0], -1, places[1]};
       close_all_but(kept);
-      EXPECT_IN_CHILD(same_file(file_behind(places[0]), of_one));
-      EXPECT_IN_CHILD(same_file(file_behind(places[1]), of_other));
+      EXPECT_IN_CHILD(same_file(stat_of_fd(places[0]), of_one));
+      EXPECT_IN_CHILD(same_file(stat_of_fd(places[1]), of_other));
       for (int fd = 3; fd < 1024; ++fd) {
         EXPECT_IN_CHILD(is_open(fd) == (fd == places[0] || fd == places[1]));
       }
@@ -127,20 +127,20 @@ TEST_CASE("what is kept stays where it stands, and all else from 3 on is closed"
   }
 }
 
-TEST_CASE("letting go points 0 and 1 to /dev/null, 2 only if asked, and leaves the directory") {
-  for (const bool stderr_too : {false, true}) {
-    CAPTURE(stderr_too);
+TEST_CASE("detaching redirects stdin, stdout and optionally stderr, and changes to /") {
+  for (const bool include_stderr : {false, true}) {
+    CAPTURE(include_stderr);
     const test::TempDir directory;
-    test::in_child([stderr_too, &directory] {
+    test::in_child([include_stderr, &directory] {
       EXPECT_IN_CHILD(::chdir(directory.path().c_str()) == 0);
       const UniqueFd file(::open("file", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
       for (int fd = 0; fd <= 2; ++fd) ::dup2(file.get(), fd);
       const int free_before = next_descriptor();
-      let_go_of_surroundings(stderr_too);
+      let_go_of_surroundings(include_stderr);
       EXPECT_IN_CHILD(is_null(0));
       EXPECT_IN_CHILD(is_null(1));
-      EXPECT_IN_CHILD(is_null(2) == stderr_too);
-      EXPECT_IN_CHILD(same_file(file_behind(2), file_behind(file.get())) == !stderr_too);
+      EXPECT_IN_CHILD(is_null(2) == include_stderr);
+      EXPECT_IN_CHILD(same_file(stat_of_fd(2), stat_of_fd(file.get())) == !include_stderr);
       EXPECT_IN_CHILD(next_descriptor() == free_before);
       std::array<char, 256> path{};
       EXPECT_IN_CHILD(::getcwd(path.data(), path.size()) == path.data());

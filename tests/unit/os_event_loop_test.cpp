@@ -49,7 +49,7 @@ struct SocketPair {
   UniqueFd theirs;
 };
 
-/// Far enough not to come while a test runs, near enough to end one that hangs.
+/// A deadline that only a hung test reaches.
 TimePoint later() {
   return boot_now() + Duration::seconds(20);
 }
@@ -66,7 +66,7 @@ TEST_CASE("callbacks run in the order in which their descriptors were first watc
   }
   loop.wait_until(later());
   CHECK(order == expected);
-  // Watched again, with another callback: the place is kept.
+  // Replacing a callback preserves its position.
   loop.watch(expected[0], kRead, [&](Readiness) { order.push_back(-1); });
   order.clear();
   loop.wait_until(later());
@@ -74,7 +74,7 @@ TEST_CASE("callbacks run in the order in which their descriptors were first watc
   CHECK(order == expected);
 }
 
-TEST_CASE("only the interest that is watched for is reported") {
+TEST_CASE("only requested events are reported") {
   EventLoop loop;
   const SocketPair pair;
   std::vector<Readiness> seen;
@@ -100,7 +100,7 @@ TEST_CASE("only the interest that is watched for is reported") {
   CHECK(seen[2].writable);
 }
 
-TEST_CASE("watching for nothing is silent, even about a hang-up, until the interest comes back") {
+TEST_CASE("an empty interest suppresses all events, including hangups") {
   EventLoop loop;
   SocketPair pair;
   int calls = 0;
@@ -114,7 +114,7 @@ TEST_CASE("watching for nothing is silent, even about a hang-up, until the inter
   CHECK(calls == 1);
 }
 
-TEST_CASE("a hang-up and an error are reported as both") {
+TEST_CASE("hangups and errors are reported as readable and writable") {
   for (const Readiness interest : {kRead, kWrite}) {
     EventLoop loop;
     SocketPair pair;
@@ -144,14 +144,14 @@ TEST_CASE("a hang-up and an error are reported as both") {
   }
 }
 
-TEST_CASE("a callback that forgets itself is not called again and stays whole until it returns") {
+TEST_CASE("a callback can safely remove its own watch") {
   EventLoop loop;
   const Event event;
   const std::string long_enough_for_the_heap(100, 'x');
   std::string seen;
   loop.watch(event.fd(), kRead, [&loop, &event, &seen, text = long_enough_for_the_heap](Readiness) {
     loop.forget(event.fd());
-    seen = text;  // what the lambda owns is still there
+    seen = text;  // the captures must still be valid
   });
   loop.wait_until(later());
   CHECK(seen == long_enough_for_the_heap);
@@ -160,7 +160,7 @@ TEST_CASE("a callback that forgets itself is not called again and stays whole un
   CHECK(seen.empty());
 }
 
-TEST_CASE("a callback may forget a later one of the same turn") {
+TEST_CASE("a callback can remove a watch that is ready in the same iteration") {
   EventLoop loop;
   const Event first;
   const Event second;
@@ -176,7 +176,7 @@ TEST_CASE("a callback may forget a later one of the same turn") {
   CHECK(order == "13");
 }
 
-TEST_CASE("a callback may replace itself and watch others, for the next turn") {
+TEST_CASE("watches added or replaced by a callback take effect in the next iteration") {
   EventLoop loop;
   const Event event;
   const Event other;
@@ -184,7 +184,7 @@ TEST_CASE("a callback may replace itself and watch others, for the next turn") {
   loop.watch(event.fd(), kRead, [&](Readiness) {
     order += 'a';
     loop.watch(event.fd(), kRead, [&](Readiness) { order += 'b'; });
-    // More than one, so that the list has to grow while it is in use.
+    // Forces the watch list to grow during dispatch.
     loop.watch(other.fd(), kRead, [&](Readiness) { order += 'c'; });
   });
   loop.wait_until(later());
@@ -193,21 +193,21 @@ TEST_CASE("a callback may replace itself and watch others, for the next turn") {
   CHECK(order == "abc");
 }
 
-TEST_CASE("forgetting what is not watched does nothing") {
+TEST_CASE("removing an unknown watch does nothing") {
   EventLoop loop;
   loop.forget(0);
   loop.forget(12345);
   loop.wait_until(TimePoint::past());
 }
 
-TEST_CASE("a deadline that is over returns at once and still runs what is due") {
+TEST_CASE("an expired deadline returns immediately but still runs ready callbacks") {
   EventLoop loop;
-  for (const TimePoint over :
+  for (const TimePoint expired :
        {TimePoint::past(), TimePoint::from_ns(-1), TimePoint::from_ns(0), TimePoint::from_ns(1),
         boot_now(), boot_now() - Duration::seconds(3600)}) {
     const test::Stopwatch watch;
-    loop.wait_until(over);
-    loop.wait_until(over);  // the same deadline again is not waited for either
+    loop.wait_until(expired);
+    loop.wait_until(expired);  // repeating the deadline must not block
     CHECK(watch.elapsed() < test::milliseconds(10'000));
   }
   const Event event;
@@ -217,7 +217,7 @@ TEST_CASE("a deadline that is over returns at once and still runs what is due") 
   CHECK(calls == 1);
 }
 
-TEST_CASE("a deadline ahead is reached, never before its time") {
+TEST_CASE("wait_until does not return before a future deadline") {
   EventLoop loop;
   for (const std::int64_t ms : {1, 20, 5}) {
     const TimePoint deadline = boot_now() + Duration::milliseconds(ms);
@@ -227,7 +227,7 @@ TEST_CASE("a deadline ahead is reached, never before its time") {
   }
 }
 
-TEST_CASE("a deadline can be moved either way and taken back") {
+TEST_CASE("a deadline can be rescheduled and cancelled") {
   EventLoop loop;
   const Event event;
   int calls = 0;
@@ -235,7 +235,7 @@ TEST_CASE("a deadline can be moved either way and taken back") {
     ++calls;
     event.clear();
   });
-  loop.wait_until(later());  // ends by the event; the timer stays armed for later
+  loop.wait_until(later());  // returns on the event and leaves the timer armed
   CHECK(calls == 1);
   const TimePoint nearer = boot_now() + Duration::milliseconds(10);
   loop.wait_until(nearer);
@@ -243,28 +243,28 @@ TEST_CASE("a deadline can be moved either way and taken back") {
   CHECK(boot_now() < nearer + Duration::seconds(10));
   CHECK(calls == 1);
 
-  // With a timer of the turn before left armed, "never" would end early.
+  // A timer left armed by the previous iteration would end an unlimited wait early.
   const SocketPair pair;
   loop.watch(pair.theirs.get(), kWrite, [](Readiness) {});
   loop.wait_until(boot_now() + Duration::milliseconds(30));
   loop.forget(pair.theirs.get());
   test::in_child([&loop, &pair] {
-    const TimePoint asked = boot_now();
+    const TimePoint start = boot_now();
     if (::fork() == 0) {
-      // Well after the deadline that was taken back.
+      // Well after the cancelled deadline.
       test::pace(test::milliseconds(200));
       static_cast<void>(::write(pair.theirs.get(), "x", 1));
       ::_exit(0);
     }
-    bool came = false;
-    loop.watch(pair.ours.get(), kRead, [&came](Readiness) { came = true; });
+    bool received = false;
+    loop.watch(pair.ours.get(), kRead, [&received](Readiness) { received = true; });
     loop.wait_until(TimePoint::never());
-    EXPECT_IN_CHILD(came);
-    EXPECT_IN_CHILD(boot_now() >= asked + Duration::milliseconds(200));
+    EXPECT_IN_CHILD(received);
+    EXPECT_IN_CHILD(boot_now() >= start + Duration::milliseconds(200));
   });
 }
 
-TEST_CASE("a signal handler of somebody else does not end the wait") {
+TEST_CASE("EINTR does not end the wait") {
   test::in_child([] {
     struct sigaction action{};
     action.sa_handler = [](int) {};  // without SA_RESTART
@@ -278,7 +278,7 @@ TEST_CASE("a signal handler of somebody else does not end the wait") {
   });
 }
 
-TEST_CASE("an alarm ends the wait and calls back once; behind descriptors, and never when unset") {
+TEST_CASE("an alarm fires once, after descriptor callbacks, unless it is disarmed") {
   EventLoop loop;
   const Event event;
   std::vector<char> order;
@@ -301,7 +301,7 @@ TEST_CASE("an alarm ends the wait and calls back once; behind descriptors, and n
   CHECK(order == std::vector<char>{'a', 'd', 'a'});
 }
 
-TEST_CASE("callbacks may destroy and set any alarm; one set anew waits for the next turn") {
+TEST_CASE("callbacks can destroy any alarm or rearm it for the next iteration") {
   EventLoop loop;
   int again = 0;
   std::unique_ptr<Alarm> victim;

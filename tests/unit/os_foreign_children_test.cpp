@@ -11,7 +11,7 @@
 #include "os/process_tree.h"
 #include "support/forked.h"
 #include "support/wait.h"
-#include "unit/tree_board.h"
+#include "unit/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.foreign_children");
 
@@ -31,42 +31,42 @@ bool always() {
   return true;
 }
 
-TEST_CASE("who begins without children will never have foreign_children") {
+TEST_CASE("a process started without children has no foreign children") {
   in_child([] {
     ForeignChildren foreign_children;
     EXPECT_IN_CHILD(!foreign_children.possible());
-    const pid_t child = fork_off(sleep_for_ever);
+    const pid_t child = fork_off(sleep_forever);
     foreign_children.note({}, always);
-    EXPECT_IN_CHILD(!foreign_children.contain(child) && foreign_children.empty());
+    EXPECT_IN_CHILD(!foreign_children.contains(child) && foreign_children.empty());
     ::kill(child, SIGKILL);
     foreign_children.reap({});
     EXPECT_IN_CHILD(::waitpid(child, nullptr, 0) == child);
   });
 }
 
-TEST_CASE("children that were there, and later ones that are not ours, are foreign_children") {
+TEST_CASE("inherited children and unknown later children are foreign") {
   in_child([] {
-    const pid_t before = fork_off(sleep_for_ever);
+    const pid_t before = fork_off(sleep_forever);
     ForeignChildren foreign_children;
     EXPECT_IN_CHILD(foreign_children.possible());
-    const std::array ours{fork_off(sleep_for_ever)};
+    const std::array ours{fork_off(sleep_forever)};
     foreign_children.note(ours, always);
-    EXPECT_IN_CHILD(foreign_children.contain(before) && !foreign_children.contain(ours[0]));
-    const pid_t later = fork_off(sleep_for_ever);
-    EXPECT_IN_CHILD(!foreign_children.contain(later));
+    EXPECT_IN_CHILD(foreign_children.contains(before) && !foreign_children.contains(ours[0]));
+    const pid_t later = fork_off(sleep_forever);
+    EXPECT_IN_CHILD(!foreign_children.contains(later));
     foreign_children.note(ours, [] { return false; });
-    EXPECT_IN_CHILD(!foreign_children.contain(later));
+    EXPECT_IN_CHILD(!foreign_children.contains(later));
     foreign_children.note(ours, always);
-    EXPECT_IN_CHILD(foreign_children.contain(later) && foreign_children.contain(before));
+    EXPECT_IN_CHILD(foreign_children.contains(later) && foreign_children.contains(before));
     end(before);
     end(later);
     end(ours[0]);
   });
 }
 
-TEST_CASE("foreign_children that ended are reaped, ours are not") {
+TEST_CASE("only foreign children are reaped") {
   in_child([] {
-    const pid_t before = fork_off(sleep_for_ever);
+    const pid_t before = fork_off(sleep_forever);
     ForeignChildren foreign_children;
     const std::array ours{fork_off([] {})};
     foreign_children.note(ours, always);
@@ -77,27 +77,27 @@ TEST_CASE("foreign_children that ended are reaped, ours are not") {
       foreign_children.reap(ours);
       return is_gone(before);
     }));
-    EXPECT_IN_CHILD(!foreign_children.contain(before) && foreign_children.empty());
+    EXPECT_IN_CHILD(!foreign_children.contains(before) && foreign_children.empty());
     EXPECT_IN_CHILD(::waitpid(ours[0], nullptr, 0) == ours[0]);
   });
 }
 
-TEST_CASE("a tree leaves foreign_children and their descendants alone, and is empty without them") {
+TEST_CASE("ProcessTree neither counts nor kills foreign children and their descendants") {
   for (const Listing listing : {Listing::by_kernel, Listing::by_scan}) {
     in_child([listing] {
       const test::Shared<std::atomic<pid_t>> grandchild;
       const pid_t before = fork_off([&] {
-        *grandchild = fork_off(sleep_for_ever);
-        sleep_for_ever();
+        *grandchild = fork_off(sleep_forever);
+        sleep_forever();
       });
       EXPECT_IN_CHILD(wait_until([&] { return grandchild->load() > 0; }));
       ForeignChildren foreign_children;
       foreign_children.note({}, always);
-      const pid_t member = fork_off(sleep_for_ever);
+      const pid_t member = fork_off(sleep_forever);
       ProcessTree tree({.foreign_children = &foreign_children, .listing = listing});
       EXPECT_IN_CHILD(!tree.census().tree_empty);
-      std::array<pid_t, 4> living{};
-      EXPECT_IN_CHILD(tree.living(living.data(), living.size()) == 1 && living[0] == member);
+      std::array<pid_t, 4> alive{};
+      EXPECT_IN_CHILD(tree.living(alive.data(), alive.size()) == 1 && alive[0] == member);
       EXPECT_IN_CHILD(wait_until([&] {
         tree.kill_all();
         return tree.census().tree_empty;

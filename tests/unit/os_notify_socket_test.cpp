@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("os.notify_socket");
 namespace redlock::os {
 namespace {
 
-TEST_CASE("each text is one datagram from this process, by path and by abstract name") {
+TEST_CASE("each message is sent as one datagram to a path or abstract address") {
   for (const auto kind : {test::NotifyStub::Kind::path, test::NotifyStub::Kind::abstract}) {
     test::NotifyStub manager(kind);
     const NotifySocket socket(manager.address().c_str());
@@ -28,7 +28,7 @@ TEST_CASE("each text is one datagram from this process, by path and by abstract 
   }
 }
 
-TEST_CASE("what is no address is nobody to talk to, and sending does nothing") {
+TEST_CASE("an invalid address disables notifications") {
   const std::string too_long = "/" + std::string(sizeof(sockaddr_un::sun_path), 'x');
   for (const char* address : {static_cast<const char*>(nullptr), "", "/", "@", "relative/path",
                               "vsock:2:1234", too_long.c_str()}) {
@@ -38,7 +38,7 @@ TEST_CASE("what is no address is nobody to talk to, and sending does nothing") {
   }
 }
 
-TEST_CASE("a manager that does not read, or is gone, holds nobody up") {
+TEST_CASE("send does not block if the service manager is stalled or has exited") {
   test::NotifyStub manager;
   const NotifySocket socket(manager.address().c_str());
   const test::Stopwatch watch;
@@ -48,7 +48,7 @@ TEST_CASE("a manager that does not read, or is gone, holds nobody up") {
   CHECK(watch.elapsed() < test::milliseconds(10'000));
 }
 
-TEST_CASE("no program that is executed gets the socket") {
+TEST_CASE("the socket is close-on-exec") {
   test::NotifyStub manager;
   const int expected = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   ::close(expected);

@@ -23,9 +23,9 @@ using test::fork_off;
 using test::in_child;
 using test::wait_until;
 
-/// Queued by the kernel, each one for itself: what is sent twice is counted twice.
+/// Real-time signals are queued, so duplicates can be counted.
 const int kCounted = SIGRTMIN;
-/// Of a higher number, so that it is delivered after every kCounted sent before it.
+/// Has a higher number, so it is delivered after every earlier kCounted.
 const int kLast = SIGRTMIN + 1;
 
 struct Member {
@@ -34,12 +34,11 @@ struct Member {
   std::atomic<int> last{0};
 };
 
-/// main, its child, a child in a group of its own, one in a session of its own, and a grandchild.
-enum Relative : std::size_t { kMain, kChild, kOtherGroup, kOtherSession, kGrandchild, kPlaces };
+enum Relative : std::size_t { kMain, kChild, kOtherGroup, kOtherSession, kGrandchild, kRelatives };
 
-using Members = std::array<Member, kPlaces>;
+using Members = std::array<Member, kRelatives>;
 
-void count_at(Member& self) {
+void count_signals(Member& self) {
   sigset_t both;
   ::sigemptyset(&both);
   ::sigaddset(&both, kCounted);
@@ -57,18 +56,18 @@ pid_t start_members(Members& members, bool own_group) {
   const pid_t main = fork_off([&] {
     if (own_group) ::setpgid(0, 0);
     fork_off([&] {
-      fork_off([&] { count_at(members[kGrandchild]); });
-      count_at(members[kChild]);
+      fork_off([&] { count_signals(members[kGrandchild]); });
+      count_signals(members[kChild]);
     });
     fork_off([&] {
       ::setpgid(0, 0);
-      count_at(members[kOtherGroup]);
+      count_signals(members[kOtherGroup]);
     });
     fork_off([&] {
       ::setsid();
-      count_at(members[kOtherSession]);
+      count_signals(members[kOtherSession]);
     });
-    count_at(members[kMain]);
+    count_signals(members[kMain]);
   });
   const bool there = wait_until([&] {
     for (const Member& member : members) {
@@ -113,7 +112,7 @@ void expect_counts(bool own_group, const Send& send, const std::string& expected
   end_all(tree);
 }
 
-TEST_CASE("a signal to main is for main alone") {
+TEST_CASE("signal_main signals only the main process") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
@@ -122,7 +121,7 @@ TEST_CASE("a signal to main is for main alone") {
   }
 }
 
-TEST_CASE("a signal to the job reaches its session, each process once, in whatever group it is") {
+TEST_CASE("signal_job signals each process in the session once, in any process group") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
@@ -131,7 +130,7 @@ TEST_CASE("a signal to the job reaches its session, each process once, in whatev
   }
 }
 
-TEST_CASE("each signal to the job is delivered again") {
+TEST_CASE("repeated signals to the job are all delivered") {
   in_child([] {
     const auto thrice = [](ProcessTree& tree) {
       for (int i = 0; i < 3; ++i) tree.signal_job(kCounted);
@@ -140,7 +139,7 @@ TEST_CASE("each signal to the job is delivered again") {
   });
 }
 
-TEST_CASE("a signal to all reaches every descendant once, whatever session it is in") {
+TEST_CASE("signal_all signals every descendant once, in any session") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
@@ -149,11 +148,11 @@ TEST_CASE("a signal to all reaches every descendant once, whatever session it is
   }
 }
 
-TEST_CASE("once main has ended the rest of its job still gets signals") {
+TEST_CASE("signal_job still works after the main process has exited") {
   in_child([] {
     const test::Shared<Members> members;
     ProcessTree tree({.main = start_members(*members, false)});
-    (*members)[kMain].last = 1;  // it will not answer
+    (*members)[kMain].last = 1;  // it is killed and cannot acknowledge
     tree.signal_main(SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] { return tree.census().main_ended; }));
     tree.signal_job(kCounted);
@@ -180,7 +179,7 @@ TEST_CASE("nothing outside the tree gets a signal") {
   });
 }
 
-TEST_CASE("main's stops and continuations are told one by one, and only once") {
+TEST_CASE("each stop and continuation of the main process is reported once") {
   in_child([] {
     const pid_t main = fork_off([] {
       for (;;) ::pause();
@@ -204,12 +203,12 @@ TEST_CASE("main's stops and continuations are told one by one, and only once") {
     ::kill(main, SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] { return tree.census().main_ended; }));
     EXPECT_IN_CHILD(!changed());
-    // Looking for stops must not have eaten the end.
+    // Polling for stops must not consume the exit status.
     EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == SIGKILL);
   });
 }
 
-TEST_CASE("a stopped member is killed like any other") {
+TEST_CASE("stopped processes are killed") {
   in_child([] {
     const test::Shared<Members> members;
     ProcessTree tree({.main = start_members(*members, false)});

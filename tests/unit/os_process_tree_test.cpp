@@ -12,7 +12,7 @@
 #include "support/forked.h"
 #include "support/process.h"
 #include "support/temp_dir.h"
-#include "unit/tree_board.h"
+#include "unit/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.process_tree");
 
@@ -24,7 +24,7 @@ using test::in_child;
 using test::wait_or_exit;
 using test::wait_until;
 
-/// All ways to list a tree, with and without a process group to kill.
+/// Runs `body` for each listing method, with and without a separate process group.
 template <class Body>
 void for_each_kind(const Body& body) {
   for (const Listing listing : {Listing::by_kernel, Listing::by_scan}) {
@@ -36,11 +36,11 @@ void for_each_kind(const Body& body) {
   }
 }
 
-TEST_CASE("all descendants of a process are counted, and it is not") {
+TEST_CASE("count_descendants counts all generations but not the ancestor") {
   const pid_t first = ::fork();
   if (first == 0) {
     ::setpgid(0, 0);
-    // Each that is forked here goes on as those before it: 2 * 2 * 2.
+    // Children continue the loop, giving 2 * 2 * 2 processes.
     for (int i = 0; i < 3; ++i) ::fork();
     for (;;) ::pause();
   }
@@ -50,50 +50,50 @@ TEST_CASE("all descendants of a process are counted, and it is not") {
   CHECK(count_descendants(first) == 0);
 }
 
-TEST_CASE("killing reaches every shape of descendant, however it is listed") {
+TEST_CASE("every kind of descendant is killed with either listing method") {
   for_each_kind([](bool own_group, Listing listing) {
     in_child([own_group, listing] {
-      const test::Shared<Board> shared;
-      Board& board = *shared;
+      const test::Shared<TreeState> shared;
+      TreeState& state = *shared;
       const pid_t main = fork_off([&] {
         if (own_group) ::setpgid(0, 0);
-        fork_off([&] { sleep_at(board, 0); });
-        fork_off([&] {  // a session of its own
+        fork_off([&] { register_and_sleep(state, 0); });
+        fork_off([&] {  // a new session
           ::setsid();
-          sleep_at(board, 1);
+          register_and_sleep(state, 1);
         });
-        const pid_t middle = fork_off([&] {  // a daemon: forked twice, its parent gone
+        const pid_t middle = fork_off([&] {  // a double-forked daemon
           ::setsid();
-          fork_off([&] { sleep_at(board, 2); });
+          fork_off([&] { register_and_sleep(state, 2); });
         });
         ::waitpid(middle, nullptr, 0);
-        const pid_t stopped = fork_off([&] { sleep_at(board, 3); });
-        fork_off([&] {  // deaf to everything that can be ignored
+        const pid_t stopped = fork_off([&] { register_and_sleep(state, 3); });
+        fork_off([&] {  // ignores signals
           for (int signal = 1; signal <= SIGRTMAX; ++signal) {
-            if (signal != SIGALRM) ::signal(signal, SIG_IGN);  // that one ends a failed test
+            if (signal != SIGALRM) ::signal(signal, SIG_IGN);  // SIGALRM is the test timeout
           }
-          sleep_at(board, 4);
+          register_and_sleep(state, 4);
         });
-        fork_off([&] {  // deep, each in a group of its own
+        fork_off([&] {  // nested process groups
           ::setpgid(0, 0);
           fork_off([&] {
             ::setpgid(0, 0);
-            fork_off([&] { sleep_at(board, 5); });
-            sleep_at(board, 6);
+            fork_off([&] { register_and_sleep(state, 5); });
+            register_and_sleep(state, 6);
           });
-          sleep_at(board, 7);
+          register_and_sleep(state, 7);
         });
-        wait_or_exit([&] { return board.pids[3] > 0; });
+        wait_or_exit([&] { return state.pids[3] > 0; });
         ::kill(stopped, SIGSTOP);
-        sleep_at(board, 8);
+        register_and_sleep(state, 8);
       });
-      EXPECT_IN_CHILD(wait_until([&] { return board.all_there(9); }));
+      EXPECT_IN_CHILD(wait_until([&] { return state.all_started(9); }));
       ProcessTree tree({.main = main, .own_group = own_group, .listing = listing});
       const std::set<pid_t> alive = living(tree);
       EXPECT_IN_CHILD(alive.size() == 9);
-      for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(alive.contains(board.pids[i]));
+      for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(alive.contains(state.pids[i]));
       EXPECT_IN_CHILD(kill_until_empty(tree));
-      for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(is_gone(board.pids[i]));
+      for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(is_gone(state.pids[i]));
       EXPECT_IN_CHILD(has_no_children());
       EXPECT_IN_CHILD(living(tree).empty());
       EXPECT_IN_CHILD(tree.main_reaped());
@@ -101,13 +101,13 @@ TEST_CASE("killing reaches every shape of descendant, however it is listed") {
   });
 }
 
-TEST_CASE("main's end is reported exactly, by status or signal") {
+TEST_CASE("the exit status or signal of the main process is reported") {
   for (const int code : {0, 1, 71, 128, 143, 255}) {
     CAPTURE(code);
     in_child([code] {
       ProcessTree tree({.main = fork_off([code] { ::_exit(code); })});
       EXPECT_IN_CHILD(!tree.main_end());
-      EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.main_ended; }));
+      EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
       EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->signalled);
       EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == code);
       EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->dumped_core);
@@ -116,16 +116,16 @@ TEST_CASE("main's end is reported exactly, by status or signal") {
   for (const int signal : {SIGHUP, SIGKILL, SIGTERM, SIGRTMAX}) {
     CAPTURE(signal);
     in_child([signal] {
-      ProcessTree tree({.main = fork_off(sleep_for_ever)});
+      ProcessTree tree({.main = fork_off(sleep_forever)});
       tree.signal_main(signal);
-      EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.main_ended; }));
+      EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
       EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->signalled);
       EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == signal);
     });
   }
 }
 
-TEST_CASE("a core file of main's is told of") {
+TEST_CASE("a core dump of the main process is reported") {
   const test::TempDir dir;
   in_child([&dir] {
     const pid_t main = fork_off([&dir] {
@@ -138,27 +138,27 @@ TEST_CASE("a core file of main's is told of") {
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(
         wait_until([&tree] { return tree.note_main_end(), tree.main_end().has_value(); }));
-    // Whether there is one depends on the host.
+    // Whether a core is dumped depends on the host.
     siginfo_t end{};
     ::waitid(P_PID, static_cast<id_t>(main), &end, WEXITED | WNOWAIT);
     EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->dumped_core == (end.si_code == CLD_DUMPED));
   });
 }
 
-TEST_CASE("while main runs nothing is empty, whoever else ends") {
+TEST_CASE("neither job nor tree is empty while the main process runs") {
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t main = fork_off([&] {
-      board->pids[0] = fork_off([] {});
-      sleep_at(*board, 1);
+      state->pids[0] = fork_off([] {});
+      register_and_sleep(*state, 1);
     });
     const pid_t other = fork_off([] {});
-    EXPECT_IN_CHILD(wait_until([&] { return board->all_there(2); }));
+    EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
     ProcessTree tree({.main = main});
-    // The other child is reaped along the way.
+    // Polling also reaps the other child.
     EXPECT_IN_CHILD(wait_until([&] {
-      const TreeCensus census = tree.census();
-      EXPECT_IN_CHILD(!census.main_ended && !census.job_empty && !census.tree_empty);
+      const TreeCensus status = tree.census();
+      EXPECT_IN_CHILD(!status.main_ended && !status.job_empty && !status.tree_empty);
       return is_gone(other);
     }));
     EXPECT_IN_CHILD(!tree.main_end());
@@ -166,99 +166,99 @@ TEST_CASE("while main runs nothing is empty, whoever else ends") {
   });
 }
 
-TEST_CASE("main stays unreaped, its pid and group pinned, while others live") {
+TEST_CASE("the main process is not reaped while other descendants are alive") {
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t main = fork_off([&] {
       ::setpgid(0, 0);
       fork_off([&] {
         ::setsid();
-        sleep_at(*board, 0);
+        register_and_sleep(*state, 0);
       });
-      wait_or_exit([&] { return board->all_there(1); });
+      wait_or_exit([&] { return state->all_started(1); });
       ::_exit(5);
     });
     ProcessTree tree({.main = main, .own_group = true});
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.main_ended; }));
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     for (int i = 0; i < 10; ++i) {
-      const TreeCensus census = tree.census();
+      const TreeCensus status = tree.census();
       // A process in a session of its own has left the job, not the tree.
-      EXPECT_IN_CHILD(census.main_ended && census.job_empty && !census.tree_empty);
+      EXPECT_IN_CHILD(status.main_ended && status.job_empty && !status.tree_empty);
     }
     EXPECT_IN_CHILD(!tree.main_reaped());
     const auto stat = test::process_stat(main);
     EXPECT_IN_CHILD(stat && stat->state == 'Z');
-    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{board->pids[0]});
-    ::kill(board->pids[0], SIGKILL);
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.tree_empty; }));
+    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{state->pids[0]});
+    ::kill(state->pids[0], SIGKILL);
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_reaped() && is_gone(main));
-    // What was seen of it stays known.
+    // The exit status remains available after reaping.
     EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == 5);
   });
 }
 
-TEST_CASE("the job is not empty while a child of main lives, or a child of that") {
+TEST_CASE("the job is not empty while a child or grandchild of the main process is alive") {
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t main = fork_off([&] {
       fork_off([&] {
-        fork_off([&] { sleep_at(*board, 0); });
-        sleep_at(*board, 1);
+        fork_off([&] { register_and_sleep(*state, 0); });
+        register_and_sleep(*state, 1);
       });
-      wait_or_exit([&] { return board->all_there(2); });
+      wait_or_exit([&] { return state->all_started(2); });
     });
     ProcessTree tree({.main = main});
     const auto main_over = [](const auto& c) { return c.main_ended; };
-    EXPECT_IN_CHILD(wait_for_census(tree, main_over));
-    // The child was adopted by us; its own child tells us nothing when it ends.
+    EXPECT_IN_CHILD(wait_for_status(tree, main_over));
+    // The child has been reparented to this process; the grandchild has not.
     const TreeCensus both = tree.census();
     EXPECT_IN_CHILD(!both.job_empty && !both.tree_empty);
-    ::kill(board->pids[1], SIGKILL);
+    ::kill(state->pids[1], SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] {
       const TreeCensus adopted = tree.census();
       EXPECT_IN_CHILD(!adopted.job_empty && !adopted.tree_empty);
-      return is_gone(board->pids[1]);
+      return is_gone(state->pids[1]);
     }));
-    ::kill(board->pids[0], SIGKILL);
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.tree_empty; }));
+    ::kill(state->pids[0], SIGKILL);
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     const TreeCensus none = tree.census();
     EXPECT_IN_CHILD(none.main_ended && none.job_empty && none.tree_empty);
   });
 }
 
-TEST_CASE("where main has made a session of its own, its job is what is in there") {
+TEST_CASE("a session created by the main process belongs to the job") {
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t main = fork_off([&] {
-      board->pids[2] = ::getpid();
-      wait_or_exit([&] { return board->go.load(); });
+      state->pids[2] = ::getpid();
+      wait_or_exit([&] { return state->go.load(); });
       ::setsid();
-      fork_off([&] { sleep_at(*board, 0); });
+      fork_off([&] { register_and_sleep(*state, 0); });
       fork_off([&] {
         ::setsid();
-        sleep_at(*board, 1);
+        register_and_sleep(*state, 1);
       });
-      wait_or_exit([&] { return board->all_there(2); });
+      wait_or_exit([&] { return state->all_started(2); });
     });
     ProcessTree tree({.main = main});
-    board->go = true;
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.main_ended; }));
+    state->go = true;
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     EXPECT_IN_CHILD(!tree.census().job_empty);
     tree.signal_job(SIGKILL);
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.job_empty; }));
-    EXPECT_IN_CHILD(is_gone(board->pids[0]));
-    EXPECT_IN_CHILD(!is_gone(board->pids[1]));
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.job_empty; }));
+    EXPECT_IN_CHILD(is_gone(state->pids[0]));
+    EXPECT_IN_CHILD(!is_gone(state->pids[1]));
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
 
-TEST_CASE("a tree without a main is only a tree") {
+TEST_CASE("a tree without a main process can be listed and killed") {
   in_child([] {
-    fork_off(sleep_for_ever);
-    fork_off(sleep_for_ever);
+    fork_off(sleep_forever);
+    fork_off(sleep_forever);
     ProcessTree tree({});
-    const TreeCensus census = tree.census();
-    EXPECT_IN_CHILD(census.main_ended && !census.tree_empty);
+    const TreeCensus status = tree.census();
+    EXPECT_IN_CHILD(status.main_ended && !status.tree_empty);
     tree.signal_main(SIGKILL);
     EXPECT_IN_CHILD(living(tree).size() == 2);
     EXPECT_IN_CHILD(kill_until_empty(tree));
@@ -267,7 +267,7 @@ TEST_CASE("a tree without a main is only a tree") {
   });
 }
 
-TEST_CASE("an empty tree is empty, and signals to it go nowhere") {
+TEST_CASE("signalling an empty tree does nothing") {
   in_child([] {
     ProcessTree tree({});
     EXPECT_IN_CHILD(tree.census().tree_empty);
@@ -278,21 +278,21 @@ TEST_CASE("an empty tree is empty, and signals to it go nowhere") {
   });
 }
 
-TEST_CASE("after main is reaped its pid and group are not signalled any more") {
+TEST_CASE("the main process and its group are not signalled after it is reaped") {
   in_child([] {
     ProcessTree tree({.main = fork_off([] { ::setpgid(0, 0); }), .own_group = true});
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.tree_empty; }));
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_reaped());
-    // Not kill(-1) nor kill(0): this process and the test would not live to see it.
+    // An accidental kill(-1) or kill(0) would kill the test.
     tree.signal_main(SIGKILL);
     tree.signal_job(SIGKILL);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
   });
 }
 
-TEST_CASE("no more of the living are written than there is room for") {
+TEST_CASE("list_alive respects the capacity") {
   in_child([] {
-    for (int i = 0; i < 5; ++i) fork_off(sleep_for_ever);
+    for (int i = 0; i < 5; ++i) fork_off(sleep_forever);
     ProcessTree tree({});
     std::array<pid_t, 8> list{};
     EXPECT_IN_CHILD(tree.living(list.data(), 3) == 3);
@@ -302,43 +302,43 @@ TEST_CASE("no more of the living are written than there is room for") {
   });
 }
 
-TEST_CASE("what may not be killed is counted, and is not taken for dead") {
+TEST_CASE("processes that cannot be killed (EPERM) are counted and reported as alive") {
   if (::getuid() != 0) {
-    MESSAGE("not root: nobody to become");
+    MESSAGE("skipped: changing the user ID requires root");
     return;
   }
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t main = fork_off([&] {
       fork_off([&] {
-        board->pids[0] = ::getpid();
-        wait_or_exit([&] { return board->go.load(); });
+        state->pids[0] = ::getpid();
+        wait_or_exit([&] { return state->go.load(); });
       });
-      board->pids[1] = ::getpid();
-      wait_or_exit([&] { return board->go.load(); });
+      state->pids[1] = ::getpid();
+      wait_or_exit([&] { return state->go.load(); });
     });
-    EXPECT_IN_CHILD(wait_until([&] { return board->all_there(2); }));
+    EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
     EXPECT_IN_CHILD(::setresuid(65534, 65534, 65534) == 0);
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(tree.kill_all() == 2);
     EXPECT_IN_CHILD(!tree.census().main_ended);
-    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{board->pids[0], board->pids[1]});
-    board->go = true;
-    EXPECT_IN_CHILD(wait_for_census(tree, [](const auto& c) { return c.tree_empty; }));
+    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{state->pids[0], state->pids[1]});
+    state->go = true;
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->signalled);
   });
 }
 
-TEST_CASE("a process descends from its parents and from itself, and from nobody else") {
+TEST_CASE("descends_from is true only for the process itself and its ancestors") {
   in_child([] {
-    const test::Shared<Board> board;
+    const test::Shared<TreeState> state;
     const pid_t child = fork_off([&] {
-      fork_off([&] { sleep_at(*board, 0); });
-      sleep_at(*board, 1);
+      fork_off([&] { register_and_sleep(*state, 0); });
+      register_and_sleep(*state, 1);
     });
-    const pid_t other = fork_off(sleep_for_ever);
-    EXPECT_IN_CHILD(wait_until([&] { return board->all_there(2); }));
-    const pid_t grandchild = board->pids[0];
+    const pid_t other = fork_off(sleep_forever);
+    EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
+    const pid_t grandchild = state->pids[0];
     EXPECT_IN_CHILD(descends_from(grandchild, child));
     EXPECT_IN_CHILD(descends_from(grandchild, ::getpid()));
     EXPECT_IN_CHILD(descends_from(grandchild, ::getppid()));

@@ -19,7 +19,7 @@
 #include "support/forked.h"
 #include "support/temp_dir.h"
 #include "support/wait.h"
-#include "unit/tree_board.h"
+#include "unit/tree_helpers.h"
 
 TEST_SUITE_BEGIN("os.procfs");
 
@@ -29,7 +29,7 @@ namespace {
 /// A child that does nothing until it is killed.
 class Sleeper {
  public:
-  Sleeper() : pid_(test::fork_off(sleep_for_ever)) {}
+  Sleeper() : pid_(test::fork_off(sleep_forever)) {}
   Sleeper(const Sleeper&) = delete;
   Sleeper& operator=(const Sleeper&) = delete;
   ~Sleeper() { end(); }
@@ -52,7 +52,7 @@ std::string name_of(pid_t pid) {
   return name;
 }
 
-/// As os::children_of, for comparing; the same in every way of listing.
+/// The result of children_of() as a set; {-1} if the listing methods disagree.
 std::set<pid_t> children(pid_t pid) {
   std::set<pid_t> first;
   for (const Listing how : {Listing::by_kernel, Listing::by_scan}) {
@@ -65,7 +65,7 @@ std::set<pid_t> children(pid_t pid) {
   return first;
 }
 
-TEST_CASE("a process has its parent and a state") {
+TEST_CASE("process_stat returns the parent and the state") {
   const ProcessStat own = process_stat(::getpid());
   CHECK(own.parent == ::getppid());
   CHECK(own.state == 'R');
@@ -78,7 +78,7 @@ TEST_CASE("a process has its parent and a state") {
   CHECK(process_stat(child.pid()).alive());
 }
 
-TEST_CASE("what has ended is dead, before and after it is reaped") {
+TEST_CASE("an exited process is not alive, before or after it is reaped") {
   Sleeper child;
   const pid_t pid = child.pid();
   ::kill(pid, SIGKILL);
@@ -91,7 +91,7 @@ TEST_CASE("what has ended is dead, before and after it is reaped") {
   CHECK(!process_stat(pid).alive());
 }
 
-TEST_CASE("blanks, parentheses and line breaks in a name do not confuse the rest of the line") {
+TEST_CASE("process names with spaces, parentheses and newlines are parsed correctly") {
   for (const std::string& name :
        {std::string("a b c d"), std::string(") Z 1 (x"), std::string("((("), std::string(")))"),
         std::string(") R 1 1 1 1 1"), std::string("x\ny"), std::string("123456789012345")}) {
@@ -100,7 +100,7 @@ TEST_CASE("blanks, parentheses and line breaks in a name do not confuse the rest
     const pid_t pid = test::fork_off([&] {
       ::prctl(PR_SET_NAME, name.c_str());
       *named = true;
-      sleep_for_ever();
+      sleep_forever();
     });
     REQUIRE(test::wait_until([&] { return named->load(); }));
     CHECK(test::wait_until([&] { return process_stat(pid).state == 'S'; }));
@@ -112,7 +112,7 @@ TEST_CASE("blanks, parentheses and line breaks in a name do not confuse the rest
   }
 }
 
-TEST_CASE("the name of a process that is gone is empty") {
+TEST_CASE("the name of a reaped process is empty") {
   Sleeper child;
   const pid_t pid = child.pid();
   CHECK(!name_of(pid).empty());
@@ -120,7 +120,7 @@ TEST_CASE("the name of a process that is gone is empty") {
   CHECK(name_of(pid).empty());
 }
 
-TEST_CASE("children are those that live and those that are not reaped, and nobody else's") {
+TEST_CASE("children_of lists exactly the live and zombie children") {
   const Sleeper first;
   const Sleeper second;
   Sleeper ended;
@@ -137,12 +137,12 @@ TEST_CASE("a child that a second thread forked is listed") {
     std::atomic<pid_t> forked{0};
     std::atomic<bool> over{false};
     std::thread other([&] {
-      forked = test::fork_off(sleep_for_ever);
-      // Its children would pass to another thread if it ended.
+      forked = test::fork_off(sleep_forever);
+      // If this thread exited, its children would be reparented to another thread.
       while (!over) test::pace(test::milliseconds(1));
     });
     EXPECT_IN_CHILD(test::wait_until([&] { return forked.load() > 0; }));
-    const pid_t own = test::fork_off(sleep_for_ever);
+    const pid_t own = test::fork_off(sleep_forever);
     EXPECT_IN_CHILD(children(::getpid()) == std::set<pid_t>{forked.load(), own});
     over = true;
     other.join();
@@ -151,7 +151,7 @@ TEST_CASE("a child that a second thread forked is listed") {
   });
 }
 
-TEST_CASE("no more children are written than there is room for") {
+TEST_CASE("children_of respects the capacity") {
   const std::array<Sleeper, 5> sleepers;
   std::array<pid_t, 8> list{};
   CHECK(children_of(::getpid(), list.data(), 3) == 3);
@@ -163,7 +163,7 @@ TEST_CASE("no more children are written than there is room for") {
   CHECK(children_of(::getpid(), list.data(), list.size()) == 5);
 }
 
-TEST_CASE("hundreds of children are all found, however the kernel cuts the list") {
+TEST_CASE("children_of handles a list that spans several reads") {
   test::in_child([] {
     std::set<pid_t> forked;
     // More than one page of pids.
@@ -190,19 +190,19 @@ TEST_CASE("every process is visited, and none is listed twice") {
   CHECK(seen.count(child.pid()) == 1);
 }
 
-TEST_CASE("a /proc of our own namespace is taken as it is") {
+TEST_CASE("/proc is used if it belongs to this PID namespace") {
   CHECK(prepare_procfs());
   CHECK(own_procfs() == -1);
 }
 
-TEST_CASE("a process that is gone has no children") {
+TEST_CASE("a reaped process has no children") {
   Sleeper child;
   const pid_t pid = child.pid();
   child.end();
   CHECK(children(pid).empty());
 }
 
-TEST_CASE("each number in a directory is visited once, and nothing else") {
+TEST_CASE("for_each_number_in visits only positive numeric entries, once each") {
   const test::TempDir directory;
   std::multiset<int> expected;
   // More than one buffer of entries.
@@ -216,14 +216,14 @@ TEST_CASE("each number in a directory is visited once, and nothing else") {
   CHECK(visited == expected);
 }
 
-TEST_CASE("a directory that is not there has no numbers") {
+TEST_CASE("for_each_number_in treats a missing directory as empty") {
   int visits = 0;
   for_each_number_in("/no/such/directory", [&](int) { ++visits; });
   for_each_number_in("/proc/self/stat", [&](int) { ++visits; });
   CHECK(visits == 0);
 }
 
-TEST_CASE("the signals that another process has not taken yet are known") {
+TEST_CASE("pending signals are read from /proc") {
   test::in_child([] {
     sigset_t all;
     ::sigfillset(&all);

@@ -19,11 +19,11 @@ TEST_SUITE_BEGIN("os.signals");
 namespace redlock::os {
 namespace {
 
-constexpr int kBugs[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
+constexpr int kProgramErrors[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
 
-bool is_bug(int signal) {
-  for (const int bug : kBugs) {
-    if (signal == bug) return true;
+bool is_program_error(int signal) {
+  for (const int error_signal : kProgramErrors) {
+    if (signal == error_signal) return true;
   }
   return false;
 }
@@ -39,7 +39,7 @@ sigset_t current_mask() {
   return mask;
 }
 
-/// A known start, whatever the test runner was given: nothing blocked or ignored but these.
+/// Resets the signal state so that only the given signals are blocked or ignored.
 void start_with(std::initializer_list<int> blocked, std::initializer_list<int> ignored) {
   for (int signal = 1; signal <= SIGRTMAX; ++signal) ::signal(signal, SIG_DFL);
   for (const int signal : ignored) ::signal(signal, SIG_IGN);
@@ -49,14 +49,14 @@ void start_with(std::initializer_list<int> blocked, std::initializer_list<int> i
   ::sigprocmask(SIG_SETMASK, &mask, nullptr);
 }
 
-TEST_CASE("everything is blocked but what reports bugs, and the mask found is told") {
+TEST_CASE("block_signals blocks all but program error signals and returns the old mask") {
   test::in_child([] {
     start_with({SIGUSR1, SIGTERM}, {SIGHUP});
     const InheritedSignals inherited = block_signals();
     const sigset_t mask = current_mask();
     for (int signal = 1; signal <= SIGRTMAX; ++signal) {
       if (!can_be_blocked(signal)) continue;
-      EXPECT_IN_CHILD((::sigismember(&mask, signal) == 1) == !is_bug(signal));
+      EXPECT_IN_CHILD((::sigismember(&mask, signal) == 1) == !is_program_error(signal));
       EXPECT_IN_CHILD((::sigismember(&inherited.mask, signal) == 1) ==
                       (signal == SIGUSR1 || signal == SIGTERM));
       EXPECT_IN_CHILD(is_ignored(signal) == (signal == SIGHUP));
@@ -64,7 +64,7 @@ TEST_CASE("everything is blocked but what reports bugs, and the mask found is to
   });
 }
 
-TEST_CASE("the inherited mask is put back exactly, bugs and all") {
+TEST_CASE("restore_signals restores the exact mask, including program error signals") {
   test::in_child([] {
     start_with({SIGUSR1, SIGSEGV, SIGRTMIN, SIGCHLD}, {});
     const sigset_t before = current_mask();
@@ -78,12 +78,12 @@ TEST_CASE("the inherited mask is put back exactly, bugs and all") {
   });
 }
 
-TEST_CASE("an ignored SIGCHLD is forced to default for us and given back to a child") {
+TEST_CASE("an ignored SIGCHLD is reset to the default and restored in a child") {
   test::in_child([] {
     start_with({}, {SIGCHLD});
     const InheritedSignals inherited = block_signals();
     EXPECT_IN_CHILD(!is_ignored(SIGCHLD));
-    EXPECT_IN_CHILD(inherited.ignores_children);
+    EXPECT_IN_CHILD(inherited.sigchld_ignored);
     const pid_t child = test::fork_off([&inherited] {
       restore_signals(inherited);
       ::_exit(is_ignored(SIGCHLD) ? 5 : 6);
@@ -101,47 +101,47 @@ TEST_CASE("an ignored SIGCHLD is forced to default for us and given back to a ch
   });
 }
 
-TEST_CASE("signals arrive with who sent them, each kind once, lowest number first") {
+TEST_CASE("signals are coalesced and read with their sender, lowest number first") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox inbox;
-    EXPECT_IN_CHILD(!inbox.next());
+    SignalInbox reader;
+    EXPECT_IN_CHILD(!reader.next());
     ::kill(::getpid(), SIGTERM);
     ::kill(::getpid(), SIGTERM);
     ::kill(::getpid(), SIGHUP);
-    const std::optional<Signal> hup = inbox.next();
+    const std::optional<Signal> hup = reader.next();
     EXPECT_IN_CHILD(hup && hup->number == SIGHUP);
     EXPECT_IN_CHILD(hup && !hup->from_kernel && hup->sender == ::getpid());
-    const std::optional<Signal> term = inbox.next();
+    const std::optional<Signal> term = reader.next();
     EXPECT_IN_CHILD(term && term->number == SIGTERM && term->sender == ::getpid());
-    EXPECT_IN_CHILD(!inbox.next());
+    EXPECT_IN_CHILD(!reader.next());
   });
 }
 
-TEST_CASE("a signal of another process names that process, one of the kernel none") {
+TEST_CASE("the sender is the sending process, or 0 for the kernel") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox inbox;
+    SignalInbox reader;
     const pid_t parent = ::getpid();
     const pid_t child = test::fork_off([parent] { ::kill(parent, SIGUSR2); });
     int status = 0;
     EXPECT_IN_CHILD(::waitpid(child, &status, 0) == child);
-    const std::optional<Signal> usr2 = inbox.next();
+    const std::optional<Signal> usr2 = reader.next();
     EXPECT_IN_CHILD(usr2 && usr2->number == SIGUSR2 && usr2->sender == child && !usr2->from_kernel);
-    const std::optional<Signal> chld = inbox.next();
+    const std::optional<Signal> chld = reader.next();
     EXPECT_IN_CHILD(chld && chld->number == SIGCHLD && chld->from_kernel && chld->sender == 0);
   });
 }
 
-TEST_CASE("sigqueue is a sender like any other") {
+TEST_CASE("the sender of a sigqueue signal is reported") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox inbox;
+    SignalInbox reader;
     ::sigqueue(::getpid(), SIGUSR1, sigval{});
-    const std::optional<Signal> usr1 = inbox.next();
+    const std::optional<Signal> usr1 = reader.next();
     EXPECT_IN_CHILD(usr1 && !usr1->from_kernel && usr1->sender == ::getpid());
   });
 }
@@ -150,51 +150,51 @@ TEST_CASE("signals that were ignored are not read, except SIGCHLD") {
   test::in_child([] {
     start_with({}, {SIGHUP, SIGINT, SIGCHLD});
     block_signals();
-    SignalInbox inbox;
+    SignalInbox reader;
     ::kill(::getpid(), SIGHUP);
     ::kill(::getpid(), SIGINT);
     ::kill(::getpid(), SIGCHLD);
     ::kill(::getpid(), SIGQUIT);
-    const std::optional<Signal> first = inbox.next();
+    const std::optional<Signal> first = reader.next();
     EXPECT_IN_CHILD(first && first->number == SIGQUIT);
-    const std::optional<Signal> second = inbox.next();
+    const std::optional<Signal> second = reader.next();
     EXPECT_IN_CHILD(second && second->number == SIGCHLD);
-    EXPECT_IN_CHILD(!inbox.next());
+    EXPECT_IN_CHILD(!reader.next());
   });
 }
 
-TEST_CASE("what is about files that we write is blocked and never read") {
+TEST_CASE("SIGXFSZ is blocked and never read") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox inbox;
+    SignalInbox reader;
     ::kill(::getpid(), SIGXFSZ);
-    EXPECT_IN_CHILD(!inbox.next());
+    EXPECT_IN_CHILD(!reader.next());
   });
 }
 
-TEST_CASE("who has sent a signal that the kernel sends for its own reasons, too, can be told") {
+TEST_CASE("the sender is reported for signals that usually come from the kernel") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox inbox;
+    SignalInbox reader;
     for (const int signal : {SIGTTIN, SIGTTOU, SIGPIPE, SIGURG}) {
       ::kill(::getpid(), signal);
-      const std::optional<Signal> read = inbox.next();
+      const std::optional<Signal> read = reader.next();
       EXPECT_IN_CHILD(read && read->number == signal && read->sender == ::getpid());
     }
   });
 }
 
-TEST_CASE("the inbox is not inherited") {
+TEST_CASE("the signalfd is close-on-exec") {
   test::in_child([] {
     block_signals();
-    const SignalInbox inbox;
-    EXPECT_IN_CHILD((::fcntl(inbox.fd(), F_GETFD) & FD_CLOEXEC) != 0);
+    const SignalInbox reader;
+    EXPECT_IN_CHILD((::fcntl(reader.fd(), F_GETFD) & FD_CLOEXEC) != 0);
   });
 }
 
-TEST_CASE("a bug still ends the process while all else is blocked") {
+TEST_CASE("SIGSEGV still terminates the process after block_signals") {
   test::in_child(
       [] {
         start_with({}, {});
@@ -209,9 +209,9 @@ TEST_CASE("a bug still ends the process while all else is blocked") {
 /// Waits for the next change of `child`, and continues it if it has stopped.
 std::string next_change(pid_t child) {
   int status = 0;
-  const bool came =
+  const bool changed =
       test::wait_until([&] { return ::waitpid(child, &status, WUNTRACED | WNOHANG) == child; });
-  if (!came) {
+  if (!changed) {
     ::kill(child, SIGKILL);
     ::waitpid(child, nullptr, 0);
     return "nothing";
@@ -224,13 +224,13 @@ std::string next_change(pid_t child) {
                            : "signal " + std::to_string(WTERMSIG(status));
 }
 
-TEST_CASE("stop_by stops by that very signal, ignored as it was, and all is as before afterwards") {
+TEST_CASE("stop_with_signal works for an ignored signal and restores the signal state") {
   for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU, SIGSTOP}) {
     CAPTURE(signal);
     const std::string expected = "stopped " + std::to_string(signal);
     test::in_child([&] {
       const pid_t child = test::fork_off([signal] {
-        ::setpgid(0, 0);  // not orphaned: its parent is of the same session and another group
+        ::setpgid(0, 0);  // not orphaned: the parent is in another group of the same session
         start_with({}, {signal});
         block_signals();
         const sigset_t before = current_mask();
@@ -248,11 +248,11 @@ TEST_CASE("stop_by stops by that very signal, ignored as it was, and all is as b
   }
 }
 
-TEST_CASE("stop_by goes on at once where nobody could continue the process") {
+TEST_CASE("stop_with_signal returns immediately in an orphaned process group") {
   test::in_child([] {
     for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU}) {
       const pid_t child = test::fork_off([signal] {
-        ::setsid();  // a group that is orphaned from its beginning
+        ::setsid();  // creates an orphaned process group
         start_with({}, {});
         block_signals();
         stop_by(signal);
@@ -263,7 +263,7 @@ TEST_CASE("stop_by goes on at once where nobody could continue the process") {
   });
 }
 
-TEST_CASE("die_by ends the process by that signal, blocked or ignored as it may have been") {
+TEST_CASE("exit_with_signal works for blocked and ignored signals") {
   for (const int signal : {SIGHUP, SIGINT, SIGTERM, SIGKILL, SIGUSR1, SIGALRM, SIGPIPE, SIGRTMAX}) {
     CAPTURE(signal);
     test::in_child(
@@ -277,8 +277,8 @@ TEST_CASE("die_by ends the process by that signal, blocked or ignored as it may 
   }
 }
 
-TEST_CASE("die_by leaves no core, where the same signal raised otherwise would") {
-  const test::TempDir directory;  // for the core of the comparison
+TEST_CASE("exit_with_signal does not dump core") {
+  const test::TempDir directory;  // for the core dump of the control case
   const auto allow_cores = [&directory] {
     start_with({}, {});
     rlimit limit{};
@@ -301,7 +301,7 @@ TEST_CASE("die_by leaves no core, where the same signal raised otherwise would")
     allow_cores();
     ::raise(SIGQUIT);
   });
-  WARN_MESSAGE(otherwise == "signal 3 with core", "no cores on this machine: nothing was compared");
+  WARN_MESSAGE(otherwise == "signal 3 with core", "inconclusive: core dumps are disabled");
 }
 
 }  // namespace

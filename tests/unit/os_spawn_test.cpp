@@ -28,25 +28,24 @@ TEST_SUITE_BEGIN("os.spawn");
 namespace redlock::os {
 namespace {
 
-using Words = std::vector<std::string>;
+using Args = std::vector<std::string>;
 
 const std::atomic<std::int64_t> kAnyTime{std::numeric_limits<std::int64_t>::max()};
 
 class Pointers {
  public:
-  explicit Pointers(Words words) : words_(std::move(words)) {
-    for (std::string& word : words_) pointers_.push_back(word.data());
+  explicit Pointers(Args args) : args_(std::move(args)) {
+    for (std::string& arg : args_) pointers_.push_back(arg.data());
     pointers_.push_back(nullptr);
   }
   char* const* get() const { return pointers_.data(); }
-  char* word(std::size_t i) { return words_[i].data(); }
+  char* arg(std::size_t i) { return args_[i].data(); }
 
  private:
-  Words words_;
+  Args args_;
   std::vector<char*> pointers_;
 };
 
-/// Signals as this process has them now.
 InheritedSignals current_signals() {
   InheritedSignals signals;
   ::sigprocmask(SIG_SETMASK, nullptr, &signals.mask);
@@ -54,11 +53,11 @@ InheritedSignals current_signals() {
 }
 
 struct Conditions {
-  Words environment = {"PATH=/usr/bin:/bin"};
+  Args environment = {"PATH=/usr/bin:/bin"};
   const std::atomic<std::int64_t>* latest_start = &kAnyTime;
 };
 
-SpawnResult start(const Words& command, const Conditions& conditions = {}) {
+SpawnResult start(const Args& command, const Conditions& conditions = {}) {
   const Pointers argv(command);
   const Pointers envp(conditions.environment);
   return spawn({.argv = argv.get(),
@@ -68,25 +67,25 @@ SpawnResult start(const Words& command, const Conditions& conditions = {}) {
 }
 
 /// Exit status, or 1000 + the signal.
-int end_of(pid_t pid) {
+int exit_status_of(pid_t pid) {
   int status = 0;
   if (::waitpid(pid, &status, 0) != pid) return -1;
   return WIFEXITED(status) ? WEXITSTATUS(status) : 1000 + WTERMSIG(status);
 }
 
-/// How a command that is to start ends.
-int end_of(const Words& command, const Conditions& conditions = {}) {
+/// Runs `command`, which must start successfully, and waits for it.
+int exit_status_of(const Args& command, const Conditions& conditions = {}) {
   const SpawnResult result = start(command, conditions);
   REQUIRE(result.outcome == SpawnOutcome::started);
   REQUIRE(result.pid > 1);
-  return end_of(result.pid);
+  return exit_status_of(result.pid);
 }
 
-Words shell(const std::string& script) {
+Args shell(const std::string& script) {
   return {"sh", "-c", script};
 }
 
-/// The word that stands after `key` in the text of a /proc/PID/status.
+/// The value of `key` in the contents of /proc/PID/status.
 std::string status_line(const std::string& status, const std::string& key) {
   const std::size_t at = status.find("\n" + key + ":");
   if (at == std::string::npos) return "missing";
@@ -94,28 +93,28 @@ std::string status_line(const std::string& status, const std::string& key) {
   return status.substr(begin, status.find('\n', begin) - begin);
 }
 
-TEST_CASE("a command starts, is our child and ends as it likes") {
+TEST_CASE("a command runs as a direct child and may exit with any status") {
   for (const int code : {0, 1, 71, 126, 127, 255}) {
     CAPTURE(code);
-    CHECK(end_of(shell("exit " + std::to_string(code))) == code);
+    CHECK(exit_status_of(shell("exit " + std::to_string(code))) == code);
   }
-  CHECK(end_of(shell("kill -KILL $$")) == 1000 + SIGKILL);
-  CHECK(end_of(shell("test $PPID = " + std::to_string(::getpid()))) == 0);
+  CHECK(exit_status_of(shell("kill -KILL $$")) == 1000 + SIGKILL);
+  CHECK(exit_status_of(shell("test $PPID = " + std::to_string(::getpid()))) == 0);
 }
 
-TEST_CASE("argv and environment arrive byte for byte") {
+TEST_CASE("argv and the environment are passed unchanged") {
   const test::TempDir directory;
   const std::string out = directory.file("out");
-  const Words odd = {"", "[0-9]", "--", "-c", "a b", "\xff\n", "$X"};
-  Words command = {"sh", "-c", "printf '%s|' \"$@\" \"$ODD\" > " + out, "sh"};
+  const Args odd = {"", "[0-9]", "--", "-c", "a b", "\xff\n", "$X"};
+  Args command = {"sh", "-c", "printf '%s|' \"$@\" \"$ODD\" > " + out, "sh"};
   command.insert(command.end(), odd.begin(), odd.end());
-  CHECK(end_of(command, {.environment = {"PATH=/usr/bin:/bin", "ODD=x=\n\xfe"}}) == 0);
+  CHECK(exit_status_of(command, {.environment = {"PATH=/usr/bin:/bin", "ODD=x=\n\xfe"}}) == 0);
   std::string expected;
-  for (const std::string& word : odd) expected += word + "|";
+  for (const std::string& arg : odd) expected += arg + "|";
   CHECK(test::read_file(out) == expected + "x=\n\xfe|");
 }
 
-TEST_CASE("what cannot be executed gives its errno, and leaves no child behind") {
+TEST_CASE("a failed exec reports errno and leaves no child") {
   const test::TempDir directory;
   const std::string text = directory.write("text", "not a program", 0644);
   const std::string no_interpreter = directory.write("script", "#!/no/such/interpreter\n", 0755);
@@ -142,26 +141,26 @@ TEST_CASE("what cannot be executed gives its errno, and leaves no child behind")
 
 TEST_CASE("a script without an interpreter line is run by the shell") {
   const test::TempDir directory;
-  CHECK(end_of({directory.write("script", "exit 9\n", 0755)}) == 9);
+  CHECK(exit_status_of({directory.write("script", "exit 9\n", 0755)}) == 9);
 }
 
-TEST_CASE("after the latest start nothing is run") {
+TEST_CASE("nothing is run after the start deadline") {
   const test::TempDir directory;
-  const std::string sign = directory.file("ran");
-  const Words command = shell("touch " + sign);
+  const std::string marker = directory.file("ran");
+  const Args command = shell("touch " + marker);
   for (const TimePoint latest : {boot_now() - Duration::nanoseconds(1), TimePoint::past()}) {
     const std::atomic<std::int64_t> over{latest.ns()};
     const SpawnResult result = start(command, {.latest_start = &over});
     CHECK(result.outcome == SpawnOutcome::too_late);
     CHECK(::waitpid(-1, nullptr, WNOHANG) == -1);
-    CHECK(!test::exists(sign));
+    CHECK(!test::exists(marker));
   }
   const std::atomic<std::int64_t> ahead{(boot_now() + Duration::seconds(60)).ns()};
-  CHECK(end_of(command, {.latest_start = &ahead}) == 0);
-  CHECK(test::exists(sign));
+  CHECK(exit_status_of(command, {.latest_start = &ahead}) == 0);
+  CHECK(test::exists(marker));
 }
 
-TEST_CASE("the child has the signals that we inherited, while ours stay blocked") {
+TEST_CASE("the child gets the inherited signal state while the parent's is unchanged") {
   const test::TempDir directory;
   const std::string plain = directory.file("plain");
   const std::string spawned = directory.file("spawned");
@@ -176,33 +175,33 @@ TEST_CASE("the child has the signals that we inherited, while ours stay blocked"
       for (const int signal : {SIGUSR1, SIGSEGV, SIGRTMAX}) ::sigaddset(&mask, signal);
       ::sigprocmask(SIG_SETMASK, &mask, nullptr);
       const auto cat_to = [](const std::string& path) {
-        return Words{"sh", "-c", "exec cat /proc/self/status > " + path};
+        return Args{"sh", "-c", "exec cat /proc/self/status > " + path};
       };
       if (ignore_chld) {
         // A shell changes an ignored SIGCHLD, so cat itself is started.
         ::dup2(::open(plain.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600), STDOUT_FILENO);
       }
-      const Pointers command(ignore_chld ? Words{"cat", "/proc/self/status"} : cat_to(plain));
+      const Pointers command(ignore_chld ? Args{"cat", "/proc/self/status"} : cat_to(plain));
       const pid_t direct = ::fork();
       if (direct == 0) {
         ::execvp(command.get()[0], command.get());
         ::_exit(99);
       }
-      // Waits for the end even where the status is lost.
+      // Blocks until the child exits, even if SIGCHLD is ignored.
       ::waitpid(direct, nullptr, 0);
 
       const InheritedSignals inherited = block_signals();
       if (ignore_chld) {
         ::dup2(::open(spawned.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600), STDOUT_FILENO);
       }
-      const Pointers again(ignore_chld ? Words{"cat", "/proc/self/status"} : cat_to(spawned));
+      const Pointers again(ignore_chld ? Args{"cat", "/proc/self/status"} : cat_to(spawned));
       const Pointers envp({"PATH=/usr/bin:/bin"});
       const SpawnResult result = spawn({.argv = again.get(),
                                         .envp = envp.get(),
                                         .signals = inherited,
                                         .latest_start = &kAnyTime});
       EXPECT_IN_CHILD(result.outcome == SpawnOutcome::started);
-      EXPECT_IN_CHILD(end_of(result.pid) == 0);
+      EXPECT_IN_CHILD(exit_status_of(result.pid) == 0);
 
       sigset_t ours;
       ::sigprocmask(SIG_SETMASK, nullptr, &ours);
@@ -227,14 +226,14 @@ TEST_CASE("the child leads neither group nor session, so that setsid() works for
   REQUIRE(result.outcome == SpawnOutcome::started);
   const auto stat = test::process_stat(result.pid);
   REQUIRE(stat);
-  CHECK(stat->name == "sleep");  // exec is over when spawn() returns
+  CHECK(stat->name == "sleep");  // exec has completed when spawn() returns
   CHECK(stat->group == ::getpgrp());
   CHECK(stat->session == ::getsid(0));
   ::kill(result.pid, SIGKILL);
-  CHECK(end_of(result.pid) == 1000 + SIGKILL);
+  CHECK(exit_status_of(result.pid) == 1000 + SIGKILL);
 }
 
-TEST_CASE("a founded group can be joined, is led by nobody, and lasts as long as its members") {
+TEST_CASE("a leaderless process group can be joined and exists while it has members") {
   test::in_child([] {
     const pid_t group = found_group();
     EXPECT_IN_CHILD(group > 1 && group != ::getpgrp());
@@ -246,7 +245,7 @@ TEST_CASE("a founded group can be joined, is led by nobody, and lasts as long as
     EXPECT_IN_CHILD(::waitpid(member, nullptr, WUNTRACED) == member);
     EXPECT_IN_CHILD(::waitpid(group, nullptr, 0) == group);
     EXPECT_IN_CHILD(::kill(-group, SIGCONT) == 0);
-    EXPECT_IN_CHILD(end_of(member) == 0);
+    EXPECT_IN_CHILD(exit_status_of(member) == 0);
     EXPECT_IN_CHILD(::kill(-group, 0) != 0);
   });
 }
@@ -261,25 +260,25 @@ TEST_CASE("the child dies with the process that started it") {
     EXPECT_IN_CHILD(test::wait_until([&] { return command->load() > 0; }));
     EXPECT_IN_CHILD(test::is_running(*command));
     ::kill(starter, SIGKILL);
-    EXPECT_IN_CHILD(end_of(starter) == 1000 + SIGKILL);
+    EXPECT_IN_CHILD(exit_status_of(starter) == 1000 + SIGKILL);
     // Adopted by this process, which is a subreaper.
-    EXPECT_IN_CHILD(end_of(*command) == 1000 + SIGKILL);
+    EXPECT_IN_CHILD(exit_status_of(*command) == 1000 + SIGKILL);
   });
 }
 
-TEST_CASE("the child's pid stands where room for it was given") {
+TEST_CASE("the child's PID is written to listen_pid if requested") {
   for (const bool wanted : {true, false}) {
     CAPTURE(wanted);
     Pointers envp({"PATH=/usr/bin:/bin", "LISTEN_PID=" + std::string(12, '#'), "AFTER=kept"});
     const Pointers argv(shell("test \"$LISTEN_PID\" = $$ && test \"$AFTER\" = kept"));
     const SpawnResult result = spawn({.argv = argv.get(),
                                       .envp = envp.get(),
-                                      .listen_pid = wanted ? envp.word(1) + 11 : nullptr,
+                                      .listen_pid = wanted ? envp.arg(1) + 11 : nullptr,
                                       .signals = current_signals(),
                                       .latest_start = &kAnyTime});
     REQUIRE(result.outcome == SpawnOutcome::started);
-    CHECK((end_of(result.pid) == 0) == wanted);
-    CHECK((std::string(envp.word(1)) == "LISTEN_PID=" + std::to_string(result.pid)) == wanted);
+    CHECK((exit_status_of(result.pid) == 0) == wanted);
+    CHECK((std::string(envp.arg(1)) == "LISTEN_PID=" + std::to_string(result.pid)) == wanted);
   }
 }
 
@@ -291,14 +290,15 @@ TEST_CASE("directory, umask and standard descriptors are those of the caller") {
     ::close(STDIN_FILENO);
     ::dup2(::open("out", O_WRONLY | O_CREAT | O_CLOEXEC, 0600), STDOUT_FILENO);
     EXPECT_IN_CHILD(
-        end_of(start(shell("pwd; umask; test ! -e /proc/$$/fd/0 && echo closed")).pid) == 0);
+        exit_status_of(start(shell("pwd; umask; test ! -e /proc/$$/fd/0 && echo closed")).pid) ==
+        0);
   });
   CHECK(test::read_file(directory.file("out")) == directory.path() + "\n0137\nclosed\n");
 }
 
-TEST_CASE("fork that fails is told with its errno") {
+TEST_CASE("a failed fork reports errno") {
   if (::getuid() != 0) {
-    MESSAGE("not root: nobody to become");
+    MESSAGE("skipped: changing the user ID requires root");
     return;
   }
   test::in_child([] {

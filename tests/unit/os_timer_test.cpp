@@ -17,33 +17,33 @@ bool fires(const UniqueFd& timer, int limit_ms) {
   return ::poll(&polled, 1, limit_ms) == 1;
 }
 
-constexpr int kAtOnce = 0;
-constexpr int kPatienceMs = 20'000;
+constexpr int kNoWait = 0;
+constexpr int kTimerTimeoutMs = 20'000;
 
-TEST_CASE("a new timer is silent, marked and never blocks") {
+TEST_CASE("a new timer is disarmed, close-on-exec and non-blocking") {
   const UniqueFd timer = make_timer();
   REQUIRE(timer);
-  CHECK(!fires(timer, kAtOnce));
+  CHECK(!fires(timer, kNoWait));
   CHECK(!clear_timer(timer.get()));  // would hang if it could block
   CHECK((::fcntl(timer.get(), F_GETFD) & FD_CLOEXEC) != 0);
 }
 
-TEST_CASE("a point ahead is waited for, one that is over is there at once") {
+TEST_CASE("a timer fires at its deadline, or immediately if that has passed") {
   const UniqueFd timer = make_timer();
   const TimePoint ahead = boot_now() + Duration::milliseconds(20);
   set_timer(timer.get(), ahead);
-  CHECK(fires(timer, kPatienceMs));
+  CHECK(fires(timer, kTimerTimeoutMs));
   CHECK(boot_now() >= ahead);
-  for (const TimePoint over : {TimePoint::past(), TimePoint::from_ns(-1), TimePoint::from_ns(0),
-                               TimePoint::from_ns(1), boot_now()}) {
-    CAPTURE(over.ns());
+  for (const TimePoint expired : {TimePoint::past(), TimePoint::from_ns(-1), TimePoint::from_ns(0),
+                                  TimePoint::from_ns(1), boot_now()}) {
+    CAPTURE(expired.ns());
     set_timer(timer.get(), TimePoint::never());
-    set_timer(timer.get(), over);
-    CHECK(fires(timer, kPatienceMs));
+    set_timer(timer.get(), expired);
+    CHECK(fires(timer, kTimerTimeoutMs));
   }
 }
 
-TEST_CASE("the points are on CLOCK_BOOTTIME, to the nanosecond") {
+TEST_CASE("a timer is one-shot and uses absolute CLOCK_BOOTTIME") {
   const UniqueFd timer = make_timer();
   set_timer(timer.get(), boot_now() + Duration::seconds(100));
   itimerspec left{};
@@ -56,26 +56,26 @@ TEST_CASE("the points are on CLOCK_BOOTTIME, to the nanosecond") {
   CHECK(left.it_interval.tv_nsec == 0);
 }
 
-TEST_CASE("never stops a timer that was set, fired or not") {
+TEST_CASE("never() disarms a timer whether or not it has fired") {
   const UniqueFd timer = make_timer();
   set_timer(timer.get(), TimePoint::past());
-  REQUIRE(fires(timer, kPatienceMs));
+  REQUIRE(fires(timer, kTimerTimeoutMs));
   set_timer(timer.get(), TimePoint::never());
-  CHECK(!fires(timer, kAtOnce));
+  CHECK(!fires(timer, kNoWait));
   set_timer(timer.get(), boot_now() + Duration::milliseconds(1));
   set_timer(timer.get(), TimePoint::never());
   CHECK(!fires(timer, 20));
 }
 
-TEST_CASE("clearing says whether it had fired and makes it silent until it is set again") {
+TEST_CASE("clear_timer consumes and reports an expiration") {
   const UniqueFd timer = make_timer();
   set_timer(timer.get(), TimePoint::past());
-  REQUIRE(fires(timer, kPatienceMs));
+  REQUIRE(fires(timer, kTimerTimeoutMs));
   CHECK(clear_timer(timer.get()));
-  CHECK(!fires(timer, kAtOnce));
+  CHECK(!fires(timer, kNoWait));
   CHECK(!clear_timer(timer.get()));
   set_timer(timer.get(), TimePoint::past());
-  CHECK(fires(timer, kPatienceMs));
+  CHECK(fires(timer, kTimerTimeoutMs));
 }
 
 }  // namespace

@@ -5,7 +5,7 @@
 
 namespace redlock {
 
-/// Of a command line or an environment.
+/// Command-line arguments or environment entries.
 using Words = std::vector<std::string>;
 
 }  // namespace redlock

@@ -1,5 +1,4 @@
-// What the unit tests of a process tree are made of: processes that sign in, and questions about
-// them.
+// Helpers for process tree tests.
 #pragma once
 
 #include <signal.h>
@@ -19,26 +18,26 @@
 
 namespace redlock::os {
 
-/// What the processes of one tree tell the test.
-struct Board {
+/// State shared between the test and the processes of a tree.
+struct TreeState {
   std::array<std::atomic<pid_t>, 16> pids{};
   std::atomic<int> forks{0};
   std::atomic<bool> go{false};
 
-  bool all_there(std::size_t count) const {
+  bool all_started(std::size_t count) const {
     return std::all_of(pids.begin(), pids.begin() + static_cast<std::ptrdiff_t>(count),
                        [](const std::atomic<pid_t>& pid) { return pid.load() > 0; });
   }
 };
 
-[[noreturn]] inline void sleep_for_ever() {
+[[noreturn]] inline void sleep_forever() {
   for (;;) ::pause();
 }
 
-/// Signs in at `place` and sleeps.
-inline void sleep_at(Board& board, std::size_t place) {
-  board.pids[place] = ::getpid();
-  sleep_for_ever();
+/// Stores this PID at `index` and sleeps.
+inline void register_and_sleep(TreeState& state, std::size_t index) {
+  state.pids[index] = ::getpid();
+  sleep_forever();
 }
 
 inline bool is_gone(pid_t pid) {
@@ -55,7 +54,7 @@ inline std::set<pid_t> living(ProcessTree& tree) {
   return {list.begin(), list.begin() + static_cast<std::ptrdiff_t>(count)};
 }
 
-/// As the guard does it: kill and count until nothing is left.
+/// Kills and polls until the tree is empty, as the guard does.
 inline bool kill_until_empty(ProcessTree& tree) {
   return test::wait_until([&tree] {
     tree.kill_all();
@@ -63,7 +62,7 @@ inline bool kill_until_empty(ProcessTree& tree) {
   });
 }
 
-inline bool wait_for_census(ProcessTree& tree, const std::function<bool(const TreeCensus&)>& fact) {
+inline bool wait_for_status(ProcessTree& tree, const std::function<bool(const TreeCensus&)>& fact) {
   return test::wait_until([&] { return fact(tree.census()); });
 }
 

@@ -11,18 +11,18 @@
 
 #include "os/forbidden_calls.h"
 
-TEST_SUITE_BEGIN("os.forbidden_calls");
+TEST_SUITE_BEGIN("os.seccomp");
 
 namespace redlock::os {
 namespace {
 
-/// By itself: sanitizers make the library's function do nothing.
+/// Uses the raw system call, because sanitizers replace mlockall() with a no-op.
 void lock_memory() {
   ::syscall(SYS_mlockall, MCL_CURRENT);
 }
 void do_nothing() {}
 
-/// As systemd does by default with a call that is forbidden.
+/// Makes mlockall kill the process, which is systemd's default for a filtered call.
 void forbid_locking() {
   sock_filter code[] = {
       BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr)),
@@ -35,7 +35,7 @@ void forbid_locking() {
   ::prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program);
 }
 
-TEST_CASE("a call that a filter punishes by death is found out by another process") {
+TEST_CASE("a call that is fatal under seccomp is detected in a child process") {
   const pid_t child = ::fork();
   if (child == 0) {
     forbid_locking();
