@@ -130,9 +130,9 @@ TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server 
   const auto in = [](const std::string& where) {
     return std::vector<std::string>{"--cgroup", where};
   };
-  refused(probe_job(server, in(parent.file("none")), {}), "No such file or directory; name a");
-  refused(probe_job(server, in(dir.path()), {}), "not one of version 2; name a");
-  refused(user.job(server, in(parent.path()), {"true"}), "Permission denied; have it delegated");
+  refused(probe_job(server, in(parent.file("none")), {}), "No such file or directory; specify a");
+  refused(probe_job(server, in(dir.path()), {}), "not a cgroup v2 directory; specify");
+  refused(user.job(server, in(parent.path()), {"true"}), "Permission denied; delegate it");
   // The cgroup is writable, but migration from the current cgroup is not permitted.
   refused(user.job(server, in(delegated.path()), {"true"}), "cannot move a process into");
   CHECK(parent.of_runs().empty());

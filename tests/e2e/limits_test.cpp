@@ -58,7 +58,7 @@ TEST_CASE("an endless or oversized configuration file, or a FIFO without a write
   dir.write("large", std::string(2'000'000, '\n'));
   for (const auto& [file, reason] : {std::pair{std::string("/dev/zero"), "more than 1024 KiB"},
                                      std::pair{dir.file("large"), "more than 1024 KiB"},
-                                     std::pair{dir.file("pipe"), "nobody writes to it"}}) {
+                                     std::pair{dir.file("pipe"), "timed out waiting for data"}}) {
     const Ending ending = redlock({"--config", file, "job", "true"}).run();
     CHECK_ENDING(ending, exit_with(78));
     CHECK_MESSAGE(contains(ending.err, file + ": "), ending.err);

@@ -162,7 +162,7 @@ TEST_CASE("a password can be read from a FIFO, and a FIFO without a writer times
                exit_with(0));
   const Ending no_writer = redlock(server, {"--password-file", pipe, "job", "true"}).run();
   CHECK_ENDING(no_writer, exit_with(78));
-  CHECK(contains(no_writer.err, "nobody writes to it"));
+  CHECK(contains(no_writer.err, "timed out waiting for data"));
 }
 
 TEST_CASE("a password command that fails, hangs or prints nothing causes exit status 77") {

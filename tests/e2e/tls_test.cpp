@@ -143,7 +143,7 @@ TEST_CASE("unusable files are reported before connecting") {
   const std::vector<Row> rows = {
       {{"--cacert", "/no/such"}, 78, "/no/such cannot be used: No such file"},
       {{"--cacert", certificates.file("client.key")}, 78, "client.key cannot be used"},
-      {{"--cacert", "/dev/zero"}, 78, "/dev/zero cannot be used: it is no file"},
+      {{"--cacert", "/dev/zero"}, 78, "/dev/zero cannot be used: not a regular file or pipe"},
       {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
       {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "--key"},
       {{"--cert", certificate}, 64, "--cert and --key belong together"},

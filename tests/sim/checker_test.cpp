@@ -1,180 +1,195 @@
-// The checks can fail: worlds that are broken on purpose are caught, each by the check that is
-// meant for it, and the same worlds pass when they are not broken.
+// Tests the checks: each injected defect must trigger the intended check, and the same simulation
+// must pass without it.
 #include <doctest/doctest.h>
 
 #include <functional>
 
-#include "sim/night.h"
+#include "sim/simulation.h"
 
 namespace redlock::sim {
 namespace {
 
-constexpr std::uint64_t kNights = 60;
+constexpr std::uint64_t kCheckerSeeds = 60;
 
-/// On how many nights `check` is the first to find something; 0 unless all nights pass without
-/// `breaking`.
-int caught(const Plan& sound, Check check, const std::function<void(Plan&)>& breaking) {
+/// The number of seeds for which `check` is the first violation after `inject_defect`. Requires
+/// every seed to pass without the defect.
+int count_detections(const Plan& baseline, Check check,
+                     const std::function<void(Plan&)>& inject_defect) {
   int found = 0;
-  for (std::uint64_t seed = 1; seed <= kNights; ++seed) {
-    Plan plan = sound;
+  for (std::uint64_t seed = 1; seed <= kCheckerSeeds; ++seed) {
+    Plan plan = baseline;
     plan.seed = seed;
-    const Report report = run_night(plan);
+    const Report report = run_simulation(plan);
     REQUIRE_MESSAGE(report.violations.empty(),
                     "seed " << seed << ": " << report.violations[0].text);
-    breaking(plan);
-    const Report broken = run_night(plan);
+    inject_defect(plan);
+    const Report broken = run_simulation(plan);
     if (!broken.violations.empty() && broken.violations[0].check == check) ++found;
   }
   return found;
 }
 
-/// A rough world within the assumptions.
-Plan rough(std::size_t nodes) {
+/// Many faults, all within the assumptions in plan.h.
+Plan faulty_plan(std::size_t nodes) {
   Plan plan;
   plan.nodes = nodes;
-  plan.troubled = Duration::seconds(12);
+  plan.fault_period = Duration::seconds(12);
   plan.slow_one_in = 12;
-  plan.wall_skew_most = Duration::seconds(600);
-  plan.breaks = plan.silences = plan.hangs = plan.crashes = plan.pauses = plan.deaths = true;
+  plan.max_wall_skew = Duration::seconds(600);
+  plan.resets = plan.partitions = plan.hangs = plan.crashes = plan.pauses = plan.deaths = true;
   return plan;
 }
 
-/// A world without any faults.
-Plan quiet(std::size_t nodes) {
+Plan fault_free_plan(std::size_t nodes) {
   Plan plan;
   plan.nodes = nodes;
-  plan.troubled = Duration::seconds(1);
+  plan.fault_period = Duration::seconds(1);
   return plan;
 }
 
-TEST_CASE("half of the servers for a quorum: exclusion") {
-  // Of four servers each host knows three, and takes two of them for a majority.
-  Plan plan = quiet(4);
+TEST_CASE("the exclusion check detects a quorum of only half the servers") {
+  // Each host lists three of the four servers, so it treats two as a majority.
+  Plan plan = fault_free_plan(4);
   plan.hosts = 2;
-  CHECK(caught(plan, Check::exclusion, [](Plan& p) { p.views = {{0, 1, 2}, {3, 2, 1}}; }) > 0);
+  CHECK(count_detections(plan, Check::exclusion,
+                         [](Plan& p) { p.views = {{0, 1, 2}, {3, 2, 1}}; }) > 0);
 }
 
-TEST_CASE("half of the servers for a quorum, with two slots: exclusion") {
-  Plan plan = quiet(4);
+TEST_CASE("the exclusion check detects a quorum of only half the servers with two slots") {
+  Plan plan = fault_free_plan(4);
   plan.slots = 2;
   plan.hosts = 4;
-  CHECK(caught(plan, Check::exclusion,
-               [](Plan& p) { p.views = {{0, 1, 2}, {3, 2, 1}, {0, 1, 2}, {3, 2, 1}}; }) > 0);
+  CHECK(count_detections(plan, Check::exclusion, [](Plan& p) {
+          p.views = {{0, 1, 2}, {3, 2, 1}, {0, 1, 2}, {3, 2, 1}};
+        }) > 0);
 }
 
-TEST_CASE("a release that does not compare the token: foreign") {
-  CHECK(caught(rough(1), Check::foreign, [](Plan& p) { p.broken.release_ignores_token = true; }) >
-        0);
+TEST_CASE("the foreign key check detects a release that ignores the token") {
+  CHECK(count_detections(faulty_plan(1), Check::foreign_key,
+                         [](Plan& p) { p.broken.release_ignores_token = true; }) > 0);
 }
 
-TEST_CASE("a renewal that does not compare the token: foreign") {
-  CHECK(caught(rough(1), Check::foreign, [](Plan& p) { p.broken.renew_ignores_token = true; }) > 0);
+TEST_CASE("the foreign key check detects a renewal that ignores the token") {
+  CHECK(count_detections(faulty_plan(1), Check::foreign_key,
+                         [](Plan& p) { p.broken.renew_ignores_token = true; }) > 0);
 }
 
-TEST_CASE("an acquisition without NX: foreign") {
-  CHECK(caught(rough(3), Check::foreign, [](Plan& p) { p.broken.acquire_overwrites = true; }) > 0);
+TEST_CASE("the foreign key check detects an acquisition without NX") {
+  CHECK(count_detections(faulty_plan(3), Check::foreign_key,
+                         [](Plan& p) { p.broken.acquire_overwrites = true; }) > 0);
 }
 
-TEST_CASE("clocks that drift beyond the allowance: belief") {
-  // What follows, an overlap, would come later.
-  CHECK(caught(rough(3), Check::belief, [](Plan& p) { p.ppm_most = 150'000; }) > 0);
+TEST_CASE("the validity check detects excessive clock drift") {
+  // This check fails before any jobs overlap.
+  CHECK(count_detections(faulty_plan(3), Check::validity,
+                         [](Plan& p) { p.max_drift_ppm = 150'000; }) > 0);
 }
 
-TEST_CASE("a renewal that puts a missing key back without confirmations: heal") {
-  Plan plan = rough(3);
-  plan.amnesia = Amnesia::any;
+TEST_CASE("the heal check detects a renewal that recreates a missing key") {
+  Plan plan = faulty_plan(3);
+  plan.data_loss = DataLoss::any;
   plan.min_uptime = plan.timing.ttl;
-  plan.wall_skew_most = Duration();
-  CHECK(caught(plan, Check::heal, [](Plan& p) { p.broken.renew_recreates = true; }) > 0);
+  plan.max_wall_skew = Duration();
+  CHECK(count_detections(plan, Check::heal, [](Plan& p) { p.broken.renew_recreates = true; }) > 0);
 }
 
-TEST_CASE("servers that forget and vote again at once: exclusion") {
-  Plan plan = rough(3);
-  plan.amnesia = Amnesia::any;
+TEST_CASE("the exclusion check detects servers that vote immediately after data loss") {
+  Plan plan = faulty_plan(3);
+  plan.data_loss = DataLoss::any;
   plan.min_uptime = plan.timing.ttl;
-  plan.wall_skew_most = Duration();
-  CHECK(caught(plan, Check::exclusion, [](Plan& p) { p.min_uptime = Duration(); }) > 0);
+  plan.max_wall_skew = Duration();
+  CHECK(count_detections(plan, Check::exclusion, [](Plan& p) { p.min_uptime = Duration(); }) > 0);
 }
 
-TEST_CASE("the largest of the servers' numbers without raising the others: fencing") {
-  CHECK(caught(rough(3), Check::fencing, [](Plan& p) { p.broken.raise_is_ignored = true; }) > 0);
+TEST_CASE("the fencing check detects counters that are not raised to the maximum") {
+  CHECK(count_detections(faulty_plan(3), Check::fencing,
+                         [](Plan& p) { p.broken.raise_is_ignored = true; }) > 0);
 }
 
-TEST_CASE("a counter that stands still: fencing") {
-  Plan plan = rough(1);
-  CHECK(caught(plan, Check::fencing, [](Plan& p) { p.broken.counter_stands_still = true; }) > 0);
+TEST_CASE("the fencing check detects a counter that is not incremented") {
+  Plan plan = faulty_plan(1);
+  CHECK(count_detections(plan, Check::fencing,
+                         [](Plan& p) { p.broken.counter_stands_still = true; }) > 0);
 }
 
-TEST_CASE("a guard that sleeps: outlived") {
-  CHECK(caught(rough(1), Check::outlived, [](Plan& p) { p.broken.guard_sleeps = true; }) > 0);
+TEST_CASE("the outlived check detects a guard that ignores its deadlines") {
+  CHECK(count_detections(faulty_plan(1), Check::outlived,
+                         [](Plan& p) { p.broken.guard_ignores_deadlines = true; }) > 0);
 }
 
-TEST_CASE("a kill that takes longer than the margin: outlived") {
-  CHECK(caught(rough(3), Check::outlived,
-               [](Plan& p) { p.kill_takes = Duration::milliseconds(400); }) > 0);
+TEST_CASE("the outlived check detects a kill that exceeds the margin") {
+  CHECK(count_detections(faulty_plan(3), Check::outlived,
+                         [](Plan& p) { p.max_kill_time = Duration::milliseconds(400); }) > 0);
 }
 
-TEST_CASE("a job that is started before the lease is granted: early") {
-  CHECK(caught(quiet(3), Check::early, [](Plan& p) { p.broken.starts_before_granted = true; }) ==
-        kNights);
+TEST_CASE("the early start check detects a job started before the lease is granted") {
+  CHECK(count_detections(fault_free_plan(3), Check::early_start,
+                         [](Plan& p) { p.broken.starts_before_granted = true; }) == kCheckerSeeds);
 }
 
-TEST_CASE("a SET that is executed although its failure was reported: left") {
-  Plan plan = quiet(3);
-  // Long enough for attempts on servers that are young and undisturbed.
+TEST_CASE("the leaked key check detects a SET that is executed but reported as failed") {
+  Plan plan = fault_free_plan(3);
+  // Long enough for attempts to reach healthy servers that are below the minimum uptime.
   plan.min_uptime = Duration::seconds(5);
   plan.crashes = true;
   plan.runs_each = 12;
-  plan.troubled = Duration::seconds(12);
-  plan.gives_up = true;
-  CHECK(caught(plan, Check::left, [](Plan& p) { p.broken.says_young_but_sets = true; }) > 0);
+  plan.fault_period = Duration::seconds(12);
+  plan.wait_timeouts = true;
+  CHECK(count_detections(plan, Check::leaked_key,
+                         [](Plan& p) { p.broken.says_young_but_sets = true; }) > 0);
 }
 
-TEST_CASE("keys that never expire: liveness") {
-  Plan plan = quiet(3);
-  plan.troubled = Duration::seconds(5);
+TEST_CASE("the liveness check detects keys that never expire") {
+  Plan plan = fault_free_plan(3);
+  plan.fault_period = Duration::seconds(5);
   plan.deaths = true;
-  CHECK(caught(plan, Check::liveness, [](Plan& p) { p.broken.keys_never_expire = true; }) > 0);
+  CHECK(count_detections(plan, Check::liveness,
+                         [](Plan& p) { p.broken.keys_never_expire = true; }) > 0);
 }
 
-TEST_CASE("more than one question at a time: owed") {
-  CHECK(caught(quiet(3), Check::owed, [](Plan& p) { p.broken.answers_stay_owed = true; }) ==
-        kNights);
+TEST_CASE("the pending requests check detects concurrent requests to one server") {
+  CHECK(count_detections(fault_free_plan(3), Check::pending_requests,
+                         [](Plan& p) { p.broken.requests_stay_pending = true; }) == kCheckerSeeds);
 }
 
-TEST_CASE("hosts that live six times as fast: pace") {
-  Plan plan = quiet(3);
-  plan.kill_takes = plan.guard_late_most = Duration::milliseconds(1);
-  CHECK(caught(plan, Check::pace, [](Plan& p) { p.broken.hosts_hurry = true; }) > 0);
+TEST_CASE("the request rate check detects host clocks that run six times too fast") {
+  Plan plan = fault_free_plan(3);
+  plan.max_kill_time = plan.max_guard_latency = Duration::milliseconds(1);
+  CHECK(count_detections(plan, Check::request_rate,
+                         [](Plan& p) { p.broken.fast_host_clocks = true; }) > 0);
 }
 
-TEST_CASE("timers that fire at once: storm") {
-  CHECK(caught(quiet(3), Check::storm, [](Plan& p) { p.broken.timers_fire_at_once = true; }) > 0);
+TEST_CASE("the busy loop check detects timers that fire early") {
+  CHECK(count_detections(fault_free_plan(3), Check::busy_loop,
+                         [](Plan& p) { p.broken.timers_fire_at_once = true; }) > 0);
 }
 
-TEST_CASE("a runner whose timers are late: wait") {
-  Plan plan = quiet(3);
-  plan.gives_up = true;
+TEST_CASE("the wait check detects late runner timers") {
+  Plan plan = fault_free_plan(3);
+  plan.wait_timeouts = true;
   plan.runs_each = 10;
-  CHECK(caught(plan, Check::wait, [](Plan& p) { p.runner_late_most = Duration::seconds(3); }) > 0);
+  CHECK(count_detections(plan, Check::wait,
+                         [](Plan& p) { p.max_runner_latency = Duration::seconds(3); }) > 0);
 }
 
-TEST_CASE("calm worlds in which runners are stopped: false loss") {
-  Plan plan = quiet(3);
-  plan.troubled = Duration::seconds(12);
-  plan.calm = Calm::minority;
-  plan.hangs = plan.silences = plan.breaks = true;
-  CHECK(caught(plan, Check::false_loss, [](Plan& p) { p.pauses = true; }) > 0);
+TEST_CASE("the false loss check detects a loss while a majority is healthy") {
+  Plan plan = fault_free_plan(3);
+  plan.fault_period = Duration::seconds(12);
+  plan.fault_scope = FaultScope::minority;
+  plan.hangs = plan.partitions = plan.resets = true;
+  CHECK(count_detections(plan, Check::false_loss, [](Plan& p) { p.pauses = true; }) > 0);
 }
 
-TEST_CASE("a process that gives the lease back although its job lives: ends early") {
-  Plan plan = rough(1);
-  CHECK(caught(plan, Check::ends_early, [](Plan& p) { p.broken.job_is_called_over = true; }) > 0);
+TEST_CASE("the early exit check detects a release while the job is running") {
+  Plan plan = faulty_plan(1);
+  CHECK(count_detections(plan, Check::early_exit,
+                         [](Plan& p) { p.broken.job_reported_exited = true; }) > 0);
 }
 
-TEST_CASE("a process that gives the lease back and does not say how its job ended: history") {
-  Plan plan = quiet(3);
-  CHECK(caught(plan, Check::history, [](Plan& p) { p.broken.ends_are_not_told = true; }) > 0);
+TEST_CASE("the history check detects a release that omits the job's result") {
+  Plan plan = fault_free_plan(3);
+  CHECK(count_detections(plan, Check::history,
+                         [](Plan& p) { p.broken.release_omits_result = true; }) > 0);
 }
 
 }  // namespace

@@ -9,9 +9,9 @@
 namespace redlock::sim {
 namespace {
 
-/// Connections that are refused for longer are a definite answer: 1 s, less the drift of clocks.
+/// Connections refused for longer than this (1 s minus clock drift) are a permanent failure.
 constexpr Duration kMaxRefusal = Duration::milliseconds(950);
-/// The part of the budget that is needed to reconnect and to hold a vote.
+/// The part of the connect timeout needed to reconnect and reach a quorum.
 constexpr Duration kTimeToVote = Duration::seconds(3);
 
 }  // namespace
@@ -27,9 +27,9 @@ void Checks::join_contest(const Host& host) {
   ++contest_.started;
 }
 
-void Checks::record_obstacle(const Host& host, const core::Outcome& outcome) {
-  Watched& run = of(host);
-  if (outcome.answer == core::Answer::young) run.saw_young_server = true;
+void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
+  RunState& run = state_of(host);
+  if (outcome.answer == core::Answer::young) run.saw_low_uptime = true;
   if (outcome.answer == core::Answer::unknown && !outcome.transient) {
     run.last_refused = world_.schedule.now();
     run.first_refused = std::min(run.first_refused, run.last_refused);
@@ -49,20 +49,20 @@ void Checks::leave_contest(const Host& host, const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::unavailable) check_missed_run(host);
 }
 
-/// Decided at the end of the budget, because the host may have given up too early.
+/// Evaluated when the connect timeout expires, because the host may have given up too early.
 void Checks::check_missed_run(const Host& host) {
-  const Watched& run = of(host);
-  const bool definite = run.saw_young_server || run.first_refused + kMaxRefusal < run.last_refused;
+  const RunState& run = state_of(host);
+  const bool definite = run.saw_low_uptime || run.first_refused + kMaxRefusal < run.last_refused;
   // A run that was granted the lock has failed to start its job in time.
   if (definite || run.granted || host.was_paused() || host.command().wait > Duration()) return;
   const TimePoint deadline = host.began() + world_.plan.timing.connect_timeout;
   const auto check = [this, &host, deadline, jobs = world_.counts.jobs] {
-    const auto answering = std::ranges::count_if(host.links, [deadline](const auto& link) {
+    const auto reachable = std::ranges::count_if(host.links, [deadline](const auto& link) {
       return link->disturbed() <= deadline - kTimeToVote;
     });
-    const bool quorum = static_cast<std::size_t>(answering) >= core::quorum_of(host.links.size());
+    const bool quorum = static_cast<std::size_t>(reachable) >= core::quorum_of(host.links.size());
     if (!quorum || world_.counts.jobs > jobs) return;
-    violate(Check::missed_run, host_name(host.index) + " gives up although a quorum answers");
+    violate(Check::missed_run, host_name(host.index) + " gives up although a quorum is reachable");
   };
   world_.schedule.at(std::max(deadline, world_.schedule.now()), check);
 }

@@ -1,12 +1,12 @@
-// Cron on many hosts whose clocks differ: a tick is one job, whoever is early, late or dead.
+// Cron on many hosts with skewed clocks: the job must succeed exactly once per tick.
 #include <doctest/doctest.h>
 
 #include <random>
 #include <string>
 #include <vector>
 
+#include "sim/check_scenario.h"
 #include "sim/host.h"
-#include "sim/story.h"
 #include "sim/world.h"
 
 TEST_SUITE_BEGIN("sim.cron");
@@ -20,12 +20,12 @@ constexpr Duration kTick = Duration::seconds(60);
 struct Crontab {
   std::size_t nodes = 1;
   int hours = 3;
-  /// Of 100 jobs, how many fail, and how many runners are killed under their job.
+  /// Percentages of jobs that fail and of runners that are killed during the job.
   int failing = 0;
   int killed = 0;
 };
 
-/// What one minute on all hosts came to.
+/// Totals over all hosts for one minute.
 struct Tick {
   int jobs = 0;
   int successes = 0;
@@ -70,18 +70,18 @@ class Machines {
     return plan;
   }
 
-  bool chance(int percent) {
+  bool with_probability(int percent) {
     return std::uniform_int_distribution<int>(1, 100)(random_) <= percent;
   }
 
-  /// As `-n --once-per 1m` with a job of a tenth of a second.
+  /// Equivalent to `-n --once-per 1m` with a 100 ms job.
   void fire(Host& host) {
     Command command;
     command.wait = Duration();
-    command.job.takes = Duration::milliseconds(100);
-    command.job.status = chance(crontab_.failing) ? 1 : 0;
+    command.job.duration = Duration::milliseconds(100);
+    command.job.status = with_probability(crontab_.failing) ? 1 : 0;
     host.begin(command);
-    if (!chance(crontab_.killed)) return;
+    if (!with_probability(crontab_.killed)) return;
     world_.schedule.in(Duration::milliseconds(60), [&host] {
       if (host.run() != nullptr) host.kill_runner();
     });
@@ -104,7 +104,7 @@ class Machines {
   World world_;
 };
 
-TEST_CASE("20 hosts, clocks up to 20 s apart, a job of 0.1 s each minute: one run a minute") {
+TEST_CASE("20 hosts with up to 20 s of clock skew run a short job once per minute") {
   for (const std::size_t nodes : {1U, 3U, 5U}) {
     CAPTURE(nodes);
     const std::vector<Tick> ticks = Machines({.nodes = nodes}, 1000 + nodes).run();
@@ -129,16 +129,15 @@ TEST_CASE("a job that fails, or whose host dies, is run by another host in the s
 
 }  // namespace
 
-TEST_CASE(
-    "a lock with a least time stays taken without its holder, and whoever waits gets it then") {
-  STORY(R"(
+TEST_CASE("--min-hold retains the lock after the holder exits, then a waiter acquires it") {
+  CHECK_SCENARIO(R"(
 nodes 3   ttl 3s   hosts 2   min-hold 8s
 0s     a runs a job of 0.1s
 0.5s   every node holds a's key
 1s     b runs a job of 0.1s, waiting 20s
 7.9s   every node holds a's key
 expect a ends with 0
-expect a is over by 0.5s
+expect a ends by 0.5s
 expect b's job begins after 8s
 expect b's job begins by 12s
 expect b ends with 0
@@ -146,7 +145,7 @@ expect b ends with 0
 }
 
 TEST_CASE("a success keeps the lock for the period, a failure frees it at once") {
-  STORY(R"(
+  CHECK_SCENARIO(R"(
 nodes 1   ttl 3s   hosts 3   once per 10s
 0s     a runs a job of 0.1s, failing
 0.5s   every node holds no key
@@ -160,7 +159,7 @@ expect c ends with held
 }
 
 TEST_CASE("renewals do not shorten the minimum hold of a holder that is killed later") {
-  STORY(R"(
+  CHECK_SCENARIO(R"(
 nodes 3   ttl 3s   hosts 2   min-hold 20s
 0s     a runs a job of 60s
 5s     a's runner is killed
@@ -171,9 +170,9 @@ expect b's job begins by 22s
 }
 
 TEST_CASE("the release waits for a restarting server that is needed to keep the lock") {
-  STORY(R"(
+  CHECK_SCENARIO(R"(
 nodes 3   ttl 30s   hosts 2   once per 100s
-0s     a stranger takes node 3 for 2s
+0s     another client locks node 3 for 2s
 0.1s   a runs a job of 1s
 0.5s   node 2 goes down
 5s     node 2 comes up
@@ -183,19 +182,19 @@ expect b ends with held
 }
 
 TEST_CASE("a run without a wait does not wait for a holder whose quorum it sees only in part") {
-  STORY(R"(
+  CHECK_SCENARIO(R"(
 nodes 3   ttl 30s   hosts 2
-0s     a is cut off from node 3
-0s     b is cut off from node 1
+0s     a is partitioned from node 3
+0s     b is partitioned from node 1
 0.1s   a runs a job of 8s
 1s     b runs a job of 0.1s, without waiting
 expect b ends with held
-expect b is over by 5s
+expect b ends by 5s
 )");
 }
 
 TEST_CASE("a lock that was lost is not kept") {
-  STORY(R"(
+  CHECK_SCENARIO(R"(
 nodes 1   ttl 3s   hosts 1   min-hold 20s
 0s     a runs a job of 20s
 2s     every node restarts empty

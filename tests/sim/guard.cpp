@@ -27,12 +27,12 @@ void Guard::start(const core::Spawn& spawn, const Job& job) {
   spec_ = job;
   page_ = spawn.deadlines;
   must_be_dead_at_ = page_.kill + world_.plan.timing.kill_margin;
-  runner_gone_ = past_stop_line_ = false;
+  runner_gone_ = past_stop_deadline_ = false;
   schedule_.reset();
-  orders_.clear();
+  requests_.clear();
   process.end();
-  world_.schedule.in(world_.chance.up_to(job.starts_in), [this, number = ++started_] {
-    process.when_awake([this, number] {
+  world_.schedule.in(world_.rng.up_to(job.max_start_delay), [this, number = ++started_] {
+    process.when_running([this, number] {
       if (number == started_ && state_ == State::starting) begin_job();
     });
   });
@@ -41,26 +41,26 @@ void Guard::start(const core::Spawn& spawn, const Job& job) {
 void Guard::begin_job() {
   if (local() > spawn_->deadlines.stop - world_.plan.timing.renew_interval) {
     state_ = State::none;
-    runner_gone_ ? host_.guard_ended() : host_.give(core::StartDeclined{});
+    runner_gone_ ? host_.guard_ended() : host_.post(core::StartDeclined{});
     return;
   }
   state_ = State::guarding;
   const core::Timing& timing = world_.plan.timing;
   schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2));
-  start_unasked(spec_);
-  host_.give(core::Started{});
-  for (const auto& order : std::exchange(orders_, {})) order();
+  start_unchecked(spec_);
+  host_.post(core::Started{});
+  for (const auto& request : std::exchange(requests_, {})) request();
   if (runner_gone_) perform(schedule_->step(local(), core::RunnerGone{}));
   schedule_tick();
 }
 
-void Guard::start_unasked(const Job& job) {
+void Guard::start_unchecked(const Job& job) {
   ++job_;
   job_alive_ = true;
   host_.job_began = world_.schedule.now();
   host_.job_ended = TimePoint::never();
-  world_.checks.job_begins(host_, spawn_ ? spawn_->fence.get() : 0);
-  end_job_in(job.takes, {.value = job.status});
+  world_.checks.on_job_start(host_, spawn_ ? spawn_->fence.get() : 0);
+  end_job_in(job.duration, {.value = job.status});
 }
 
 void Guard::end_job_in(Duration span, core::CommandStatus status) {
@@ -71,56 +71,56 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
   if (job != job_ || !job_alive_) return;
   job_alive_ = false;
   host_.job_ended = world_.schedule.now();
-  world_.checks.job_ends(host_);
-  process.when_awake([this, job, status] {
+  world_.checks.on_job_end(host_);
+  process.when_running([this, job, status] {
     if (state_ != State::guarding || job != job_) return;
-    host_.give(core::CommandEnded{status});
+    host_.post(core::CommandEnded{status});
     perform(schedule_->step(local(), core::Census{true, true, true}));
   });
 }
 
-void Guard::publish(const core::Publish& order) {
+void Guard::publish(const core::Publish& request) {
   const Duration margin = world_.plan.timing.kill_margin;
-  // Bad news leaves it a margin to act on. A lease that is extended after the guard should have
-  // killed is good all the same, and the runner knows.
-  must_be_dead_at_ = order.deadlines.kill + margin;
-  if (order.urgent) must_be_dead_at_ = std::max(must_be_dead_at_, local() + margin);
-  if (past_stop_line_ || local() >= page_.kill) return;
-  page_ = order.deadlines;
-  if (order.urgent && state_ == State::guarding) {
-    process.when_awake([this] { schedule_tick(); });
+  // After an urgent update, the guard has one margin to act. An extension is valid even if it is
+  // published after the previous kill deadline.
+  must_be_dead_at_ = request.deadlines.kill + margin;
+  if (request.urgent) must_be_dead_at_ = std::max(must_be_dead_at_, local() + margin);
+  if (past_stop_deadline_ || local() >= page_.kill) return;
+  page_ = request.deadlines;
+  if (request.urgent && state_ == State::guarding) {
+    process.when_running([this] { schedule_tick(); });
   }
 }
 
-/// An order waits in the socket until the guard reads it.
+/// Models a message that stays in the socket until the guard reads it.
 void Guard::when_started(std::function<void()> what) {
-  process.when_awake([this, what = std::move(what)] {
+  process.when_running([this, what = std::move(what)] {
     if (state_ == State::starting) {
-      orders_.push_back(what);
+      requests_.push_back(what);
     } else if (state_ == State::guarding) {
       what();
     }
   });
 }
 
-void Guard::stop(const core::StopJob& order) {
-  when_started([this, order] {
-    perform(schedule_->step(local(), order));
+void Guard::stop(const core::StopJob& request) {
+  when_started([this, request] {
+    perform(schedule_->step(local(), request));
     schedule_tick();
   });
 }
 
-void Guard::forward(const core::Forward& order) {
-  when_started([this, order] {
-    if (order.signal == SIGTSTP) return host_.give(core::CommandStopped{SIGTSTP});
-    if (order.signal == SIGCONT) return host_.give(core::CommandContinued{});
-    if (spec_.obeys) end_job_in(spec_.dies_in, kTerminated);
+void Guard::forward(const core::Forward& request) {
+  when_started([this, request] {
+    if (request.signal == SIGTSTP) return host_.post(core::CommandStopped{SIGTSTP});
+    if (request.signal == SIGCONT) return host_.post(core::CommandContinued{});
+    if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
   });
 }
 
 void Guard::runner_gone() {
   runner_gone_ = true;
-  process.when_awake([this] {
+  process.when_running([this] {
     if (state_ != State::guarding) return;
     perform(schedule_->step(local(), core::RunnerGone{}));
     schedule_tick();
@@ -129,30 +129,30 @@ void Guard::runner_gone() {
 
 void Guard::kill() {
   if (!exists()) return;
-  world_.note(host_.index, "its guard is killed");
+  world_.note(host_.index, "guard is killed");
   const bool started = state_ == State::guarding;
   state_ = State::dead;
   process.end();
-  // COMMAND dies with its parent; the runner, if there is one, ends what COMMAND started.
+  // COMMAND dies with its parent; the runner, if alive, kills COMMAND's descendants.
   if (started) end_job_in(world_.kill_time(), kKilled);
-  runner_gone_ ? host_.guard_ended() : host_.give(core::GuardDied{});
+  runner_gone_ ? host_.guard_ended() : host_.post(core::GuardDied{});
 }
 
 void Guard::kill_tree() {
   world_.schedule.in(world_.kill_time(), [this, number = started_] {
     end_job(job_, kKilled);
-    if (number == started_) host_.give(core::JobOver{});
+    if (number == started_) host_.post(core::JobOver{});
   });
 }
 
 void Guard::schedule_tick() {
-  if (world_.plan.broken.guard_sleeps || state_ != State::guarding) return;
+  if (world_.plan.broken.guard_ignores_deadlines || state_ != State::guarding) return;
   const TimePoint when = host_.when(schedule_->wakeup(page_));
   if (when.is_never()) return;
-  // A busy host: the guard's timer is a little late.
-  const Duration late = world_.chance.up_to(world_.plan.guard_late_most);
+  // Simulate scheduling latency.
+  const Duration late = world_.rng.up_to(world_.plan.max_guard_latency);
   world_.schedule.at(when + late, [this, number = ++tick_] {
-    process.when_awake([this, number] {
+    process.when_running([this, number] {
       if (number != tick_ || state_ != State::guarding) return;
       perform(schedule_->step(local(), core::GuardTick{page_}));
       schedule_tick();
@@ -165,28 +165,28 @@ void Guard::perform(const core::StopEffects& effects) {
     switch (effect) {
       case core::StopEffect::signal_job:
       case core::StopEffect::signal_tree:
-        world_.note(host_.index, "its job is told to stop");
-        if (spec_.obeys) end_job_in(spec_.dies_in, kTerminated);
-        if (world_.plan.broken.job_is_called_over) host_.give(core::JobOver{});
+        world_.note(host_.index, "job receives the stop signal");
+        if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
+        if (world_.plan.broken.job_reported_exited) host_.post(core::JobOver{});
         break;
       case core::StopEffect::kill_tree:
         end_job_in(world_.kill_time(), kKilled);
         break;
       case core::StopEffect::report_left:
       case core::StopEffect::kill_job:
-        break;  // jobs here leave nothing behind
+        break;  // simulated jobs have no background processes
       case core::StopEffect::report_stop_line:
-        world_.note(host_.index, "its guard crosses the stop line");
-        past_stop_line_ = true;
-        host_.give(core::StopLineCrossed{});
+        world_.note(host_.index, "guard reaches the stop deadline");
+        past_stop_deadline_ = true;
+        host_.post(core::StopLineCrossed{});
         break;
       case core::StopEffect::report_unkillable:
-        host_.give(core::Unkillable{});
+        host_.post(core::Unkillable{});
         state_ = State::over;
         break;
       case core::StopEffect::finish:
         state_ = State::over;
-        runner_gone_ ? host_.guard_ended() : host_.give(core::JobOver{});
+        runner_gone_ ? host_.guard_ended() : host_.post(core::JobOver{});
         return;
     }
   }

@@ -1,5 +1,5 @@
-// The guard of one host and the job under it: the real core::StopSchedule, with processes that are
-// made up. Runs on when the runner hangs or dies, as in src/job/guard.h.
+// A host's guard and job: the real core::StopSchedule with simulated processes. Like the real
+// guard, it keeps running if the runner hangs or dies.
 #pragma once
 
 #include <cstdint>
@@ -17,39 +17,36 @@ namespace redlock::sim {
 class Host;
 class World;
 
-/// What a job is like.
 struct Job {
-  Duration takes = Duration::seconds(1);
-  bool obeys = true;   ///< ends when it is told to, not only by SIGKILL
-  Duration dies_in;    ///< from a stop signal that it obeys to its end
-  Duration starts_in;  ///< from Spawn to exec, at most
-  int status = 0;      ///< what it exits with by itself
+  Duration duration = Duration::seconds(1);
+  bool exits_on_signal = true;  ///< false: only SIGKILL terminates it
+  Duration exit_delay;          ///< from the stop signal to exit
+  Duration max_start_delay;     ///< maximum delay from Spawn to exec
+  int status = 0;               ///< exit status on normal completion
 };
 
 class Guard {
  public:
   Guard(World& world, Host& host);
 
-  // What the runner asks of it.
+  // Requests from the runner.
   void start(const core::Spawn& spawn, const Job& job);
-  void publish(const core::Publish& order);
-  void stop(const core::StopJob& order);
-  void forward(const core::Forward& order);
-  /// The runner has ended.
+  void publish(const core::Publish& request);
+  void stop(const core::StopJob& request);
+  void forward(const core::Forward& request);
   void runner_gone();
-  /// From the runner, when the guard is dead: ends what is left of the job.
+  /// Called by the runner after the guard has died, to kill the rest of the job.
   void kill_tree();
 
   /// SIGKILL to the guard.
   void kill();
-  /// As if it did its part: a job that nothing was granted for.
-  void start_unasked(const Job& job);
+  /// Starts the job without checking for a lease. Public for defect injection.
+  void start_unchecked(const Job& job);
 
-  /// It guards something, or is about to.
   bool exists() const { return state_ == State::starting || state_ == State::guarding; }
   bool job_alive() const { return job_alive_; }
   bool dead() const { return state_ == State::dead; }
-  /// By the host's clock: what the runner published last; from when on no job may live.
+  /// On the host's clock: the last published deadlines, and the time by which the job must be dead.
   const core::Deadlines& page() const { return page_; }
   TimePoint job_must_be_dead_at() const { return must_be_dead_at_; }
 
@@ -74,9 +71,9 @@ class Guard {
   std::optional<core::Spawn> spawn_;
   std::optional<core::StopSchedule> schedule_;
   Job spec_;
-  std::vector<std::function<void()>> orders_;  ///< of the runner, while it starts
+  std::vector<std::function<void()>> requests_;  ///< runner requests queued during startup
   bool runner_gone_ = false;
-  bool past_stop_line_ = false;
+  bool past_stop_deadline_ = false;
   bool job_alive_ = false;
   std::uint64_t job_ = 0;      ///< counts jobs
   std::uint64_t started_ = 0;  ///< counts guards

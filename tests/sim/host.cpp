@@ -9,7 +9,7 @@
 namespace redlock::sim {
 namespace {
 
-/// Some day after 2001, in ms: wall clocks are far ahead of what counters reach by counting.
+/// Unix time in ms (September 2001), far above any value that a counter reaches by increments.
 constexpr std::int64_t kWallEpoch = 1'000'000'000'000;
 
 }  // namespace
@@ -21,7 +21,7 @@ Host::Host(World& world, std::size_t i, Clock clock, Duration wall_skew)
       world_(world),
       clock_(clock),
       wall_skew_(wall_skew),
-      draw_([&world] { return world.chance.draw(); }) {}
+      draw_([&world] { return world.rng.draw(); }) {}
 
 TimePoint Host::local() const {
   return clock_.read(world_.schedule.now());
@@ -32,7 +32,7 @@ std::uint64_t Host::wall_ms() const {
   return static_cast<std::uint64_t>(kWallEpoch + (true_time + wall_skew_).ms());
 }
 
-bool Host::reaches_twice(std::size_t entry) const {
+bool Host::is_duplicate(std::size_t entry) const {
   return std::any_of(links.begin(), links.end(), [&](const auto& link) {
     return link != links[entry] && link->up() && link->node() == links[entry]->node();
   });
@@ -69,13 +69,13 @@ void Host::begin(const Command& command) {
   began_ = world_.schedule.now();
   run_ = std::make_unique<core::Run>(config, draw_);
   for (const auto& link : links) link->set_limit(run_->lease().connect_limit());
-  world_.checks.run_begins(*this);
-  if (world_.plan.broken.starts_before_granted) guard.start_unasked(command.job);
+  world_.checks.on_run_start(*this);
+  if (world_.plan.broken.starts_before_granted) guard.start_unchecked(command.job);
   feed(core::Begin{});
   schedule_turn();
 }
 
-void Host::give(core::RunInput input) {
+void Host::post(core::RunInput input) {
   if (!run_) return;
   inbox_.push_back(std::move(input));
   schedule_turn();
@@ -85,7 +85,7 @@ void Host::schedule_turn() {
   if (!run_) return;
   const std::uint64_t number = ++turn_number_;
   const auto take_turn = [this, number] {
-    runner.when_awake([this, number] {
+    runner.when_running([this, number] {
       if (number == turn_number_) turn();
     });
   };
@@ -96,11 +96,11 @@ void Host::schedule_turn() {
     when = std::min(when, world_.schedule.now() + Duration::milliseconds(5));
   }
   world_.schedule.at(
-      std::max(when, world_.schedule.now()) + world_.chance.up_to(world_.plan.runner_late_most),
+      std::max(when, world_.schedule.now()) + world_.rng.up_to(world_.plan.max_runner_latency),
       take_turn);
 }
 
-/// As Runtime::turn() does.
+/// Mirrors one iteration of the real runner's event loop.
 void Host::turn() {
   if (!run_) return;
   const std::uint64_t inputs = inbox_.size();
@@ -124,38 +124,40 @@ void Host::turn() {
   for (const auto& link : links) {
     if (run_) link->set_limit(run_->lease().connect_limit());
   }
-  world_.checks.turn_taken(*this, inputs, effects_);
+  world_.checks.on_wakeup(*this, inputs, effects_);
   schedule_turn();
 }
 
 void Host::feed(const core::RunInput& input) {
   if (const auto* answer = std::get_if<core::NodeAnswer>(&input)) {
-    world_.checks.answer_is_heard(*this, *answer);
+    world_.checks.on_reply(*this, *answer);
   }
   ++world_.counts.steps;
   const core::RunEffects effects = run_->step(local(), input);
   const core::Lease::State state = run_->lease().state();
-  const bool believes = state == core::Lease::State::acquiring || state == core::Lease::State::held;
-  believes_until_ = believes ? run_->lease().valid_until() : TimePoint::past();
+  const bool has_lease =
+      state == core::Lease::State::acquiring || state == core::Lease::State::held;
+  valid_until_ = has_lease ? run_->lease().valid_until() : TimePoint::past();
   for (const core::RunEffect& effect : effects) {
     ++effects_;
-    note_effect(effect);
+    record_effect(effect);
     perform(effect);
     if (!run_) return;
   }
 }
 
-void Host::note_effect(const core::RunEffect& effect) {
+void Host::record_effect(const core::RunEffect& effect) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
-    world_.note(index, "has the lease, fencing token %v", Trace::kNobody, granted->fence.get());
+    world_.note(index, "acquires the lease, fencing token %v", Trace::kNobody,
+                granted->fence.get());
     world_.checks.granted(*this);
   } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
-    static constexpr const char* kWords[] = {"loses its lease: expired",
-                                             "loses its lease: taken by others",
-                                             "loses its lease: the keys are gone"};
-    world_.note(index, kWords[static_cast<int>(lost->why)]);
+    static constexpr const char* kMessages[] = {"loses its lease: expired",
+                                                "loses its lease: held by another client",
+                                                "loses its lease: keys missing"};
+    world_.note(index, kMessages[static_cast<int>(lost->why)]);
   } else if (std::holds_alternative<core::Released>(effect)) {
-    world_.note(index, "has given the lease back");
+    world_.note(index, "has released the lease");
   }
 }
 
@@ -184,43 +186,43 @@ void Host::perform(const core::RunEffect& effect) {
 }
 
 void Host::send(const core::Send& out) {
-  static constexpr const char* kWords[] = {
-      "asks node %n for the key (attempt %v)", "puts the key back on node %n (attempt %v)",
+  static constexpr const char* kMessages[] = {
+      "requests the key on node %n (attempt %v)", "restores the key on node %n (attempt %v)",
       "renews the key on node %n (attempt %v)", "releases the key on node %n (attempt %v)",
       "queues at node %n (attempt %v)"};
   const std::size_t number = out.request.attempt.get();
   Link& link = *links.at(out.node.get());
-  world_.note(index, kWords[static_cast<int>(out.request.kind)], link.node(), number);
+  world_.note(index, kMessages[static_cast<int>(out.request.kind)], link.node(), number);
   if (floors_.size() < number) {
     floors_.resize(number, wall_ms());
     attempt_ = out.request.attempt;
     attempt_began_ = world_.schedule.now();
   }
   Message message{out.request, run_id_, world_.schedule.now(), floors_[number - 1]};
-  if (world_.plan.broken.ends_are_not_told) message.request.end.reset();
+  if (world_.plan.broken.release_omits_result) message.request.end.reset();
   ++world_.counts.requests;
-  world_.checks.request_is_sent(*this, out.node.get(), message);
+  world_.checks.on_request(*this, out.node.get(), message);
   link.send(message);
 }
 
 void Host::finish(const core::Verdict& what) {
-  static constexpr const char* kWords[] = {"ends: exit status %v", "ends: killed by signal %v",
-                                           "ends: held elsewhere", "ends: no quorum",
-                                           "ends: denied",         "ends: misconfigured",
-                                           "ends: interrupted",    "ends: not executable",
-                                           "ends: not started",    "ends: max-run",
-                                           "ends: lost",           "ends: survivors"};
-  world_.note(index, kWords[static_cast<int>(what.ending)], Trace::kNobody,
+  static constexpr const char* kMessages[] = {"ends: exit status %v", "ends: killed by signal %v",
+                                              "ends: held elsewhere", "ends: no quorum",
+                                              "ends: denied",         "ends: misconfigured",
+                                              "ends: interrupted",    "ends: not executable",
+                                              "ends: not started",    "ends: max-run",
+                                              "ends: lost",           "ends: survivors"};
+  world_.note(index, kMessages[static_cast<int>(what.ending)], Trace::kNobody,
               static_cast<std::uint64_t>(what.value));
   verdict = what;
-  world_.checks.run_ends(*this, what);
+  world_.checks.on_run_end(*this, what);
   end_run();
 }
 
 void Host::end_run() {
   for (const auto& link : links) link->close();
   run_.reset();
-  believes_until_ = TimePoint::past();
+  valid_until_ = TimePoint::past();
   ++turn_number_;
   ended = world_.schedule.now();
   world_.run_is_over(*this);
@@ -228,13 +230,13 @@ void Host::end_run() {
 
 void Host::kill_runner() {
   if (!run_) return;
-  world_.note(index, "its runner is killed");
+  world_.note(index, "runner is killed");
   ++world_.counts.deaths;
   runner.end();
   if (!guard.exists()) return end_run();
   for (const auto& link : links) link->close();
   run_.reset();
-  believes_until_ = TimePoint::past();
+  valid_until_ = TimePoint::past();
   ++turn_number_;
   guard.runner_gone();
 }
@@ -245,30 +247,30 @@ void Host::guard_ended() {
 
 void Host::signal(int number) {
   world_.note(index, "gets signal %v", Trace::kNobody, static_cast<std::uint64_t>(number));
-  give(core::SignalArrived{.number = number});
+  post(core::SignalArrived{.number = number});
 }
 
-void Host::slip(Duration span) {
-  world_.note(index, "finds its wall clock %v ms ahead", Trace::kNobody,
+void Host::jump_wall_clock(Duration span) {
+  world_.note(index, "wall clock jumps forward by %v ms", Trace::kNobody,
               static_cast<std::uint64_t>(span.ms()));
-  give(core::TimeSlipped{span});
+  post(core::TimeSlipped{span});
 }
 
-/// Until the shell brings it back, which continues COMMAND as well.
+/// Pauses the runner until the shell resumes it, which also continues COMMAND.
 void Host::suspend() {
-  const Duration most = world_.plan.suspended_most;
-  // Not both of our processes at once: that breaks any promise.
+  const Duration max = world_.plan.max_suspension;
+  // The guarantees assume that runner and guard are never both paused.
   if (!guard.process.paused()) {
-    pause_runner(most.is_infinite() ? TimePoint::never()
-                                    : world_.schedule.now() + world_.chance.up_to(most));
+    pause_runner(max.is_infinite() ? TimePoint::never()
+                                   : world_.schedule.now() + world_.rng.up_to(max));
   }
-  give(core::Resumed{});
-  give(core::CommandContinued{});
-  give(core::SignalArrived{.number = SIGCONT, .from_kernel = true});
+  post(core::Resumed{});
+  post(core::CommandContinued{});
+  post(core::SignalArrived{.number = SIGCONT, .from_kernel = true});
 }
 
 void Host::pause_runner(TimePoint until) {
-  world_.note(index, "its runner is stopped");
+  world_.note(index, "runner is paused");
   was_paused_ = true;
   runner.pause(until);
 }

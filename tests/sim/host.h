@@ -1,5 +1,5 @@
-// One host: the runner (the real core::Run) as the runtime drives it, its connections, and its
-// guard. Runs one command after another, as it is told.
+// A simulated host: the runner (the real core::Run), its connections and its guard. Runs one
+// command at a time.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +18,7 @@ namespace redlock::sim {
 
 class World;
 
-/// One start of the program.
+/// One invocation of redlock-run.
 struct Command {
   Duration wait = Duration::infinite();  ///< as in core::LeaseConfig
   Duration max_run = Duration::infinite();
@@ -33,42 +33,42 @@ class Host {
   void begin(const Command& command);
   /// SIGKILL to the runner.
   void kill_runner();
-  /// A signal to the runner, from outside.
+  /// Delivers an external signal to the runner.
   void signal(int number);
-  /// Somebody sets its wall clock ahead; for fencing numbers it counts as set back at once.
-  void slip(Duration span);
-  /// An input for the runner's next turn.
-  void give(core::RunInput input);
-  /// From the guard: nothing is left, and no runner to hear it.
+  /// Reports a forward wall clock jump to the runner. Does not affect fencing tokens.
+  void jump_wall_clock(Duration span);
+  /// Queues an input for the runner's next iteration.
+  void post(core::RunInput input);
+  /// Called by the guard when it exits after the runner has died.
   void guard_ended();
 
   TimePoint local() const;
-  /// A true time at which its clock shows at least `local`.
+  /// Converts a time on this host's clock to simulation time, rounding up.
   TimePoint when(TimePoint local) const { return clock_.when(local); }
   void set_ppm(std::int64_t ppm) { clock_.ppm = ppm; }
-  /// Another entry of the list leads to the same server as `entry` and is connected.
-  bool reaches_twice(std::size_t entry) const;
+  /// Whether another connected link leads to the same server as `entry`.
+  bool is_duplicate(std::size_t entry) const;
 
-  // What the checks look at.
+  // Accessors for the checks.
   const core::Run* run() const { return run_.get(); }
   std::uint64_t run_id() const { return run_id_; }
   const Command& command() const { return command_; }
   core::Attempt attempt() const { return attempt_; }
-  /// Until when, by its own clock, the run believes in its lease; past() if it does not.
-  TimePoint believes_until() const { return believes_until_; }
-  /// True time at which the current attempt, and the run, were begun.
+  /// The local time until which the run considers its lease valid; past() without a lease.
+  TimePoint valid_until() const { return valid_until_; }
+  /// The start of the current attempt and of the run, in simulation time.
   TimePoint attempt_began() const { return attempt_began_; }
   TimePoint began() const { return began_; }
-  /// Whether the runner was stopped at any time of the run.
+  /// Whether the runner was ever paused during this run.
   bool was_paused() const { return was_paused_; }
   void pause_runner(TimePoint until);
 
   const std::size_t index;
   Process runner;
   Guard guard;
-  std::vector<std::unique_ptr<Link>> links;  ///< one for each server of its list
+  std::vector<std::unique_ptr<Link>> links;  ///< one per configured server
   std::optional<core::Verdict> verdict;      ///< of the last run; none when the runner was killed
-  // Of the last run and job; never() if that has not happened.
+  // Times of the last run and job; never() until the event occurs.
   TimePoint ended = TimePoint::never();
   TimePoint job_began = TimePoint::never();
   TimePoint job_ended = TimePoint::never();
@@ -82,7 +82,7 @@ class Host {
   void suspend();
   void finish(const core::Verdict& what);
   void end_run();
-  void note_effect(const core::RunEffect& effect);
+  void record_effect(const core::RunEffect& effect);
   std::uint64_t wall_ms() const;
 
   World& world_;
@@ -99,7 +99,7 @@ class Host {
   TimePoint attempt_began_;
   TimePoint began_;
   std::vector<std::uint64_t> floors_;  ///< wall clock at the beginning of each attempt
-  TimePoint believes_until_ = TimePoint::past();
+  TimePoint valid_until_ = TimePoint::past();
   bool was_paused_ = false;
 };
 

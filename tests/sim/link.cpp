@@ -17,12 +17,12 @@ Duration Link::distance() const {
 
 Duration Link::delay() const {
   const Plan& plan = world_.plan;
-  const bool slow = plan.slow_one_in > 0 && !world_.is_calm(node_.index) &&
-                    world_.chance.one_in(plan.slow_one_in);
-  return distance() / 2 + world_.chance.up_to(slow ? plan.slow_most : plan.delay_most);
+  const bool slow = plan.slow_one_in > 0 && !world_.is_fault_free(node_.index) &&
+                    world_.rng.one_in(plan.slow_one_in);
+  return distance() / 2 + world_.rng.up_to(slow ? plan.max_slow_delay : plan.max_delay);
 }
 
-// --- the process's side
+// --- the client
 
 void Link::send(const Message& message) {
   if (up_) return transmit(message);
@@ -31,7 +31,7 @@ void Link::send(const Message& message) {
 }
 
 void Link::set_limit(Duration limit) {
-  if (std::exchange(limit_, limit) <= limit) return;
+  if (std::exchange(timeout_, limit) <= limit) return;
   const TimePoint now = world_.schedule.now();
   connect_by_ = std::min(connect_by_, now + limit);
   if (connecting_)
@@ -41,37 +41,37 @@ void Link::set_limit(Duration limit) {
 
 void Link::connect() {
   connecting_ = true;
-  connect_by_ = world_.schedule.now() + limit_;
-  world_.schedule.in(distance() + world_.chance.up_to(world_.plan.connect_most),
+  connect_by_ = world_.schedule.now() + timeout_;
+  world_.schedule.in(distance() + world_.rng.up_to(world_.plan.max_connect_time),
                      [this, number = ++number_] { try_connect(number); });
 }
 
 void Link::try_connect(std::uint64_t number) {
   if (number != number_ || !connecting_) return;
   if (host_.runner.paused()) {
-    host_.runner.when_awake([this, number] { try_connect(number); });
+    host_.runner.when_running([this, number] { try_connect(number); });
     return;
   }
-  const TimePoint free = std::max(silent_there_, silent_back_);
+  const TimePoint free = std::max(requests_blocked_until_, replies_blocked_until_);
   if (free > world_.schedule.now()) {
-    if (connect_by_ <= world_.schedule.now()) return lose();
+    if (connect_by_ <= world_.schedule.now()) return disconnect();
     world_.schedule.at(std::min(free, connect_by_), [this, number] { try_connect(number); });
     return;
   }
-  if (!node_.running()) return lose(true);
+  if (!node_.running()) return disconnect(true);
   connecting_ = false;
   up_ = true;
   connections_[number];
-  host_.give(core::NodeLink{NodeIndex(entry_), true, host_.reaches_twice(entry_)});
+  host_.post(core::NodeLink{NodeIndex(entry_), true, host_.is_duplicate(entry_)});
   for (const Message& message : std::exchange(waiting_, {})) transmit(message);
 }
 
 void Link::abandon_connection(bool delivers) {
   const auto it = connections_.find(number_);
   if (it == connections_.end()) return;
-  it->second.heard = false;
-  if (!delivers) it->second.there.clear();
-  if (it->second.there.empty()) connections_.erase(it);
+  it->second.open = false;
+  if (!delivers) it->second.requests.clear();
+  if (it->second.requests.empty()) connections_.erase(it);
 }
 
 void Link::close() {
@@ -79,57 +79,59 @@ void Link::close() {
   ++number_;
   up_ = connecting_ = watching_ = false;
   waiting_.clear();
-  owed_.clear();
+  pending_.clear();
 }
 
-void Link::lose(bool refused) {
+void Link::disconnect(bool refused) {
   core::Outcome outcome;
   outcome.transient = !refused;
   world_.note(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
               node_.index);
-  disturbed_ = world_.schedule.now();
-  abandon_connection(world_.chance.one_in(2));
+  last_fault_ = world_.schedule.now();
+  abandon_connection(world_.rng.one_in(2));
   ++number_;
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;
-  for (const Owed& owed : std::exchange(owed_, {})) {
-    host_.give(core::NodeAnswer{NodeIndex(entry_), owed.request, outcome});
+  for (const Pending& pending : std::exchange(pending_, {})) {
+    host_.post(core::NodeAnswer{NodeIndex(entry_), pending.request, outcome});
   }
   for (const Message& message : std::exchange(waiting_, {})) {
-    host_.give(core::NodeAnswer{NodeIndex(entry_), message.request.id, outcome});
+    host_.post(core::NodeAnswer{NodeIndex(entry_), message.request.id, outcome});
   }
-  if (was_up) host_.give(core::NodeLink{NodeIndex(entry_), false});
+  if (was_up) host_.post(core::NodeLink{NodeIndex(entry_), false});
 }
 
 void Link::transmit(const Message& message) {
-  owed_.push_back({message.request.id, world_.schedule.now()});
+  pending_.push_back({message.request.id, world_.schedule.now()});
   Connection& connection = connections_.at(number_);
-  connection.last_there = std::max(connection.last_there, world_.schedule.now() + delay());
-  connection.there.push_back({connection.last_there, message});
-  world_.schedule.at(connection.last_there, [this, number = number_] { pump_there(number); });
+  connection.last_request_at =
+      std::max(connection.last_request_at, world_.schedule.now() + delay());
+  connection.requests.push_back({connection.last_request_at, message});
+  world_.schedule.at(connection.last_request_at,
+                     [this, number = number_] { pump_requests(number); });
   if (!std::exchange(watching_, true)) watch(number_);
 }
 
-/// As the program does: a connection on which the oldest request stays unanswered is dropped.
+/// Like the real client, drops the connection when its oldest request times out.
 void Link::watch(std::uint64_t number) {
   if (number != number_) return;
-  if (owed_.empty()) {
+  if (pending_.empty()) {
     watching_ = false;
     return;
   }
-  const TimePoint limit = owed_.front().since + limit_;
+  const TimePoint limit = pending_.front().since + timeout_;
   if (limit > world_.schedule.now()) {
     world_.schedule.at(limit, [this, number] { watch(number); });
   } else if (host_.runner.paused()) {
-    host_.runner.when_awake([this, number] { watch(number); });
+    host_.runner.when_running([this, number] { watch(number); });
   } else {
-    lose();
+    disconnect();
   }
 }
 
-void Link::answer(const Answered& answered) {
-  if (!owed_.empty()) owed_.pop_front();
-  host_.give(core::NodeAnswer{NodeIndex(entry_), answered.request, answered.outcome});
+void Link::deliver_reply(const Reply& reply) {
+  if (!pending_.empty()) pending_.pop_front();
+  host_.post(core::NodeAnswer{NodeIndex(entry_), reply.request, reply.outcome});
 }
 
 // --- the network
@@ -138,107 +140,111 @@ void Link::pump() {
   std::vector<std::uint64_t> numbers;
   for (const auto& [number, connection] : connections_) numbers.push_back(number);
   for (const std::uint64_t number : numbers) {
-    pump_there(number);
-    pump_back(number);
+    pump_requests(number);
+    pump_replies(number);
   }
 }
 
-void Link::pump_there(std::uint64_t number) {
+void Link::pump_requests(std::uint64_t number) {
   const auto it = connections_.find(number);
   if (it == connections_.end()) return;
   Connection& connection = it->second;
   const TimePoint now = world_.schedule.now();
-  while (!connection.there.empty() && connection.there.front().at <= now) {
-    const TimePoint free = std::max(silent_there_, node_.hangs_until());
+  while (!connection.requests.empty() && connection.requests.front().at <= now) {
+    const TimePoint free = std::max(requests_blocked_until_, node_.hangs_until());
     if (free > now) {
-      if (!free.is_never()) world_.schedule.at(free, [this, number] { pump_there(number); });
+      if (!free.is_never()) world_.schedule.at(free, [this, number] { pump_requests(number); });
       return;
     }
-    const Message message = std::move(connection.there.front().message);
-    connection.there.pop_front();
-    // A connection that listens takes no other request before it has ceased to.
+    const Message message = std::move(connection.requests.front().message);
+    connection.requests.pop_front();
+    // A subscribed connection unsubscribes before any other request.
     node_.listen(message.run, nullptr, 0);
     const core::Outcome outcome = node_.execute(message);
-    if (!connection.heard) continue;
+    if (!connection.open) continue;
     if (message.request.kind == core::RequestKind::queue) node_.listen(message.run, this, number);
     send_back(number, {.request = message.request.id, .outcome = outcome});
   }
-  if (!connection.heard && connection.there.empty()) connections_.erase(it);
+  if (!connection.open && connection.requests.empty()) connections_.erase(it);
 }
 
-void Link::send_back(std::uint64_t number, Answered what) {
+void Link::send_back(std::uint64_t number, Reply what) {
   Connection& connection = connections_.at(number);
-  connection.last_back = std::max(connection.last_back, world_.schedule.now() + delay());
-  what.at = connection.last_back;
-  connection.back.push_back(std::move(what));
-  world_.schedule.at(connection.last_back, [this, number] { pump_back(number); });
+  connection.last_reply_at = std::max(connection.last_reply_at, world_.schedule.now() + delay());
+  what.at = connection.last_reply_at;
+  connection.replies.push_back(std::move(what));
+  world_.schedule.at(connection.last_reply_at, [this, number] { pump_replies(number); });
 }
 
 bool Link::call(std::uint64_t number, std::uint32_t turns, std::uint32_t slot) {
   const auto it = connections_.find(number);
-  if (it == connections_.end() || !it->second.heard) return silent_there_ > world_.schedule.now();
-  if (world_.plan.broken.calls_are_lost) return true;
+  if (it == connections_.end() || !it->second.open)
+    return requests_blocked_until_ > world_.schedule.now();
+  if (world_.plan.broken.notifications_are_lost) return true;
   send_back(number, {.call = core::Called{NodeIndex(entry_), turns, slot}});
   return true;
 }
 
-void Link::pump_back(std::uint64_t number) {
+void Link::pump_replies(std::uint64_t number) {
   const auto it = connections_.find(number);
-  if (it == connections_.end() || !it->second.heard) return;
+  if (it == connections_.end() || !it->second.open) return;
   Connection& connection = it->second;
   const TimePoint now = world_.schedule.now();
-  while (!connection.back.empty() && connection.back.front().at <= now) {
-    if (silent_back_ > now) {
-      if (!silent_back_.is_never()) {
-        world_.schedule.at(silent_back_, [this, number] { pump_back(number); });
+  while (!connection.replies.empty() && connection.replies.front().at <= now) {
+    if (replies_blocked_until_ > now) {
+      if (!replies_blocked_until_.is_never()) {
+        world_.schedule.at(replies_blocked_until_, [this, number] { pump_replies(number); });
       }
       return;
     }
-    const Answered answered = std::move(connection.back.front());
-    connection.back.pop_front();
-    if (answered.hang_up) return lose();
-    answered.call ? host_.give(*answered.call) : answer(answered);
+    const Reply reply = std::move(connection.replies.front());
+    connection.replies.pop_front();
+    if (reply.hang_up) return disconnect();
+    reply.call ? host_.post(*reply.call) : deliver_reply(reply);
   }
 }
 
-void Link::break_off() {
-  if (up_) lose();
+void Link::reset_connection() {
+  if (up_) disconnect();
 }
 
 void Link::server_crashed() {
   for (auto it = connections_.begin(); it != connections_.end();) {
     Connection& connection = it->second;
-    connection.there.clear();
-    if (!connection.heard) {
+    connection.requests.clear();
+    if (!connection.open) {
       it = connections_.erase(it);
       continue;
     }
-    // What it had answered arrives, or does not; then comes the end of the connection.
-    if (world_.chance.one_in(2)) connection.back.clear();
+    // Replies in flight may or may not arrive before the connection closes.
+    if (world_.rng.one_in(2)) connection.replies.clear();
     send_back(it->first, {.hang_up = true});
     ++it;
   }
 }
 
-void Link::silence(Way way, TimePoint until) {
-  static constexpr const char* kWords[] = {"cannot be heard by node %n any more",
-                                           "hears nothing of node %n any more",
-                                           "is cut off from node %n"};
-  world_.note(host_.index, kWords[static_cast<int>(way)], node_.index);
-  if (way != Way::back) silent_there_ = std::max(silent_there_, until);
-  if (way != Way::there) silent_back_ = std::max(silent_back_, until);
+void Link::block(Direction direction, TimePoint until) {
+  static constexpr const char* kMessages[] = {
+      "cannot send to node %n", "cannot receive from node %n", "is partitioned from node %n"};
+  world_.note(host_.index, kMessages[static_cast<int>(direction)], node_.index);
+  if (direction != Direction::inbound)
+    requests_blocked_until_ = std::max(requests_blocked_until_, until);
+  if (direction != Direction::outbound)
+    replies_blocked_until_ = std::max(replies_blocked_until_, until);
 }
 
 void Link::heal() {
-  disturbed_ =
-      std::max(disturbed_, std::min(std::max(silent_there_, silent_back_), world_.schedule.now()));
-  silent_there_ = silent_back_ = TimePoint::past();
-  world_.note(host_.index, "has a sound network to node %n", node_.index);
+  last_fault_ = std::max(
+      last_fault_,
+      std::min(std::max(requests_blocked_until_, replies_blocked_until_), world_.schedule.now()));
+  requests_blocked_until_ = replies_blocked_until_ = TimePoint::past();
+  world_.note(host_.index, "can reach node %n again", node_.index);
   pump();
 }
 
 TimePoint Link::disturbed() const {
-  return std::max({disturbed_, silent_there_, silent_back_, node_.disturbed()});
+  return std::max(
+      {last_fault_, requests_blocked_until_, replies_blocked_until_, node_.disturbed()});
 }
 
 }  // namespace redlock::sim

@@ -1,7 +1,6 @@
-// One host's connection to one server of its list, as redis/single.h keeps it, and the network
-// under it: requests are executed in the order in which they are sent on one connection, in any
-// order across connections. What was sent before a connection broke, or before its process ended,
-// may still be executed; its answer is lost.
+// A host's connection to one server, including the network. Requests are ordered within a
+// connection but not across connections. A request sent before a disconnect or process exit may
+// still be executed; its reply is lost.
 #pragma once
 
 #include <cstdint>
@@ -19,90 +18,89 @@ namespace redlock::sim {
 class Host;
 class World;
 
-enum class Way { there, back, both };
+enum class Direction { outbound, inbound, both };
 
 class Link {
  public:
-  /// To the `entry`th server of the host's list, which is `node`.
+  /// `entry` is the position of `node` in the host's server list.
   Link(World& world, Host& host, std::size_t entry, Node& node);
 
   void send(const Message& message);
   /// As redis::Node::set_limits().
   void set_limit(Duration limit);
-  /// The process ends: its kernel still delivers what was sent.
+  /// Models process exit: the kernel still delivers the requests already sent.
   void close();
-  /// The connection breaks; the process is told.
-  void break_off();
-  /// What is sent that way arrives only after `until`; never(): after heal().
-  void silence(Way way, TimePoint until);
+  /// Resets the connection and notifies the runner.
+  void reset_connection();
+  /// Holds back traffic in one or both directions until `until`, or until heal() if never().
+  void block(Direction direction, TimePoint until);
   void heal();
   void server_crashed();
-  /// The server calls whoever listens on the connection `number`; false if it knows that nobody
-  /// does any more.
+  /// Notifies the subscriber on connection `number`. False if the server has seen it disconnect.
   bool call(std::uint64_t number, std::uint32_t turns, std::uint32_t slot);
-  /// Lets arrive what is due and no longer held up.
+  /// Delivers the messages that are due and no longer blocked.
   void pump();
 
   bool up() const { return up_; }
   std::size_t node() const { return node_.index; }
-  /// The last moment at which something was wrong here or with the server; never() while it is.
+  /// The end of the last fault on this link or its server; in the future during a fault.
   TimePoint disturbed() const;
 
  private:
-  struct Answered {
+  struct Reply {
     TimePoint at = {};
     core::RequestId request = {};
     core::Outcome outcome = {};
     bool hang_up = false;
     std::optional<core::Called> call = {};
   };
-  struct Asked {
+  struct InFlight {
     TimePoint at;
     Message message;
   };
   struct Connection {
-    std::deque<Asked> there;
-    std::deque<Answered> back;
-    TimePoint last_there = TimePoint::past();
-    TimePoint last_back = TimePoint::past();
-    bool heard = true;  ///< the process still listens to it
+    std::deque<InFlight> requests;
+    std::deque<Reply> replies;
+    TimePoint last_request_at = TimePoint::past();
+    TimePoint last_reply_at = TimePoint::past();
+    bool open = true;  ///< the client has not closed it
   };
-  struct Owed {
+  struct Pending {
     core::RequestId request;
     TimePoint since;
   };
 
   void connect();
   void try_connect(std::uint64_t number);
-  /// The process has no connection any more, and learns it.
-  void lose(bool refused = false);
+  /// Drops the connection and fails all its requests.
+  void disconnect(bool refused = false);
   void abandon_connection(bool delivers);
   void transmit(const Message& message);
-  void pump_there(std::uint64_t number);
-  void pump_back(std::uint64_t number);
-  void answer(const Answered& answered);
-  void send_back(std::uint64_t number, Answered what);
+  void pump_requests(std::uint64_t number);
+  void pump_replies(std::uint64_t number);
+  void deliver_reply(const Reply& reply);
+  void send_back(std::uint64_t number, Reply what);
   void watch(std::uint64_t number);
   Duration delay() const;
-  /// The round trip that the distance between the sites adds.
+  /// The additional round-trip time between different sites.
   Duration distance() const;
 
   World& world_;
   Host& host_;
   const std::size_t entry_;
   Node& node_;
-  std::uint64_t number_ = 0;  ///< of the connection, or of the attempt to make one
-  Duration limit_;
+  std::uint64_t number_ = 0;  ///< identifies the current connection or connection attempt
+  Duration timeout_;
   TimePoint connect_by_;
   bool up_ = false;
   bool connecting_ = false;
   bool watching_ = false;
   std::map<std::uint64_t, Connection> connections_;
-  std::vector<Message> waiting_;  ///< for a connection
-  std::deque<Owed> owed_;         ///< answers, oldest first
-  TimePoint silent_there_ = TimePoint::past();
-  TimePoint silent_back_ = TimePoint::past();
-  TimePoint disturbed_ = TimePoint::past();
+  std::vector<Message> waiting_;  ///< queued until connected
+  std::deque<Pending> pending_;   ///< requests awaiting a reply, oldest first
+  TimePoint requests_blocked_until_ = TimePoint::past();
+  TimePoint replies_blocked_until_ = TimePoint::past();
+  TimePoint last_fault_ = TimePoint::past();
 };
 
 }  // namespace redlock::sim

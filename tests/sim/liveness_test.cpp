@@ -5,7 +5,7 @@
 #include <string>
 
 #include "sim/host.h"
-#include "sim/night.h"
+#include "sim/simulation.h"
 #include "sim/world.h"
 #include "support/whole.h"
 
@@ -16,15 +16,15 @@ namespace {
 
 using Faults = std::function<void(World&)>;
 
-/// Starts a job of 100 ms on all hosts within 20 ms, and runs the world to its end.
+/// Starts a 100 ms job on all hosts within 20 ms and runs the simulation to completion.
 Report start_together(const Plan& plan, const Faults& faults = {}, Duration wait = {}) {
   World world(plan);
   if (faults) faults(world);
   Command command;
   command.wait = wait;
-  command.job.takes = Duration::milliseconds(100);
+  command.job.duration = Duration::milliseconds(100);
   for (const auto& host : world.hosts) {
-    world.schedule.in(world.chance.ms_between(0, 20), [&] { host->begin(command); });
+    world.schedule.in(world.rng.ms_between(0, 20), [&] { host->begin(command); });
   }
   while (world.checks.violations().empty() && world.step(TimePoint() + Duration::seconds(120)))
     continue;
@@ -43,13 +43,13 @@ Plan sites(std::size_t count, int round_trip_ms, int ttl_seconds = 30) {
   return plan;
 }
 
-/// One to five servers, one to eight hosts, and some ttl and distance.
-Plan some_fleet(std::uint64_t seed) {
-  Chance chance(seed * 2 + 1);
-  const int ttl = chance.one_in(2) ? 30 : 3;
-  const int round_trip = chance.one_in(2) ? 0 : static_cast<int>(chance.between(1, 200));
-  Plan plan = sites(static_cast<std::size_t>(chance.between(1, 5)), round_trip, ttl);
-  plan.hosts = static_cast<std::size_t>(chance.between(1, 8));
+/// One to five servers, one to eight hosts, and a random TTL and latency.
+Plan random_fleet(std::uint64_t seed) {
+  Rng rng(seed * 2 + 1);
+  const int ttl = rng.one_in(2) ? 30 : 3;
+  const int round_trip = rng.one_in(2) ? 0 : static_cast<int>(rng.between(1, 200));
+  Plan plan = sites(static_cast<std::size_t>(rng.between(1, 5)), round_trip, ttl);
+  plan.hosts = static_cast<std::size_t>(rng.between(1, 8));
   plan.seed = seed;
   return plan;
 }
@@ -57,19 +57,19 @@ Plan some_fleet(std::uint64_t seed) {
 /// Each server stalls, restarts or loses replies for up to `max`. A minority may stay down.
 Faults outages(Duration max) {
   return [max](World& world) {
-    Chance& chance = world.chance;
+    Rng& rng = world.rng;
     for (const auto& node : world.nodes) {
-      const bool for_ever = node->index >= core::quorum_of(world.nodes.size()) && chance.one_in(2);
-      const TimePoint until = for_ever ? TimePoint::never() : TimePoint() + chance.up_to(max);
-      if (chance.one_in(3)) {
+      const bool permanent = node->index >= core::quorum_of(world.nodes.size()) && rng.one_in(2);
+      const TimePoint until = permanent ? TimePoint::never() : TimePoint() + rng.up_to(max);
+      if (rng.one_in(3)) {
         node->hang(until);
-      } else if (chance.one_in(2)) {
+      } else if (rng.one_in(2)) {
         node->crash(Memory::kept);
-        if (!for_ever) world.schedule.in(chance.ms_between(0, 900), [&node] { node->start(); });
+        if (!permanent) world.schedule.in(rng.ms_between(0, 900), [&node] { node->start(); });
       } else {
         world.for_links_of(node->index, [&](Link& link) {
-          world.schedule.in(chance.ms_between(0, 50),
-                            [&link, until] { link.silence(Way::back, until); });
+          world.schedule.in(rng.ms_between(0, 50),
+                            [&link, until] { link.block(Direction::inbound, until); });
         });
       }
     }
@@ -100,7 +100,7 @@ TEST_CASE("distant sites run the job with a short ttl, with a wait, and with fiv
   }
 }
 
-TEST_CASE("distant sites that compete for slots do not collide in step") {
+TEST_CASE("distant sites that compete for slots do not collide repeatedly") {
   for (const int round_trip : {200, 400}) {
     Plan plan = sites(3, round_trip);
     plan.slots = 2;
@@ -113,20 +113,20 @@ TEST_CASE("distant sites that compete for slots do not collide in step") {
   }
 }
 
-TEST_CASE("the job runs after any outage that ends within the budget") {
+TEST_CASE("the job runs after any outage that ends within the connect timeout") {
   for (std::uint64_t seed = 1; seed <= test::whole_or(10'000U, 2'000U); ++seed) {
     CAPTURE(seed);
-    const Report report = start_together(some_fleet(seed), outages(Duration::seconds(12)));
+    const Report report = start_together(random_fleet(seed), outages(Duration::seconds(12)));
     REQUIRE(violation_of(report) == "");
     REQUIRE(report.counts.jobs > 0);
   }
 }
 
-TEST_CASE("a run that a longer outage prevents is never missed silently") {
+TEST_CASE("a run missed because of a longer outage is always reported") {
   int missed = 0;
   for (std::uint64_t seed = 1; seed <= test::whole_or(10'000U, 2'000U); ++seed) {
     CAPTURE(seed);
-    const Report report = start_together(some_fleet(seed), outages(Duration::seconds(20)),
+    const Report report = start_together(random_fleet(seed), outages(Duration::seconds(20)),
                                          Duration::seconds(seed % 2 == 0 ? 0 : 10));
     REQUIRE(violation_of(report) == "");
     if (report.counts.jobs == 0) ++missed;

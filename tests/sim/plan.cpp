@@ -5,71 +5,71 @@
 namespace redlock::sim {
 namespace {
 
-/// The faults of a world in which anything goes that keeps to the assumptions.
-void choose_faults(Plan& plan, Chance& chance) {
-  plan.breaks = !chance.one_in(4);
-  plan.silences = !chance.one_in(4);
-  plan.hangs = !chance.one_in(3);
-  plan.crashes = chance.one_in(2);
-  plan.pauses = !chance.one_in(3);
-  plan.suspended_most = plan.timing.ttl * 3;
-  plan.deaths = !chance.one_in(3);
-  plan.slow_one_in = chance.one_in(3) ? 0 : 12;
+/// Chooses among all faults that the assumptions in plan.h allow.
+void choose_faults(Plan& plan, Rng& rng) {
+  plan.resets = !rng.one_in(4);
+  plan.partitions = !rng.one_in(4);
+  plan.hangs = !rng.one_in(3);
+  plan.crashes = rng.one_in(2);
+  plan.pauses = !rng.one_in(3);
+  plan.max_suspension = plan.timing.ttl * 3;
+  plan.deaths = !rng.one_in(3);
+  plan.slow_one_in = rng.one_in(3) ? 0 : 12;
 }
 
-void choose_network(Plan& plan, Chance& chance) {
+void choose_network(Plan& plan, Rng& rng) {
   static constexpr std::int64_t kDelays[] = {1, 2, 5, 10, 20};
-  plan.delay_most = Duration::milliseconds(kDelays[chance.draw() % 5]);
+  plan.max_delay = Duration::milliseconds(kDelays[rng.draw() % 5]);
 }
 
-/// Memory may be lost only where the lock can bear it.
-void choose_memory(Plan& plan, Chance& chance) {
+/// Enables data loss only in configurations that tolerate it.
+void choose_data_loss(Plan& plan, Rng& rng) {
   if (!plan.crashes) return;
-  switch (chance.between(0, 2)) {
+  switch (rng.between(0, 2)) {
     case 0:
       break;
     case 1:
-      plan.amnesia = Amnesia::fair;
+      plan.data_loss = DataLoss::limited;
       break;
     default:
-      plan.amnesia = Amnesia::any;
+      plan.data_loss = DataLoss::any;
       plan.min_uptime = plan.timing.ttl;
       break;
   }
-  // Servers that are asked for their uptime without ever forgetting anything are a case, too.
-  if (chance.one_in(8)) plan.min_uptime = plan.timing.ttl;
-  // Without any loss of memory, fencing does not depend on the wall clocks.
-  plan.wall_skew_most = plan.amnesia == Amnesia::none ? Duration::seconds(600) : Duration();
+  // Also cover a minimum uptime without data loss.
+  if (rng.one_in(8)) plan.min_uptime = plan.timing.ttl;
+  // Without data loss, fencing does not depend on the wall clocks.
+  plan.max_wall_skew = plan.data_loss == DataLoss::none ? Duration::seconds(600) : Duration();
 }
 
 }  // namespace
 
-Plan night_of(std::uint64_t seed) {
+Plan plan_from_seed(std::uint64_t seed) {
   static constexpr std::size_t kNodes[] = {1, 1, 2, 3, 3, 3, 3, 3, 5, 5, 5, 4, 7};
   static constexpr std::int64_t kTtls[] = {500, 1000, 1000, 1000, 3000};
-  Chance chance(seed * 2 + 1);
+  Rng rng(seed * 2 + 1);
   Plan plan;
   plan.seed = seed;
-  plan.nodes = kNodes[chance.draw() % 13];
-  plan.hosts = static_cast<std::size_t>(chance.between(2, 4));
-  plan.timing = core::Timing::for_ttl(Duration::milliseconds(kTtls[chance.draw() % 5]));
-  plan.troubled = plan.timing.ttl * chance.between(8, 20);
-  choose_network(plan, chance);
-  choose_faults(plan, chance);
-  plan.wall_skew_most = Duration::seconds(600);
-  if (chance.one_in(3)) {
-    plan.calm = chance.one_in(2) ? Calm::minority : Calm::rolling;
+  plan.nodes = kNodes[rng.draw() % 13];
+  plan.hosts = static_cast<std::size_t>(rng.between(2, 4));
+  plan.timing = core::Timing::for_ttl(Duration::milliseconds(kTtls[rng.draw() % 5]));
+  plan.fault_period = plan.timing.ttl * rng.between(8, 20);
+  choose_network(plan, rng);
+  choose_faults(plan, rng);
+  plan.max_wall_skew = Duration::seconds(600);
+  if (rng.one_in(3)) {
+    plan.fault_scope = rng.one_in(2) ? FaultScope::minority : FaultScope::rolling;
     plan.pauses = plan.deaths = false;
-    plan.slow_one_in = plan.calm == Calm::rolling ? 0 : plan.slow_one_in;
+    plan.slow_one_in = plan.fault_scope == FaultScope::rolling ? 0 : plan.slow_one_in;
     plan.crashes = true;
   }
-  choose_memory(plan, chance);
-  plan.signals = chance.one_in(3);
-  plan.slips = chance.one_in(3);
-  plan.gives_up = chance.one_in(3);
-  plan.max_run = chance.one_in(4);
-  if (chance.one_in(4)) {
-    plan.slots = static_cast<std::uint32_t>(chance.between(2, kSlotsMost));
+  choose_data_loss(plan, rng);
+  plan.signals = rng.one_in(3);
+  plan.clock_jumps = rng.one_in(3);
+  plan.wait_timeouts = rng.one_in(3);
+  plan.max_run = rng.one_in(4);
+  if (rng.one_in(4)) {
+    plan.slots = static_cast<std::uint32_t>(rng.between(2, kSlotsMost));
     plan.hosts += plan.slots - 1;
   }
   return plan;

@@ -1,4 +1,4 @@
-// A process that can be stopped and continued: what is to happen in it meanwhile waits, in order.
+// A simulated process that can be paused. Its actions are queued in order until it resumes.
 #pragma once
 
 #include <algorithm>
@@ -15,9 +15,9 @@ class Process {
   explicit Process(Schedule& schedule) : schedule_(schedule) {}
 
   bool paused() const { return paused_until_ > schedule_.now(); }
-  /// When it was continued last; past() if it never was.
-  TimePoint awake_since() const { return awake_since_; }
-  /// Until then at least; never(): until go_on().
+  /// When it last resumed; past() if never.
+  TimePoint resumed_at() const { return resumed_at_; }
+  /// Pauses until at least `until`, or until go_on() if never().
   void pause(TimePoint until) {
     paused_until_ = std::max(paused_until_, until);
     if (until.is_never()) return;
@@ -29,15 +29,15 @@ class Process {
     paused_until_ = TimePoint::past();
     catch_up();
   }
-  /// Now, or when it goes on.
-  void when_awake(std::function<void()> what) {
+  /// Runs `what` now, or on resuming if paused.
+  void when_running(std::function<void()> what) {
     if (paused() || !waiting_.empty()) {
       waiting_.push_back(std::move(what));
     } else {
       what();
     }
   }
-  /// Another process takes its place.
+  /// Resets the state for a new process.
   void end() {
     paused_until_ = TimePoint::past();
     waiting_.clear();
@@ -45,13 +45,13 @@ class Process {
 
  private:
   void catch_up() {
-    awake_since_ = schedule_.now();
+    resumed_at_ = schedule_.now();
     for (const auto& what : std::exchange(waiting_, {})) what();
   }
 
   Schedule& schedule_;
   TimePoint paused_until_ = TimePoint::past();
-  TimePoint awake_since_ = TimePoint::past();
+  TimePoint resumed_at_ = TimePoint::past();
   std::vector<std::function<void()>> waiting_;
 };
 

@@ -1,5 +1,5 @@
-// Thousands of bad nights, each from a seed. SIM_SEEDS says how many; SIM_SEED=N repeats one and
-// prints what happened in it, line by line.
+// Randomized simulation runs. SIM_SEEDS sets their number; SIM_SEED=N repeats one and prints its
+// trace.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 #include <random>
 #include <string>
 
-#include "sim/night.h"
+#include "sim/simulation.h"
 #include "support/whole.h"
 
 namespace redlock::sim {
@@ -31,31 +31,32 @@ void add(Counts& sum, const Counts& counts) {
   sum.heals += counts.heals;
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
-  sum.questions_most = std::max(sum.questions_most, counts.questions_most);
-  sum.calm_questions_most = std::max(sum.calm_questions_most, counts.calm_questions_most);
-  sum.idle_turns_most = std::max(sum.idle_turns_most, counts.idle_turns_most);
+  sum.peak_requests = std::max(sum.peak_requests, counts.peak_requests);
+  sum.peak_fault_free_requests =
+      std::max(sum.peak_fault_free_requests, counts.peak_fault_free_requests);
+  sum.peak_idle_wakeups = std::max(sum.peak_idle_wakeups, counts.peak_idle_wakeups);
 }
 
-/// What happened before it went wrong.
+/// The last lines of a trace.
 std::string end_of(const std::vector<std::string>& lines) {
   std::string text;
-  const std::size_t most = 60;
-  for (std::size_t i = lines.size() > most ? lines.size() - most : 0; i < lines.size(); ++i) {
+  const std::size_t max = 60;
+  for (std::size_t i = lines.size() > max ? lines.size() - max : 0; i < lines.size(); ++i) {
     text += lines[i] + "\n";
   }
   return text;
 }
 
-/// False when the night was a bad one for us.
+/// On a violation, fails the test with the trace and returns false.
 bool passes(std::uint64_t seed, const Report& report) {
   if (report.violations.empty()) return true;
-  const Report again = run_night(night_of(seed), true);
+  const Report again = run_simulation(plan_from_seed(seed), true);
   FAIL_CHECK("SIM_SEED=" << seed << ": " << report.violations[0].text << '\n'
                          << end_of(again.lines));
   return false;
 }
 
-TEST_CASE("every promise holds on every night, and each night repeats exactly") {
+TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
   const std::uint64_t one = from_environment("SIM_SEED", 0);
   const std::uint64_t count =
       one != 0 ? 1 : from_environment("SIM_SEEDS", test::whole_or(4000U, 1000U));
@@ -66,22 +67,22 @@ TEST_CASE("every promise holds on every night, and each night repeats exactly") 
   Counts sum;
   const std::clock_t start = std::clock();
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
-    const Report report = run_night(night_of(seed), readable);
+    const Report report = run_simulation(plan_from_seed(seed), readable);
     for (const std::string& line : report.lines) std::cout << line << '\n';
     if (!passes(seed, report)) return;
-    REQUIRE(run_night(night_of(seed)).trace == report.trace);
+    REQUIRE(run_simulation(plan_from_seed(seed)).trace == report.trace);
     add(sum, report.counts);
   }
   const double took = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
-  MESSAGE(count << " nights, each twice, " << std::llround(static_cast<double>(count) * 2 / took)
-                << " a second on one core: " << sum.events << " events, " << sum.runs << " runs, "
+  MESSAGE(count << " seeds, each run twice, " << std::llround(static_cast<double>(count) * 2 / took)
+                << " per second on one core: " << sum.events << " events, " << sum.runs << " runs, "
                 << sum.jobs << " jobs, " << sum.losses << " leases lost, " << sum.gave_up
-                << " waits given up, " << sum.heals << " keys put back, " << sum.restarts
+                << " failed acquisitions, " << sum.heals << " keys restored, " << sum.restarts
                 << " servers crashed, " << sum.deaths << " runners killed");
-  MESSAGE("at most " << sum.questions_most << " questions to a server in a ttl, "
-                     << sum.calm_questions_most << " when all is well, and " << sum.idle_turns_most
-                     << " turns in a second for nothing");
-  // Nights on which nothing goes wrong would prove nothing.
+  MESSAGE("at most " << sum.peak_requests << " requests per server and TTL, "
+                     << sum.peak_fault_free_requests << " without faults, and "
+                     << sum.peak_idle_wakeups << " idle wakeups per second");
+  // Verify that faults were actually exercised.
   if (count >= 100) {
     CHECK(sum.losses > 0);
     CHECK(sum.heals > 0);

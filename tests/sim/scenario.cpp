@@ -7,7 +7,7 @@
 #include <sstream>
 #include <vector>
 
-#include "sim/words.h"
+#include "sim/pattern.h"
 #include "sim/world.h"
 
 namespace redlock::sim {
@@ -15,11 +15,11 @@ namespace {
 
 constexpr std::uint64_t kSeeds = 20;
 
-/// A sentence and what it does; a fact or an expectation returns whether it is true.
+/// A statement pattern and its handler. Assertions and expectations return whether they hold.
 template <class Result>
-struct Sentence {
+struct Statement {
   const char* pattern;
-  std::function<Result(World&, const Captured&)> meaning;
+  std::function<Result(World&, const Captured&)> handler;
 };
 
 void for_nodes(World& world, const Captured& c, const std::function<void(Node&)>& what) {
@@ -46,23 +46,23 @@ void restart(World& world, const Captured& c, Memory memory) {
 /// "ignoring TERM, waiting 5s, ..."
 Command command_of(const Captured& c) {
   Command command;
-  command.job.takes = c.times.at(0);
-  command.job.dies_in = Duration::milliseconds(5);
+  command.job.duration = c.times.at(0);
+  command.job.exit_delay = Duration::milliseconds(5);
   std::istringstream options(c.rest);
   for (std::string option; std::getline(options, option, ',');) {
-    const Words words = words_of(option);
-    if (match("ignoring TERM", words, 0)) command.job.obeys = false;
+    const Words words = split_words(option);
+    if (match("ignoring TERM", words, 0)) command.job.exits_on_signal = false;
     if (match("without waiting", words, 0)) command.wait = Duration();
     if (match("failing", words, 0)) command.job.status = 1;
     if (const auto m = match("waiting TIME", words, 0)) command.wait = m->times[0];
     if (const auto m = match("at most TIME", words, 0)) command.max_run = m->times[0];
     if (const auto m = match("slow to start by TIME", words, 0))
-      command.job.starts_in = m->times[0];
+      command.job.max_start_delay = m->times[0];
   }
   return command;
 }
 
-const std::vector<Sentence<void>> kHappenings = {
+const std::vector<Statement<void>> kActions = {
     {"HOST runs a job of TIME ...",
      [](World& w, const Captured& c) { host(w, c).begin(command_of(c)); }},
     {"all run a job of TIME ...",
@@ -86,9 +86,9 @@ const std::vector<Sentence<void>> kHappenings = {
      [](World& w, const Captured& c) {
        for_nodes(w, c, [](Node& node) { node.hang(TimePoint::never()); });
      }},
-    {"NODES go|goes on",
+    {"NODES resume|resumes",
      [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.go_on(); }); }},
-    {"a stranger takes NODES for TIME",
+    {"another client locks NODES for TIME",
      [](World& w, const Captured& c) {
        for_nodes(w, c, [&c](Node& node) { node.take_for_stranger(c.times[0]); });
      }},
@@ -96,35 +96,37 @@ const std::vector<Sentence<void>> kHappenings = {
      [](World& w, const Captured& c) {
        for_nodes(w, c, [&c](Node& node) { node.set_ppm(c.numbers[0]); });
      }},
-    {"HOST is cut off from NODES",
+    {"HOST is partitioned from NODES",
      [](World& w, const Captured& c) {
-       for_links(w, c, [](Link& link) { link.silence(Way::both, TimePoint::never()); });
+       for_links(w, c, [](Link& link) { link.block(Direction::both, TimePoint::never()); });
      }},
-    {"HOST hears nothing of NODES",
+    {"HOST cannot receive from NODES",
      [](World& w, const Captured& c) {
-       for_links(w, c, [](Link& link) { link.silence(Way::back, TimePoint::never()); });
+       for_links(w, c, [](Link& link) { link.block(Direction::inbound, TimePoint::never()); });
      }},
-    {"HOST is not heard by NODES",
+    {"HOST cannot send to NODES",
      [](World& w, const Captured& c) {
-       for_links(w, c, [](Link& link) { link.silence(Way::there, TimePoint::never()); });
+       for_links(w, c, [](Link& link) { link.block(Direction::outbound, TimePoint::never()); });
      }},
     {"HOST reaches NODES again",
      [](World& w, const Captured& c) { for_links(w, c, [](Link& link) { link.heal(); }); }},
     {"HOST's connection to NODES breaks",
-     [](World& w, const Captured& c) { for_links(w, c, [](Link& link) { link.break_off(); }); }},
-    {"HOST's runner stops",
+     [](World& w, const Captured& c) {
+       for_links(w, c, [](Link& link) { link.reset_connection(); });
+     }},
+    {"HOST's runner is paused",
      [](World& w, const Captured& c) { host(w, c).pause_runner(TimePoint::never()); }},
-    {"HOST's runner goes on", [](World& w, const Captured& c) { host(w, c).runner.go_on(); }},
+    {"HOST's runner resumes", [](World& w, const Captured& c) { host(w, c).runner.go_on(); }},
     {"HOST's runner is killed", [](World& w, const Captured& c) { host(w, c).kill_runner(); }},
-    {"HOST's guard stops",
+    {"HOST's guard is paused",
      [](World& w, const Captured& c) { host(w, c).guard.process.pause(TimePoint::never()); }},
-    {"HOST's guard goes on", [](World& w, const Captured& c) { host(w, c).guard.process.go_on(); }},
+    {"HOST's guard resumes", [](World& w, const Captured& c) { host(w, c).guard.process.go_on(); }},
     {"HOST's guard is killed", [](World& w, const Captured& c) { host(w, c).guard.kill(); }},
     {"HOST gets TERM", [](World& w, const Captured& c) { host(w, c).signal(SIGTERM); }},
     {"HOST is suspended", [](World& w, const Captured& c) { host(w, c).signal(SIGTSTP); }},
     {"the wall clock of HOST jumps by TIME",
-     [](World& w, const Captured& c) { host(w, c).slip(c.times[0]); }},
-    {"all is well", [](World& w, const Captured&) { w.calm_down(); }},
+     [](World& w, const Captured& c) { host(w, c).jump_wall_clock(c.times[0]); }},
+    {"faults end", [](World& w, const Captured&) { w.end_faults(); }},
 };
 
 bool all_nodes(World& w, const Captured& c, const std::function<bool(const Key*)>& fits) {
@@ -132,7 +134,7 @@ bool all_nodes(World& w, const Captured& c, const std::function<bool(const Key*)
                      [&](std::size_t node) { return fits(w.nodes.at(node)->key()); });
 }
 
-const std::vector<Sentence<bool>> kFacts = {
+const std::vector<Statement<bool>> kAssertions = {
     {"NODES hold|holds HOST's key",
      [](World& w, const Captured& c) {
        const std::uint64_t run = host(w, c).run_id();
@@ -142,7 +144,7 @@ const std::vector<Sentence<bool>> kFacts = {
      [](World& w, const Captured& c) {
        return all_nodes(w, c, [](const Key* key) { return key == nullptr; });
      }},
-    {"NODES hold|holds a stranger's key",
+    {"NODES hold|holds a foreign key",
      [](World& w, const Captured& c) {
        return all_nodes(w, c,
                         [](const Key* key) { return key != nullptr && key->run == kStranger; });
@@ -150,7 +152,7 @@ const std::vector<Sentence<bool>> kFacts = {
     {"HOST's job runs", [](World& w, const Captured& c) { return host(w, c).guard.job_alive(); }},
     {"HOST's job does not run",
      [](World& w, const Captured& c) { return !host(w, c).guard.job_alive(); }},
-    {"nobody's job runs",
+    {"no job runs",
      [](World& w, const Captured&) {
        return std::none_of(w.hosts.begin(), w.hosts.end(),
                            [](const auto& one) { return one->guard.job_alive(); });
@@ -162,16 +164,16 @@ bool ended_as(World& w, const Captured& c, core::Ending ending) {
   return verdict && verdict->ending == ending;
 }
 
-Sentence<bool> ends(const char* pattern, core::Ending ending) {
+Statement<bool> ends(const char* pattern, core::Ending ending) {
   return {pattern, [ending](World& w, const Captured& c) { return ended_as(w, c, ending); }};
 }
 
-/// Times are counted from the beginning of the story.
+/// Times are relative to the start of the scenario.
 TimePoint point(const Captured& c) {
   return TimePoint() + c.times.at(0);
 }
 
-const std::vector<Sentence<bool>> kExpectations = {
+const std::vector<Statement<bool>> kExpectations = {
     ends("HOST ends with 0", core::Ending::command_exited),
     ends("HOST ends by the signal", core::Ending::command_killed),
     ends("HOST ends with held", core::Ending::held),
@@ -180,9 +182,8 @@ const std::vector<Sentence<bool>> kExpectations = {
     ends("HOST ends with interrupted", core::Ending::interrupted),
     ends("HOST ends with max-run", core::Ending::max_run),
     ends("HOST ends with lost", core::Ending::lost),
-    {"HOST is over by TIME",
-     [](World& w, const Captured& c) { return host(w, c).ended <= point(c); }},
-    {"HOST is over after TIME",
+    {"HOST ends by TIME", [](World& w, const Captured& c) { return host(w, c).ended <= point(c); }},
+    {"HOST ends after TIME",
      [](World& w, const Captured& c) { return host(w, c).ended > point(c); }},
     {"HOST's job begins by TIME",
      [](World& w, const Captured& c) { return host(w, c).job_began <= point(c); }},
@@ -191,9 +192,9 @@ const std::vector<Sentence<bool>> kExpectations = {
        const TimePoint began = host(w, c).job_began;
        return began > point(c) && !began.is_never();
      }},
-    {"HOST's job is over by TIME",
+    {"HOST's job ends by TIME",
      [](World& w, const Captured& c) { return host(w, c).job_ended <= point(c); }},
-    {"HOST's job is over before HOST's begins",
+    {"HOST's job ends before HOST's begins",
      [](World& w, const Captured& c) {
        return host(w, c).job_ended < w.hosts.at(c.hosts.at(1))->job_began;
      }},
@@ -208,16 +209,16 @@ const std::vector<Sentence<bool>> kExpectations = {
      [](World& w, const Captured& c) {
        return w.counts.jobs == static_cast<std::uint64_t>(c.numbers[0]);
      }},
-    {"nobody loses", [](World& w, const Captured&) { return w.counts.losses == 0; }},
+    {"no lease is lost", [](World& w, const Captured&) { return w.counts.losses == 0; }},
 };
 
 using Setting = std::function<void(Plan&, const Captured&)>;
-struct SettingSentence {
+struct SettingStatement {
   const char* pattern;
-  Setting meaning;
+  Setting handler;
 };
 
-const std::vector<SettingSentence> kSettings = {
+const std::vector<SettingStatement> kSettings = {
     {"nodes NUMBER",
      [](Plan& plan, const Captured& c) { plan.nodes = static_cast<std::size_t>(c.numbers[0]); }},
     {"hosts NUMBER",
@@ -227,34 +228,34 @@ const std::vector<SettingSentence> kSettings = {
     {"min-hold TIME", [](Plan& plan, const Captured& c) { plan.min_hold = c.times[0]; }},
     {"once per TIME", [](Plan& plan, const Captured& c) { plan.once_per = c.times[0]; }},
     {"min-uptime TIME", [](Plan& plan, const Captured& c) { plan.min_uptime = c.times[0]; }},
-    {"network TIME", [](Plan& plan, const Captured& c) { plan.delay_most = c.times[0]; }},
+    {"network TIME", [](Plan& plan, const Captured& c) { plan.max_delay = c.times[0]; }},
     {"wall clocks TIME apart",
-     [](Plan& plan, const Captured& c) { plan.wall_skew_most = c.times[0]; }},
-    {"everybody lists NODES",
+     [](Plan& plan, const Captured& c) { plan.max_wall_skew = c.times[0]; }},
+    {"every host lists NODES",
      [](Plan& plan, const Captured& c) { plan.views.assign(plan.hosts, c.nodes); }},
 };
 
-class Player {
+class Interpreter {
  public:
-  explicit Player(const std::string& story) {
-    std::istringstream lines(story);
+  explicit Interpreter(const std::string& scenario) {
+    std::istringstream lines(scenario);
     for (std::string line; std::getline(lines, line);) read(line);
-    // As the program's default.
+    // Matches the program's default.
     if (plan_.nodes >= 3 && !min_uptime_given_) plan_.min_uptime = plan_.timing.ttl;
   }
 
-  std::string play(std::uint64_t seed) {
+  std::string run_scenario(std::uint64_t seed) {
     if (!failure_.empty()) return failure_;
     plan_.seed = seed;
     World world(plan_, true);
-    for (const Line& line : happenings_) {
-      world.schedule.at(line.at, [this, &world, &line] { happen(world, line); });
+    for (const Line& line : actions_) {
+      world.schedule.at(line.at, [this, &world, &line] { execute(world, line); });
     }
-    // Half a minute after the last line everything has to be over.
+    // Everything must finish within 30 s of the last statement.
     const TimePoint end = last_ + Duration::seconds(30);
     while (world.checks.violations().empty() && failure_.empty() && world.step(end)) {
     }
-    judge(world);
+    check_expectations(world);
     if (failure_.empty()) return {};
     failure_ += "\n(seed " + std::to_string(seed) + ")\n";
     for (const std::string& line : world.trace.lines()) failure_ += line + "\n";
@@ -269,15 +270,15 @@ class Player {
   };
 
   void read(const std::string& text) {
-    Words words = words_of(text);
+    Words words = split_words(text);
     if (words.empty() || words[0][0] == '#') return;
     if (words[0] == "expect") {
       words.erase(words.begin());
       expectations_.push_back({{}, words, text});
-    } else if (const auto time = read_time(words[0])) {
+    } else if (const auto time = parse_time(words[0])) {
       words.erase(words.begin());
-      happenings_.push_back({TimePoint() + *time, words, text});
-      last_ = std::max(last_, happenings_.back().at);
+      actions_.push_back({TimePoint() + *time, words, text});
+      last_ = std::max(last_, actions_.back().at);
     } else {
       read_settings(text);
     }
@@ -287,7 +288,7 @@ class Player {
     std::size_t begin = 0;
     while (begin < text.size()) {
       const std::size_t end = std::min(text.find("   ", begin), text.size());
-      const Words words = words_of(text.substr(begin, end - begin));
+      const Words words = split_words(text.substr(begin, end - begin));
       begin = end + 1;
       if (!words.empty()) set(words, text);
     }
@@ -295,52 +296,52 @@ class Player {
 
   void set(const Words& words, const std::string& text) {
     min_uptime_given_ = min_uptime_given_ || words[0] == "min-uptime";
-    for (const SettingSentence& setting : kSettings) {
+    for (const SettingStatement& setting : kSettings) {
       if (const auto captured = match(setting.pattern, words, plan_.nodes)) {
-        setting.meaning(plan_, *captured);
+        setting.handler(plan_, *captured);
         return;
       }
     }
-    failure_ = "not understood: " + text;
+    failure_ = "syntax error: " + text;
   }
 
-  void happen(World& world, const Line& line) {
-    for (const auto& sentence : kHappenings) {
-      if (const auto captured = match(sentence.pattern, line.words, plan_.nodes)) {
-        sentence.meaning(world, *captured);
+  void execute(World& world, const Line& line) {
+    for (const auto& statement : kActions) {
+      if (const auto captured = match(statement.pattern, line.words, plan_.nodes)) {
+        statement.handler(world, *captured);
         return;
       }
     }
-    hold_true(world, line, kFacts);
+    evaluate(world, line, kAssertions);
   }
 
-  void hold_true(World& world, const Line& line, const std::vector<Sentence<bool>>& sentences) {
+  void evaluate(World& world, const Line& line, const std::vector<Statement<bool>>& statements) {
     if (!failure_.empty()) return;
-    for (const auto& sentence : sentences) {
-      if (const auto captured = match(sentence.pattern, line.words, plan_.nodes)) {
-        if (!sentence.meaning(world, *captured)) failure_ = "not so: " + line.text;
+    for (const auto& statement : statements) {
+      if (const auto captured = match(statement.pattern, line.words, plan_.nodes)) {
+        if (!statement.handler(world, *captured)) failure_ = "assertion failed: " + line.text;
         return;
       }
     }
-    failure_ = "not understood: " + line.text;
+    failure_ = "syntax error: " + line.text;
   }
 
-  void judge(World& world) {
+  void check_expectations(World& world) {
     const auto& violations = world.checks.violations();
     if (!violations.empty() && failure_.empty()) failure_ = violations[0].text;
-    for (const Line& line : expectations_) hold_true(world, line, kExpectations);
+    for (const Line& line : expectations_) evaluate(world, line, kExpectations);
   }
 
   Plan plan_ = [] {
     Plan plan;
-    plan.suspended_most = Duration::infinite();
-    plan.delay_most = Duration::milliseconds(1);
-    plan.connect_most = Duration::milliseconds(5);
-    plan.ppm_most = 200;
+    plan.max_suspension = Duration::infinite();
+    plan.max_delay = Duration::milliseconds(1);
+    plan.max_connect_time = Duration::milliseconds(5);
+    plan.max_drift_ppm = 200;
     return plan;
   }();
   bool min_uptime_given_ = false;
-  std::vector<Line> happenings_;
+  std::vector<Line> actions_;
   std::vector<Line> expectations_;
   TimePoint last_;
   std::string failure_;
@@ -348,9 +349,9 @@ class Player {
 
 }  // namespace
 
-std::string play(const std::string& story) {
+std::string run_scenario(const std::string& scenario) {
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    const std::string failure = Player(story).play(seed);
+    const std::string failure = Interpreter(scenario).run_scenario(seed);
     if (!failure.empty()) return failure;
   }
   return {};

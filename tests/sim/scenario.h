@@ -1,22 +1,21 @@
-// Stories about the lock, told in a small language and played in the simulator.
+// A small language for simulator scenarios.
 //
-//   nodes 3   ttl 3s   hosts 2          what there is; three spaces apart; see kSettings
-//   0s      a runs a job of 20s         at a time: what happens, or what must be so
+//   nodes 3   ttl 3s   hosts 2          settings, separated by three spaces
+//   0s      a runs a job of 20s         an action or assertion at a given time
 //   2s      node 1 restarts empty
 //   6s      every node holds a's key
-//   expect  a ends with 0               at the end: what must have come to pass
+//   expect  a ends with 0               an expectation, evaluated at the end
 //
-// All sentences stand in scenario.cpp, in kHappenings, kFacts and kExpectations. Hosts are called
-// a, b, c...; nodes are counted from 1. Every check of sim/checks.h holds in every story, unless it
-// expects one to fail.
+// The statements are defined in scenario.cpp. Hosts are named a, b, c...; nodes are numbered from
+// 1. All checks in sim/checks.h apply to every scenario.
 #pragma once
 
 #include <string>
 
 namespace redlock::sim {
 
-/// Plays the story with several seeds, which differ in delays and clocks. Empty if all is as it
-/// should be; else what is not, with the trace that led there.
-std::string play(const std::string& story);
+/// Runs the scenario with several seeds, which vary delays and clocks. Returns the first failure
+/// with its trace, or an empty string on success.
+std::string run_scenario(const std::string& scenario);
 
 }  // namespace redlock::sim

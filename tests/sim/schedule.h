@@ -1,5 +1,4 @@
-// Simulated time: what happens when, in one order that depends on nothing but the seed. Also the
-// clocks of the parties, each with a rate and an offset of its own.
+// The deterministic event queue, drifting clocks and random number generator of the simulator.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +11,7 @@
 
 namespace redlock::sim {
 
-/// True time, which no party can read.
+/// Orders events by simulation time. Hosts and servers see only their own Clock.
 class Schedule {
  public:
   TimePoint now() const { return now_; }
@@ -35,42 +34,42 @@ class Schedule {
   std::map<std::pair<TimePoint, std::uint64_t>, std::function<void()>> events_;
 };
 
-/// One party's clock.
+/// The clock of one host or server.
 struct Clock {
   Duration offset;
-  std::int64_t ppm = 0;  ///< parts per million faster than true time
+  std::int64_t ppm = 0;  ///< drift from simulation time in parts per million
 
-  TimePoint read(TimePoint truth) const {
-    return TimePoint::from_ns(truth.ns() + truth.ns() * ppm / 1'000'000) + offset;
+  TimePoint read(TimePoint sim_time) const {
+    return TimePoint::from_ns(sim_time.ns() + sim_time.ns() * ppm / 1'000'000) + offset;
   }
-  /// A true time at which it shows at least `local`, and hardly more.
+  /// The inverse of read(), rounded up.
   TimePoint when(TimePoint local) const {
     if (local.is_never()) return local;
     if (local <= read(TimePoint())) return TimePoint();
     const std::int64_t shown = (local - read(TimePoint())).ns();
-    TimePoint truth = TimePoint::from_ns(shown - shown * ppm / (1'000'000 + ppm));
-    while (read(truth) < local) truth = truth + Duration::nanoseconds(100);
-    return truth;
+    TimePoint sim_time = TimePoint::from_ns(shown - shown * ppm / (1'000'000 + ppm));
+    while (read(sim_time) < local) sim_time = sim_time + Duration::nanoseconds(100);
+    return sim_time;
   }
 };
 
-/// The one source of chance of a world: splitmix64.
-class Chance {
+/// The only source of randomness in a simulation (splitmix64).
+class Rng {
  public:
-  explicit Chance(std::uint64_t seed) : state_(seed) {}
+  explicit Rng(std::uint64_t seed) : state_(seed) {}
   std::uint64_t draw() {
     std::uint64_t z = (state_ += 0x9E3779B97F4A7C15);
     z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9;
     z = (z ^ (z >> 27)) * 0x94D049BB133111EB;
     return z ^ (z >> 31);
   }
-  std::int64_t between(std::int64_t least, std::int64_t most) {
-    return least + static_cast<std::int64_t>(draw() % static_cast<std::uint64_t>(most - least + 1));
+  std::int64_t between(std::int64_t min, std::int64_t max) {
+    return min + static_cast<std::int64_t>(draw() % static_cast<std::uint64_t>(max - min + 1));
   }
-  Duration ms_between(std::int64_t least, std::int64_t most) {
-    return Duration::microseconds(between(least * 1000, most * 1000));
+  Duration ms_between(std::int64_t min, std::int64_t max) {
+    return Duration::microseconds(between(min * 1000, max * 1000));
   }
-  Duration up_to(Duration most) { return Duration::nanoseconds(between(0, most.ns())); }
+  Duration up_to(Duration max) { return Duration::nanoseconds(between(0, max.ns())); }
   bool one_in(std::int64_t n) { return between(1, n) == 1; }
 
  private:

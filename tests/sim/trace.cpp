@@ -5,7 +5,7 @@
 namespace redlock::sim {
 namespace {
 
-/// "12.345678 s", in a column.
+/// Formats as "12.345678 s", right-aligned.
 std::string time_text(TimePoint now) {
   const std::string us = std::to_string(now.ns() / 1000 % 1'000'000);
   const std::string seconds = std::to_string(now.ns() / 1'000'000'000);

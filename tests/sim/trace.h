@@ -1,5 +1,5 @@
-// What happens in a world, one event a line. Always folded into a number, which a seed must repeat;
-// kept as readable text only where somebody will read it.
+// The event log of a simulation. It is always hashed, to verify determinism, and stored as text
+// only on request.
 #pragma once
 
 #include <cstdint>
@@ -20,8 +20,7 @@ class Trace {
 
   explicit Trace(bool readable) : readable_(readable) {}
 
-  /// `host` may be kNobody. In `what`, %n stands for the node (counted from 1) and %v for the
-  /// value.
+  /// `host` may be kNobody. In `what`, %n expands to `node` + 1 and %v to `value`.
   void note(TimePoint now, std::size_t host, std::string_view what, std::size_t node = kNobody,
             std::uint64_t value = 0);
 

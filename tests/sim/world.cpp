@@ -4,21 +4,20 @@
 
 namespace redlock::sim {
 
-World::World(const Plan& p, bool readable)
-    : plan(p), chance(p.seed), trace(readable), checks(*this) {
-  // Offsets are positive and far apart; only differences mean anything.
+World::World(const Plan& p, bool readable) : plan(p), rng(p.seed), trace(readable), checks(*this) {
+  // Large, unrelated offsets expose comparisons between different clocks.
   const auto clock = [this] {
-    return Clock{chance.ms_between(1'000'000, 100'000'000),
-                 chance.between(-plan.ppm_most, plan.ppm_most)};
+    return Clock{rng.ms_between(1'000'000, 100'000'000),
+                 rng.between(-plan.max_drift_ppm, plan.max_drift_ppm)};
   };
   for (std::size_t i = 0; i < plan.nodes; ++i) {
     nodes.push_back(std::make_unique<Node>(*this, i, clock()));
   }
   for (std::size_t i = 0; i < plan.hosts; ++i) {
-    const Duration skew = chance.up_to(plan.wall_skew_most);
+    const Duration skew = rng.up_to(plan.max_wall_skew);
     hosts.push_back(std::make_unique<Host>(*this, i, clock(), skew));
     Host& host = *hosts.back();
-    if (plan.broken.hosts_hurry) host.set_ppm(5'000'000);
+    if (plan.broken.fast_host_clocks) host.set_ppm(5'000'000);
     const std::size_t entries = plan.views.empty() ? plan.nodes : plan.views.at(i).size();
     for (std::size_t entry = 0; entry < entries; ++entry) {
       const std::size_t node = plan.views.empty() ? entry : plan.views[i][entry];
@@ -35,18 +34,18 @@ bool World::step(TimePoint end) {
   checks.after_step();
   steps_at_once_ = schedule.now() == last_step_ ? steps_at_once_ + 1 : 0;
   last_step_ = schedule.now();
-  if (steps_at_once_ > 10'000) checks.violate(Check::storm, "time stands still");
+  if (steps_at_once_ > 10'000) checks.violate(Check::busy_loop, "simulation time does not advance");
   return true;
 }
 
-bool World::is_calm(std::size_t node) const {
-  if (calm_since_ <= schedule.now()) return true;
-  return plan.calm == Calm::minority && node < core::quorum_of(plan.nodes);
+bool World::is_fault_free(std::size_t node) const {
+  if (faults_ended_at_ <= schedule.now()) return true;
+  return plan.fault_scope == FaultScope::minority && node < core::quorum_of(plan.nodes);
 }
 
-void World::calm_down() {
-  note(Trace::kNobody, "from here nothing is wrong any more");
-  calm_since_ = schedule.now();
+void World::end_faults() {
+  note(Trace::kNobody, "faults end");
+  faults_ended_at_ = schedule.now();
   for (const auto& node : nodes) {
     node->start();
     node->go_on();

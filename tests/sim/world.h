@@ -1,5 +1,4 @@
-// A world of servers, hosts and a bad network around the real core: the same Lease, Supervision,
-// Run and StopSchedule that the program drives, with everything else made up.
+// Simulated servers, hosts and network around the real Lease, Supervision, Run and StopSchedule.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +16,6 @@
 
 namespace redlock::sim {
 
-/// What happened, in numbers.
 struct Counts {
   std::uint64_t events = 0;
   std::uint64_t steps = 0;  ///< of the core
@@ -25,15 +23,15 @@ struct Counts {
   std::uint64_t requests = 0;  ///< to servers
   std::uint64_t jobs = 0;
   std::uint64_t losses = 0;
-  /// In calm worlds: of leases that never had all the keys they could have had.
+  /// Runs that ended with "held" or "unavailable".
   std::uint64_t gave_up = 0;
   std::uint64_t heals = 0;
   std::uint64_t restarts = 0;
   std::uint64_t deaths = 0;
-  // The largest that the bounds of checks_pace.cpp have seen.
-  std::size_t questions_most = 0;
-  std::size_t calm_questions_most = 0;
-  std::size_t idle_turns_most = 0;
+  // The peak values observed by checks_rate.cpp.
+  std::size_t peak_requests = 0;
+  std::size_t peak_fault_free_requests = 0;
+  std::size_t peak_idle_wakeups = 0;
 };
 
 class World {
@@ -43,22 +41,22 @@ class World {
   World& operator=(const World&) = delete;
   ~World();
 
-  /// Lets the next event happen and checks everything; false when there is none before `end`.
+  /// Runs the next event and all checks; false if there is no event before `end`.
   bool step(TimePoint end);
-  /// Ends whatever is wrong, for good.
-  void calm_down();
-  /// never() before that.
-  TimePoint calm_since() const { return calm_since_; }
-  /// One of the servers that are never in trouble, with what leads to them.
-  bool is_calm(std::size_t node) const;
+  /// Ends all faults permanently.
+  void end_faults();
+  /// never() until end_faults() is called.
+  TimePoint faults_ended_at() const { return faults_ended_at_; }
+  /// Whether the server and its links are exempt from faults.
+  bool is_fault_free(std::size_t node) const;
 
-  // For the inhabitants.
+  // Used by the simulated components.
   void note(std::size_t host, std::string_view what, std::size_t node = Trace::kNobody,
             std::uint64_t value = 0) {
     trace.note(schedule.now(), host, what, node, value);
   }
   std::uint64_t next_run() { return ++runs_; }
-  Duration kill_time() { return chance.up_to(plan.kill_takes); }
+  Duration kill_time() { return rng.up_to(plan.max_kill_time); }
   void for_links_of(std::size_t node, const std::function<void(Link&)>& what);
   void run_is_over(Host& host) {
     if (on_run_over) on_run_over(host);
@@ -66,18 +64,18 @@ class World {
 
   const Plan plan;
   Schedule schedule;
-  Chance chance;
+  Rng rng;
   Trace trace;
   Counts counts;
   Checks checks;
   std::vector<std::unique_ptr<Node>> nodes;
   std::vector<std::unique_ptr<Host>> hosts;
-  /// A host is ready for its next command.
+  /// Called when a host is ready for its next command.
   std::function<void(Host&)> on_run_over;
 
  private:
   std::uint64_t runs_ = 0;
-  TimePoint calm_since_ = TimePoint::never();
+  TimePoint faults_ended_at_ = TimePoint::never();
   TimePoint last_step_ = TimePoint::past();
   int steps_at_once_ = 0;
 };

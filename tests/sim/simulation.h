@@ -1,4 +1,4 @@
-// One random world from its beginning to its end.
+// One complete randomized simulation run.
 #pragma once
 
 #include <cstdint>
@@ -9,7 +9,6 @@
 
 namespace redlock::sim {
 
-/// What a world amounted to.
 struct Report {
   std::vector<Violation> violations;
   std::uint64_t trace = 0;
@@ -17,8 +16,8 @@ struct Report {
   Counts counts;
 };
 
-/// Ends with the first violation, or when every host has made its runs; long after the trouble is
-/// over nobody may be without.
-Report run_night(const Plan& plan, bool readable = false);
+/// Runs until the first violation or until every host has completed its runs. Failing to complete
+/// within 100 TTLs after the faults end is a liveness violation.
+Report run_simulation(const Plan& plan, bool readable = false);
 
 }  // namespace redlock::sim

@@ -1,4 +1,4 @@
-#include "sim/words.h"
+#include "sim/pattern.h"
 
 #include <cstdlib>
 #include <sstream>
@@ -18,7 +18,7 @@ std::vector<std::string> split(std::string_view text, char at) {
   return parts;
 }
 
-std::optional<std::int64_t> read_number(const std::string& word) {
+std::optional<std::int64_t> parse_number(const std::string& word) {
   char* end = nullptr;
   const long long number = std::strtoll(word.c_str(), &end, 10);
   if (end == word.c_str() || (*end != '\0' && *end != '%' && *end != ',')) return std::nullopt;
@@ -30,7 +30,7 @@ class Matcher {
   Matcher(const Words& words, std::size_t all_nodes) : words_(words), all_nodes_(all_nodes) {}
 
   std::optional<Captured> run(std::string_view pattern) {
-    for (const std::string& want : words_of(pattern)) {
+    for (const std::string& want : split_words(pattern)) {
       if (!take(want)) return std::nullopt;
     }
     if (next_ != words_.size()) return std::nullopt;
@@ -49,12 +49,12 @@ class Matcher {
     if (word.back() == ',') word.pop_back();
     if (want == "HOST" || want == "HOST's") return take_host(want, word);
     if (want == "TIME") {
-      const auto time = read_time(word);
+      const auto time = parse_time(word);
       if (time) captured_.times.push_back(*time);
       return time.has_value();
     }
     if (want == "NUMBER") {
-      const auto number = read_number(word);
+      const auto number = parse_number(word);
       if (number) captured_.numbers.push_back(*number);
       return number.has_value();
     }
@@ -82,7 +82,7 @@ class Matcher {
     }
     if (first != "node" && first != "nodes") return false;
     for (const std::string& part : split(second, ',')) {
-      const auto number = read_number(part);
+      const auto number = parse_number(part);
       if (!number || *number < 1 || *number > static_cast<std::int64_t>(all_nodes_)) return false;
       captured_.nodes.push_back(static_cast<std::size_t>(*number - 1));
     }
@@ -97,14 +97,14 @@ class Matcher {
 
 }  // namespace
 
-Words words_of(std::string_view sentence) {
-  std::istringstream stream{std::string(sentence)};
+Words split_words(std::string_view statement) {
+  std::istringstream stream{std::string(statement)};
   Words words;
   for (std::string word; stream >> word;) words.push_back(word);
   return words;
 }
 
-std::optional<Duration> read_time(const std::string& word) {
+std::optional<Duration> parse_time(const std::string& word) {
   char* end = nullptr;
   const double number = std::strtod(word.c_str(), &end);
   if (end == word.c_str()) return std::nullopt;

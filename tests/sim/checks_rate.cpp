@@ -1,0 +1,81 @@
+// Limits on the request rate and the wakeup rate of a run.
+#include <algorithm>
+
+#include "sim/checks.h"
+#include "sim/host.h"
+#include "sim/world.h"
+
+namespace redlock::sim {
+namespace {
+
+/// Requests per server and TTL while the lease is held, under any faults. The minimum delay after
+/// an error or between early rounds is ttl/50, with backoff on repeated failure. A renewal that
+/// finds the key missing is followed by a heal request.
+constexpr std::size_t kMaxRequests = 50;
+/// The same limit long after the last fault: three renewal rounds plus those at the window's edges,
+/// and either one heal or exponential-backoff retries on a server held by a contender.
+constexpr std::size_t kMaxFaultFreeRequests = 12;
+/// Runner wakeups per second with no input and no effect. They occur when a renewal or reply has
+/// moved a deadline, so there are few even with many servers.
+constexpr std::size_t kMaxIdleWakeups = 40;
+
+void slide(std::deque<TimePoint>& window, TimePoint now, Duration span) {
+  window.push_back(now);
+  while (window.front() < now - span) window.pop_front();
+}
+
+}  // namespace
+
+void Checks::on_request(const Host& host, std::size_t entry, const Message& message) {
+  ServerState& server = state_of(host).servers[entry];
+  check_pending(host, server, message);
+  const bool held = message.request.kind == core::RequestKind::renew ||
+                    message.request.kind == core::RequestKind::heal;
+  if (held) check_request_rate(host, server);
+  const std::size_t node = host.links[entry]->node();
+  TimePoint& missing = state_of(host).servers[node].missing;
+  if (message.request.kind == core::RequestKind::acquire) missing = TimePoint::past();
+  if (message.request.kind != core::RequestKind::heal) return;
+  ++world_.counts.heals;
+  // Confirmations are required only for a lost key, not on a server that never had it.
+  if (missing > TimePoint::past()) check_confirmations(host, node, missing);
+}
+
+void Checks::check_pending(const Host& host, ServerState& server, const Message& message) {
+  const bool release = message.request.kind == core::RequestKind::release;
+  const bool twice = std::any_of(server.pending.begin(), server.pending.end(),
+                                 [release](const core::Request& pending) {
+                                   return (pending.kind == core::RequestKind::release) == release;
+                                 });
+  server.pending.push_back(message.request);
+  if (twice)
+    violate(Check::pending_requests,
+            host_name(host.index) + " sends a request while one is pending");
+}
+
+void Checks::check_request_rate(const Host& host, ServerState& server) {
+  const Duration ttl = world_.plan.timing.ttl;
+  const TimePoint now = world_.schedule.now();
+  slide(server.request_times, now, ttl);
+  const std::size_t count = server.request_times.size();
+  world_.counts.peak_requests = std::max(world_.counts.peak_requests, count);
+  const bool fault_free = world_.faults_ended_at() + ttl * 3 < now;
+  if (fault_free)
+    world_.counts.peak_fault_free_requests =
+        std::max(world_.counts.peak_fault_free_requests, count);
+  if (count > (fault_free ? kMaxFaultFreeRequests : kMaxRequests)) {
+    violate(Check::request_rate, host_name(host.index) + " exceeds the request rate limit");
+  }
+}
+
+void Checks::on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects) {
+  if (inputs > 0 || effects > 0) return;
+  std::deque<TimePoint>& wakeups = state_of(host).idle_wakeups;
+  slide(wakeups, world_.schedule.now(), Duration::seconds(1));
+  world_.counts.peak_idle_wakeups = std::max(world_.counts.peak_idle_wakeups, wakeups.size());
+  if (wakeups.size() > kMaxIdleWakeups) {
+    violate(Check::busy_loop, host_name(host.index) + " exceeds the idle wakeup limit");
+  }
+}
+
+}  // namespace redlock::sim

@@ -1,0 +1,168 @@
+#include "sim/fault_injector.h"
+
+#include <algorithm>
+#include <csignal>
+
+#include "core/validity.h"
+
+namespace redlock::sim {
+
+void FaultInjector::begin() {
+  world_.schedule.in(world_.plan.fault_period, [this] { world_.end_faults(); });
+  schedule_next();
+}
+
+void FaultInjector::schedule_next() {
+  const Duration ttl = world_.plan.timing.ttl;
+  if (world_.faults_ended_at() <= world_.schedule.now()) return;
+  if (world_.plan.fault_scope == FaultScope::rolling) {
+    roll();
+    return;
+  }
+  world_.schedule.in(random_duration(ttl), [this] {
+    if (world_.faults_ended_at() <= world_.schedule.now()) return;
+    inject_random_fault();
+    schedule_next();
+  });
+}
+
+Host& FaultInjector::any_host() {
+  return *world_.hosts[world_.rng.draw() % world_.hosts.size()];
+}
+
+/// A random server that may have faults; the number of servers if there is none.
+std::size_t FaultInjector::any_node() {
+  const std::size_t all = world_.nodes.size();
+  const std::size_t first =
+      world_.plan.fault_scope == FaultScope::minority ? core::quorum_of(world_.plan.nodes) : 0;
+  return first == all ? all : first + world_.rng.draw() % (all - first);
+}
+
+void FaultInjector::inject_random_fault() {
+  if (world_.rng.one_in(3)) return inject_process_fault(any_host());
+  const std::size_t node = any_node();
+  if (node < world_.nodes.size()) inject_node_fault(node, world_.plan.timing.ttl * 5 / 2);
+}
+
+/// Always leaves either the runner or the guard running.
+void FaultInjector::inject_process_fault(Host& host) {
+  const Plan& plan = world_.plan;
+  const bool runner_healthy = host.run() != nullptr && !host.runner.paused();
+  const bool guard_healthy = !host.guard.exists() || !host.guard.process.paused();
+  const bool alone = host.guard.dead() && host.guard.job_alive();
+  if (plan.signals && world_.rng.one_in(4)) return host.signal(SIGTERM);
+  if (plan.clock_jumps && world_.rng.one_in(4))
+    return host.jump_wall_clock(random_duration(plan.timing.ttl * 3));
+  if (!runner_healthy || !guard_healthy || alone) return;
+  const TimePoint until = world_.schedule.now() + random_duration(plan.timing.ttl * 5 / 2);
+  switch (world_.rng.between(0, 3)) {
+    case 0:
+      if (plan.deaths) host.kill_runner();
+      break;
+    case 1:
+      if (plan.deaths && plan.fault_scope == FaultScope::all) host.guard.kill();
+      break;
+    case 2:
+      if (!plan.pauses) break;
+      world_.rng.one_in(2) ? host.pause_runner(until) : host.signal(SIGTSTP);
+      break;
+    default:
+      if (!plan.pauses || !host.guard.exists()) break;
+      world_.note(host.index, "guard is paused");
+      host.guard.process.pause(until);
+      break;
+  }
+}
+
+void FaultInjector::inject_node_fault(std::size_t node, Duration max_duration) {
+  const Plan& plan = world_.plan;
+  switch (world_.rng.between(0, 3)) {
+    case 0:
+      if (plan.crashes) crash(*world_.nodes[node], max_duration);
+      break;
+    case 1:
+      if (plan.hangs)
+        world_.nodes[node]->hang(world_.schedule.now() + random_duration(max_duration));
+      break;
+    case 2: {
+      // Make it unreachable from one host or from all.
+      const bool all = world_.rng.one_in(3);
+      inject_link_faults(node, all, max_duration);
+      break;
+    }
+    default:
+      if (plan.data_loss != DataLoss::none) world_.nodes[node]->save();
+      inject_link_faults(node, false, max_duration);
+      break;
+  }
+}
+
+void FaultInjector::inject_link_faults(std::size_t node, bool all, Duration max_duration) {
+  std::vector<Link*> links;
+  world_.for_links_of(node, [&links](Link& link) { links.push_back(&link); });
+  if (links.empty()) return;
+  Link* const chosen = links[world_.rng.draw() % links.size()];
+  for (Link* const link : links) {
+    if (all || link == chosen) inject_link_fault(*link, max_duration);
+  }
+}
+
+void FaultInjector::inject_link_fault(Link& link, Duration max_duration) {
+  if (world_.plan.resets && world_.rng.one_in(2)) {
+    link.reset_connection();
+  } else if (world_.plan.partitions) {
+    const auto direction = static_cast<Direction>(world_.rng.between(0, 2));
+    link.block(direction, world_.schedule.now() + random_duration(max_duration));
+  }
+}
+
+void FaultInjector::crash(Node& node, Duration max_duration) {
+  if (!node.running()) return;
+  const DataLoss data_loss = world_.plan.data_loss;
+  const bool loses_data = data_loss != DataLoss::none && !world_.rng.one_in(4) &&
+                          (data_loss == DataLoss::any || may_lose_data(node));
+  const Memory memory = !loses_data            ? Memory::kept
+                        : world_.rng.one_in(4) ? Memory::stale
+                                               : Memory::lost;
+  node.crash(memory);
+  // Most servers restart quickly.
+  const Duration down = world_.rng.one_in(2) ? random_duration(Duration::milliseconds(100))
+                                             : random_duration(max_duration);
+  world_.schedule.in(down, [&node] { node.start(); });
+}
+
+bool FaultInjector::may_lose_data(Node& node) {
+  for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
+    if (!may_lose_data(node, slot)) return false;
+  }
+  return true;
+}
+
+bool FaultInjector::may_lose_data(Node& node, std::uint32_t slot) {
+  const Key* const key = node.key(slot);
+  if (key == nullptr) return true;
+  const auto others =
+      std::count_if(world_.nodes.begin(), world_.nodes.end(), [&](const auto& other) {
+        const Key* const same = other->key(slot);
+        return other->index != node.index && same != nullptr && same->run == key->run &&
+               same->attempt == key->attempt && same->sent >= key->sent;
+      });
+  const std::size_t quorum = core::quorum_of(world_.plan.nodes);
+  return static_cast<std::size_t>(others) >= world_.plan.nodes - quorum + 1;
+}
+
+void FaultInjector::roll() {
+  const core::Timing& timing = world_.plan.timing;
+  const std::size_t nodes = world_.nodes.size();
+  const std::size_t minority = nodes - core::quorum_of(nodes);
+  const std::size_t first = world_.rng.draw() % nodes;
+  const Duration max_duration = random_duration(timing.ttl);
+  for (std::size_t i = 0; i < minority; ++i) inject_node_fault((first + i) % nodes, max_duration);
+  if (world_.rng.one_in(4)) inject_process_fault(any_host());
+  // Worst-case time to heal: a pending connection attempt, a renewal round and a retry.
+  const Duration to_heal =
+      timing.connect_limit() + timing.renew_interval + timing.ttl / 10 + timing.node_timeout * 3;
+  world_.schedule.in(max_duration + to_heal, [this] { schedule_next(); });
+}
+
+}  // namespace redlock::sim

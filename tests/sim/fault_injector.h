@@ -1,0 +1,38 @@
+// Injects the random faults that a plan allows.
+#pragma once
+
+#include <vector>
+
+#include "sim/world.h"
+
+namespace redlock::sim {
+
+class FaultInjector {
+ public:
+  explicit FaultInjector(World& world) : world_(world) {}
+
+  /// Schedules faults for the plan's fault period, and their removal at its end.
+  void begin();
+
+ private:
+  void schedule_next();
+  void inject_random_fault();
+  /// FaultScope::rolling: injects faults into one minority at a time.
+  void roll();
+  void inject_process_fault(Host& host);
+  void inject_node_fault(std::size_t node, Duration max_duration);
+  /// Affects one or `all` of the links to `node`.
+  void inject_link_faults(std::size_t node, bool all, Duration max_duration);
+  void inject_link_fault(Link& link, Duration max_duration);
+  void crash(Node& node, Duration max_duration);
+  /// Whether this server may lose its data under DataLoss::limited; see plan.h.
+  bool may_lose_data(Node& node);
+  bool may_lose_data(Node& node, std::uint32_t slot);
+  std::size_t any_node();
+  Host& any_host();
+  Duration random_duration(Duration max_duration) { return world_.rng.up_to(max_duration); }
+
+  World& world_;
+};
+
+}  // namespace redlock::sim

@@ -1,0 +1,63 @@
+#include "sim/simulation.h"
+
+#include <algorithm>
+
+#include "sim/fault_injector.h"
+
+namespace redlock::sim {
+namespace {
+
+Job random_job(World& world) {
+  Rng& rng = world.rng;
+  const Duration ttl = world.plan.timing.ttl;
+  Job job;
+  job.duration = rng.up_to(rng.one_in(3) ? ttl / 10 : ttl * 4);
+  job.exits_on_signal = !rng.one_in(3);
+  job.exit_delay = rng.up_to(ttl * 2 / 5);
+  // Where no loss is allowed, startup must be shorter than the grace period after a signal.
+  const Duration slow =
+      world.plan.fault_scope == FaultScope::all ? ttl * 2 / 5 : world.plan.timing.kill_after / 2;
+  job.max_start_delay = rng.up_to(rng.one_in(10) ? slow : Duration::milliseconds(3));
+  return job;
+}
+
+Command random_command(World& world) {
+  Rng& rng = world.rng;
+  const Plan& plan = world.plan;
+  const Duration ttl = plan.timing.ttl;
+  Command command;
+  command.job = random_job(world);
+  if (plan.wait_timeouts && rng.one_in(2)) {
+    command.wait = rng.one_in(2) ? Duration() : rng.up_to(ttl * 3);
+  }
+  if (plan.max_run && rng.one_in(2)) command.max_run = rng.up_to(ttl * 2);
+  command.kill_after_signal = rng.one_in(2);
+  return command;
+}
+
+}  // namespace
+
+Report run_simulation(const Plan& plan, bool readable) {
+  World world(plan, readable);
+  FaultInjector injector(world);
+  std::vector<int> left(plan.hosts, plan.runs_each);
+  world.on_run_over = [&](Host& host) {
+    if (--left[host.index] <= 0) return;
+    world.schedule.in(world.rng.ms_between(0, 800), [&] { host.begin(random_command(world)); });
+  };
+  for (const auto& host : world.hosts) {
+    world.schedule.in(world.rng.ms_between(0, 300),
+                      [&world, &host] { host->begin(random_command(world)); });
+  }
+  injector.begin();
+  const TimePoint end = TimePoint() + plan.fault_period + plan.timing.ttl * 100;
+  while (world.checks.violations().empty() &&
+         std::any_of(left.begin(), left.end(), [](int runs) { return runs > 0; })) {
+    if (!world.step(end)) {
+      world.checks.violate(Check::liveness, "a host did not complete its runs");
+    }
+  }
+  return {world.checks.violations(), world.trace.hash(), world.trace.lines(), world.counts};
+}
+
+}  // namespace redlock::sim
