@@ -198,7 +198,8 @@ TEST_CASE("the runner and the guard expose no password in argv, the environment 
   Run run =
       redlock({"-r", server.url(":hunter2"), "-r", server.url("cron:hunter2", "/1"), "--help"})
           .start();
-  run.wait();
+  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK(!contains(run.out() + run.err(), "hunter2"));
   Run job = probe_job(server, {}, {"await", go})
                 .env("REDISCLI_AUTH", "hunter2")
                 .env("REDLOCK_RUN_PASSWORD", "hunter2")

@@ -36,7 +36,9 @@ TEST_CASE("a refused connection exits 69 promptly and reports the address and th
 }
 
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
-  const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"}),
+  // The network namespace keeps the DNS query on this host.
+  const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
+                            .under({"unshare", "--net"}),
                         69);
   CHECK(contains(refused.ending.err, "no-such-host.invalid"));
 }
