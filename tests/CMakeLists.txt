@@ -1,29 +1,28 @@
-# One executable a tier; each *_test.cpp of it is one ctest test, named TIER.FILE and labelled TIER.
-#   unit, sim, e2e, model   *_test.cpp of the folder of that name
-#   simulator        every other tests/sim/*.cpp
-#   searcher         every other tests/model/*.cpp
-#   chaos            tests/chaos/*.cpp: faults, contenders and what is checked of them
-#   e2e helpers      every other tests/e2e/*.cpp: a program that tests start, named as its file
-#   clients          other clients of the same lock, which tests and scripts/bench run
-#   preload          tests/preload/*.cpp: what replaces a function of the C library
-#   fuzz             made-up input for what reads text, see scripts/fuzz
-#   bench            what scripts/bench measures with, built by target `bench`
+# One executable per tier (unit, sim, e2e, model). Each TIER/NAME_test.cpp is the ctest test TIER.NAME, labelled TIER.
+#   sim/*.cpp     other than tests: the simulator
+#   model/*.cpp   other than tests: the model checker
+#   e2e/*.cpp     other than tests: helper programs, each named after its file
+#   chaos         fault injection, contenders and invariant checks
+#   clients       other lock clients, run by tests and scripts/bench
+#   preload       LD_PRELOAD replacements for C library functions
+#   fuzz          fuzz target for the parsers; see scripts/fuzz
+#   bench         programs for scripts/bench, built by target `bench`
 
 find_package(doctest REQUIRED)
 find_package(nlohmann_json 3.9 REQUIRED)
-# Several files at a time in every preset: most of what is compiled are headers.
+# Use a unity build in every preset: headers dominate the compile time.
 set(CMAKE_UNITY_BUILD ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
-# Tests are compiled more often than they run.
+# Compile time matters more than run time for tests.
 add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-O0>)
 
-# The main() of all of them.
+# main() for all test executables.
 add_library(rr_doctest STATIC support/machine.cpp support/machine.h support/runner.cpp)
 set_target_properties(rr_doctest PROPERTIES UNITY_BUILD OFF)
 target_include_directories(rr_doctest PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest)
 
-# What jobs under test do. It stands alone, for e2e/probe.cpp has no doctest.
+# Code for test jobs. A separate library, because e2e/probe.cpp does not use doctest.
 set(job support/beat.cpp support/escapees.cpp support/job_log.cpp support/wait.cpp)
 add_library(rr_test_job STATIC ${job})
 target_include_directories(rr_test_job PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
@@ -45,14 +44,14 @@ function(rr_add_tests tier)
   endif()
   add_executable(${tier} ${tests})
   target_link_libraries(${tier} PRIVATE ${ARGN} rr_doctest)
-  # Most of the time to compile a test is theirs.
+  # These headers dominate the compile time.
   target_precompile_headers(${tier} PRIVATE <doctest/doctest.h> <algorithm> <functional> <map>
     <memory> <optional> <string> <vector>)
   foreach(source IN LISTS tests)
     cmake_path(GET source STEM stem)
     string(REGEX REPLACE "_test$" "" name ${stem})
     add_test(NAME ${tier}.${name} COMMAND ${tier} --source-file=*/${tier}/${stem}.cpp)
-    # A filter that matches nothing is a success to doctest.
+    # doctest succeeds when a filter matches nothing.
     set_tests_properties(${tier}.${name} PROPERTIES
       LABELS ${tier} TIMEOUT 900 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
@@ -65,10 +64,10 @@ list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_sim STATIC ${simulator})
 target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_sim PUBLIC rr_core)
-# It runs thousands of nights.
+# Optimised, because the tests execute thousands of simulation runs.
 target_compile_options(rr_sim PRIVATE -O2)
 rr_add_tests(sim rr_sim)
-# The exhaustive search too, through millions of states.
+# The model checker also links only the core, and is optimised because it visits millions of states.
 file(GLOB searcher CONFIGURE_DEPENDS model/*.cpp model/*.h)
 list(FILTER searcher EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_model STATIC ${searcher})
@@ -76,13 +75,13 @@ target_include_directories(rr_model PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_model PUBLIC rr_core)
 target_compile_options(rr_model PRIVATE -O2)
 rr_add_tests(model rr_model)
-# What the chaos run consists of; tests/e2e/chaos_test.cpp starts it.
+# The chaos run, started by tests/e2e/chaos_test.cpp.
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
 rr_add_tests(e2e rr_chaos rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
 target_sources(e2e PRIVATE e2e/undertaker.cpp)
-# Put before the C library of a program under test.
+# LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
 add_library(next_minute MODULE preload/next_minute.cpp)
 add_library(clock_ahead MODULE preload/clock_ahead.cpp)
@@ -98,11 +97,11 @@ foreach(source IN LISTS helpers)
   target_link_libraries(${name} PRIVATE rr_test_job rr_doctest)
   add_dependencies(e2e ${name} redlock-run)
 endforeach()
-# What it shares with other tests of its build is its own.
+# A separate directory keeps its machine lock and retry log apart from those of the real tests.
 set_target_properties(shaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY shaky)
 target_compile_definitions(e2e PRIVATE RR_SHAKY="$<TARGET_FILE:shaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
-# For scripts/fuzz: all that reads text from outside, compiled anew for it.
+# For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
   redis/reply redis/server_info redis/lock_status redis/url)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
@@ -112,8 +111,7 @@ target_link_libraries(fuzz PRIVATE fmt::fmt)
 target_compile_options(fuzz PRIVATE -O1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all)
 target_link_options(fuzz PRIVATE -fsanitize=fuzzer,address,undefined)
 
-# What depends on the server runs with each of the others, too (scripts/servers): as redis-8.cluster and so
-# on. The installed one has had its turn.
+# Server-dependent tests also run with each version from scripts/servers except the installed one, e.g. redis-8.cluster.
 execute_process(COMMAND redis-server --version OUTPUT_VARIABLE installed ERROR_QUIET)
 string(REGEX REPLACE "^Redis server v=([0-9]+).*" "redis-\\1" installed "${installed}")
 foreach(server redis-7 redis-8 valkey-8)
@@ -135,9 +133,9 @@ add_custom_target(tests DEPENDS unit sim model e2e)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
 add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
-# They take all of the machine.
+# These tests saturate the machine.
 set_tests_properties(e2e.escape unit.os_process_storm PROPERTIES RUN_SERIAL TRUE)
-# The longest are begun first, and the others fit in beside them.
+# Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
 list(FILTER tests INCLUDE REGEX "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck)$")
 set_tests_properties(${tests} PROPERTIES COST 100)

@@ -1,18 +1,17 @@
-# Alerts for Prometheus, for hosts whose node_exporter reads what --metrics-file writes. The first one needs
-# only the history of the jobs, which one host can export: see redlock-run-recipes(7).
+# Prometheus alerts for hosts whose node_exporter reads the --metrics-file output. The first alert needs
+# only the job history, which a single host can export: see redlock-run-recipes(7).
 groups:
   - name: redlock-run
     rules:
-      # 26 hours are for jobs that run once a day on any of the hosts.
+      # The 26-hour threshold suits jobs that run once a day on any host.
       - alert: JobWithoutSuccess
         expr: >-
           time() - max by (name) (
             {__name__=~"redlock_(run|history)_last_success_timestamp_seconds"}
           ) > 26 * 3600
         annotations:
-          summary: "{{ $labels.name }} has succeeded on no host for more than 26 hours"
-      # increase() does not see the first value of a series: a host that was new to Prometheus an hour ago
-      # counts with all that it says.
+          summary: "{{ $labels.name }} has not succeeded on any host for more than 26 hours"
+      # increase() ignores the first sample of a series, so series that appeared in the last hour count in full.
       - alert: LockLost
         expr: >-
           sum by (name) (
@@ -30,4 +29,4 @@ groups:
               unless last_over_time(redlock_run_runs_total{outcome=~"unavailable|denied"}[1w] offset 1h)
           ) > 0
         annotations:
-          summary: "{{ $labels.name }} could not ask for its lock"
+          summary: "{{ $labels.name }} could not acquire its lock: servers unavailable or access denied"

@@ -1,8 +1,8 @@
-# What scripts/bench measures with. Not part of the default build: target `bench` builds all of it.
+# Programs for scripts/bench. Built only by target `bench`.
 enable_language(C)
 
 add_executable(bench EXCLUDE_FROM_ALL
-  bench.cpp cost.cpp execution.cpp holding.cpp monitor.cpp peers.cpp phases.cpp rush.cpp
+  bench.cpp cost.cpp execution.cpp holding.cpp monitor.cpp peers.cpp phases.cpp contention.cpp
   waiting.cpp)
 target_link_libraries(bench PRIVATE rr_options PkgConfig::HIREDIS fmt::fmt-header-only)
 

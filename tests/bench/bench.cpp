@@ -6,15 +6,15 @@
 // bench stampede PORT SECTION WORK < PEERS
 // bench refusals PORT WORK COMMAND [ARG]...
 //
-// The measuring part of scripts/bench, which prepares the servers and knows what to compare.
+// Benchmark driver for scripts/bench, which starts the servers and lists the programs to compare.
 //
-//   execution   one program, run once and measured
-//   peers       what is compared, in shuffled rounds
-//   monitor     when which request reached the server
-//   rush        many that want one lock at once
-//   cost, phases, holding, waiting   the parts of the report
-//   floor, pubsub, stamp, section    programs of their own: yardsticks for a lock and for waiting,
-//                                    and COMMANDs that say when they began
+//   execution   runs and measures one program
+//   peers       runs the compared programs in shuffled rounds
+//   monitor     records when requests reach the server
+//   contention  runs concurrent contenders for one lock
+//   cost, phases, holding, waiting   report sections
+//   floor, floor_tls, pubsub         baseline programs for locking and waiting
+//   stamp, section                   COMMANDs that record timestamps
 #include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
@@ -36,12 +36,12 @@ UniqueFd bind_any(sockaddr_in& address) {
   auto* generic = reinterpret_cast<sockaddr*>(&address);
   if (!fd || ::bind(fd.get(), generic, length) != 0 ||
       ::getsockname(fd.get(), generic, &length) != 0) {
-    give_up("no free port on 127.0.0.1");
+    fatal("no free port on 127.0.0.1");
   }
   return fd;
 }
 
-// Ports of 127.0.0.1 that were free a moment ago, all different.
+// Prints distinct free ports on 127.0.0.1. They are not reserved after this returns.
 void print_free_ports(int count) {
   std::vector<UniqueFd> bound;
   for (int i = 0; i < count; ++i) {
@@ -53,33 +53,33 @@ void print_free_ports(int count) {
   }
 }
 
-std::uint16_t port_of(const std::string& word) {
-  return static_cast<std::uint16_t>(std::atoi(word.c_str()));
+std::uint16_t parse_port(const std::string& arg) {
+  return static_cast<std::uint16_t>(std::atoi(arg.c_str()));
 }
 
-Sampling sampling_of(const std::string& rounds, const std::string& seed) {
+Sampling parse_sampling(const std::string& rounds, const std::string& seed) {
   return {std::atoi(rounds.c_str()),
           static_cast<std::uint32_t>(std::strtoul(seed.c_str(), nullptr, 10))};
 }
 
-int run(const std::vector<std::string>& words) {
-  const std::string part = words.empty() ? "" : words[0];
-  if (part == "ports" && words.size() == 2) {
-    print_free_ports(std::atoi(words[1].c_str()));
-  } else if (part == "cost" && words.size() == 3) {
-    report_cost(read_peers(), sampling_of(words[1], words[2]));
-  } else if (part == "phases" && words.size() == 4) {
-    report_phases(read_peers(), sampling_of(words[1], words[2]), port_of(words[3]));
-  } else if (part == "holding" && words.size() > 2) {
-    report_holding({words.begin() + 2, words.end()}, port_of(words[1]));
-  } else if (part == "handoff" && words.size() == 5) {
-    report_handoff(read_peers(), sampling_of(words[1], words[2]), words[3], words[4]);
-  } else if (part == "stampede" && words.size() == 4) {
-    report_stampede(read_peers(), port_of(words[1]), words[2], words[3]);
-  } else if (part == "refusals" && words.size() > 3) {
-    report_refusals({words.begin() + 3, words.end()}, port_of(words[1]), words[2]);
+int run(const std::vector<std::string>& args) {
+  const std::string part = args.empty() ? "" : args[0];
+  if (part == "ports" && args.size() == 2) {
+    print_free_ports(std::atoi(args[1].c_str()));
+  } else if (part == "cost" && args.size() == 3) {
+    report_cost(read_peers(), parse_sampling(args[1], args[2]));
+  } else if (part == "phases" && args.size() == 4) {
+    report_phases(read_peers(), parse_sampling(args[1], args[2]), parse_port(args[3]));
+  } else if (part == "holding" && args.size() > 2) {
+    report_holding({args.begin() + 2, args.end()}, parse_port(args[1]));
+  } else if (part == "handoff" && args.size() == 5) {
+    report_handoff(read_peers(), parse_sampling(args[1], args[2]), args[3], args[4]);
+  } else if (part == "stampede" && args.size() == 4) {
+    report_stampede(read_peers(), parse_port(args[1]), args[2], args[3]);
+  } else if (part == "refusals" && args.size() > 3) {
+    report_refusals({args.begin() + 3, args.end()}, parse_port(args[1]), args[2]);
   } else {
-    give_up("usage is at the top of bench.cpp");
+    fatal("invalid arguments; see the usage at the top of bench.cpp");
   }
   return 0;
 }

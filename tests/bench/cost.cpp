@@ -8,17 +8,17 @@
 namespace redlock::bench {
 namespace {
 
-// The aims of the project: what a run may cost at most, as a multiple of the yardstick.
-struct Aim {
+// A performance target: the maximum wall time as a multiple of the baseline's.
+struct Target {
   std::string_view subject;
-  std::string_view yardstick;
-  double at_most;
+  std::string_view baseline;
+  double limit;
 };
-constexpr std::array kAims = {
-    Aim{"redlock-run", "flock", 3.3}, Aim{"redlock-run", "etcd", 1.0 / 3},
-    Aim{"static", "flock", 2},        Aim{"tls_bundle3", "tls_bundle", 1.3},
-    Aim{"tls_system", "tls", 1.25},   Aim{"silent", "five", 1.2}};
-constexpr std::array<std::string_view, 3> kYardsticks = {"true", "flock", "floor"};
+constexpr std::array kTargets = {
+    Target{"redlock-run", "flock", 3.3}, Target{"redlock-run", "etcd", 1.0 / 3},
+    Target{"static", "flock", 2},        Target{"tls_bundle3", "tls_bundle", 1.3},
+    Target{"tls_system", "tls", 1.25},   Target{"silent", "five", 1.2}};
+constexpr std::array<std::string_view, 3> kBaselines = {"true", "flock", "floor"};
 
 struct Costs {
   std::vector<double> wall_ms;
@@ -37,12 +37,12 @@ class Table {
     for (std::size_t i = 0; i < peers_.size(); ++i) print_row(i);
   }
 
-  void print_aims() const {
-    for (const Aim& aim : kAims) {
-      const double ratio = ratio_of(aim.subject, aim.yardstick);
+  void print_targets() const {
+    for (const Target& target : kTargets) {
+      const double ratio = ratio_of(target.subject, target.baseline);
       if (ratio == 0) continue;
-      fmt::print("aim: {} at most {:.2f} x {}; measured {:.2f} x, {}\n", aim.subject, aim.at_most,
-                 aim.yardstick, ratio, ratio <= aim.at_most ? "met" : "missed");
+      fmt::print("target: {} at most {:.2f} x {}; measured {:.2f} x, {}\n", target.subject,
+                 target.limit, target.baseline, ratio, ratio <= target.limit ? "met" : "missed");
     }
   }
 
@@ -57,8 +57,8 @@ class Table {
     fmt::print("{:<38}{:>7.2f}{:>8.2f}{:>8.2f}{:>7.2f}{:>7.0f}", peer.label,
                quantile(cost.wall_ms, 0.1), median(cost.wall_ms), quantile(cost.wall_ms, 0.9),
                median(cost.cpu_ms), median(cost.faults));
-    for (const std::string_view yardstick : kYardsticks) {
-      const double ratio = ratio_of(peer.id, yardstick);
+    for (const std::string_view baseline : kBaselines) {
+      const double ratio = ratio_of(peer.id, baseline);
       if (ratio == 0) {
         fmt::print("{:>8}", "-");
       } else {
@@ -75,9 +75,9 @@ class Table {
     return 0;
   }
 
-  // 0 when one of them was not measured.
-  double ratio_of(std::string_view id, std::string_view yardstick) const {
-    const double divisor = median_of(yardstick);
+  // Returns 0 if either program was not measured.
+  double ratio_of(std::string_view id, std::string_view baseline) const {
+    const double divisor = median_of(baseline);
     return divisor == 0 ? 0 : median_of(id) / divisor;
   }
 
@@ -97,7 +97,7 @@ void report_cost(const std::vector<Peer>& peers, Sampling sampling) {
   });
   const Table table(peers, costs);
   table.print();
-  table.print_aims();
+  table.print_targets();
   for (std::size_t i = 0; i < peers.size(); ++i) {
     if (peers[i].present()) record_median(peers[i], costs[i].wall_ms);
   }

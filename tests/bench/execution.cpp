@@ -45,7 +45,7 @@ double clock_ms() {
   return read_clock(CLOCK_REALTIME);
 }
 
-void give_up(const std::string& message) {
+void fatal(const std::string& message) {
   std::fflush(stdout);
   std::fprintf(stderr, "bench: %s\n", message.c_str());
   std::exit(70);
@@ -62,7 +62,8 @@ Execution execute(const std::vector<std::string>& argv) {
 
   std::array<int, 2> ends{};
   const UniqueFd err(::memfd_create("stderr", MFD_CLOEXEC));
-  if (!err || ::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0) give_up("no more descriptors");
+  if (!err || ::pipe2(ends.data(), O_CLOEXEC | O_NONBLOCK) != 0)
+    fatal("cannot create file descriptors");
   const UniqueFd reader(ends[0]);
   UniqueFd writer(ends[1]);
 
@@ -80,7 +81,7 @@ Execution execute(const std::vector<std::string>& argv) {
   const double start = read_clock(CLOCK_MONOTONIC);
   const int error =
       ::posix_spawnp(&pid, argv[0].c_str(), &actions, nullptr, arguments.data(), environ);
-  if (error != 0) give_up("cannot run " + argv[0] + ": " + std::strerror(error));
+  if (error != 0) fatal("cannot run " + argv[0] + ": " + std::strerror(error));
   while (::wait4(pid, &status, 0, &usage) < 0 && errno == EINTR) {
   }
   result.wall_ms = read_clock(CLOCK_MONOTONIC) - start;

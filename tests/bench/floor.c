@@ -1,9 +1,9 @@
 // floor PORT[,PORT...] NAME COMMAND [ARG]...
 //
-// The yardstick: what a lock around COMMAND costs at the very least. One process, no library but
-// libc, no options, no time limits, no renewal, nobody to stop COMMAND. Connects to every server,
-// sends SET NX PX to all, starts COMMAND when a majority granted, and deletes the key by a script
-// that compares the token. Ends with COMMAND's status, or with 75 when the lock is held.
+// Baseline: the minimum cost of running COMMAND under a lock. One process, libc only, no options,
+// timeouts, renewal or supervision. Sends SET NX PX to every server, starts COMMAND once a majority
+// has granted the lock, and releases it with a compare-and-delete script. Exits with COMMAND's
+// status, or with 75 if the lock is held.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -23,11 +23,11 @@ enum { kMaxNodes = 15, kTokenLength = 32, kUsage = 64, kUnavailable = 69, kHeld 
 
 extern char** environ;
 
-// Every answer asked for here is a single line: +OK, $-1, :0, :1 or an error. The first one on a
-// connection is the answer to SET, the second one that to the release.
+// Every reply is a single line: +OK, $-1, :0, :1 or an error. The first reply on a connection is
+// for SET, the second for the release.
 struct Node {
   int fd;
-  int answers;
+  int replies;
   bool granted;
 };
 
@@ -40,7 +40,7 @@ static void fail(int status, const char* what) {
   exit(status);
 }
 
-// On loopback connect() does not wait for the server: the kernel answers for it.
+// On loopback, connect() does not wait for the server: the kernel completes the handshake.
 static void connect_to(const char* port) {
   struct sockaddr_in address = {.sin_family = AF_INET,
                                 .sin_port = htons((unsigned short)atoi(port)),
@@ -56,7 +56,7 @@ static void connect_to(const char* port) {
   nodes[node_count++] = (struct Node){.fd = fd};
 }
 
-static void lose(struct Node* node) {
+static void disconnect(struct Node* node) {
   close(node->fd);
   node->fd = -1;
 }
@@ -65,38 +65,38 @@ static void send_to_all(int length) {
   for (int i = 0; i < node_count; ++i) {
     struct Node* node = &nodes[i];
     if (node->fd >= 0 && send(node->fd, request, (size_t)length, MSG_NOSIGNAL) != length) {
-      lose(node);
+      disconnect(node);
     }
   }
 }
 
-// Reads whole or broken lines: only their first byte and their end matter.
+// Handles partial lines: only the first byte and the newline matter.
 static void receive(struct Node* node) {
   char buffer[512];
   const ssize_t length = recv(node->fd, buffer, sizeof buffer, MSG_DONTWAIT);
   if (length <= 0) {
-    lose(node);
+    disconnect(node);
     return;
   }
-  if (node->answers == 0 && buffer[0] == '+') node->granted = true;
-  for (ssize_t i = 0; i < length; ++i) node->answers += buffer[i] == '\n';
+  if (node->replies == 0 && buffer[0] == '+') node->granted = true;
+  for (ssize_t i = 0; i < length; ++i) node->replies += buffer[i] == '\n';
 }
 
 static int granted_count(void) {
   int count = 0;
-  for (int i = 0; i < node_count; ++i) count += nodes[i].granted && nodes[i].answers > 0;
+  for (int i = 0; i < node_count; ++i) count += nodes[i].granted && nodes[i].replies > 0;
   return count;
 }
 
-// Waits until `enough` servers have granted, or every living one has given `answers` answers.
-static void gather(int answers, int enough) {
+// Waits until `enough` servers have granted, or each connected one has sent `replies` replies.
+static void wait_for_replies(int replies, int enough) {
   for (;;) {
     struct pollfd waiting[kMaxNodes];
     int left = 0;
     for (int i = 0; i < node_count; ++i) {
-      const bool owes = nodes[i].fd >= 0 && nodes[i].answers < answers;
-      waiting[i] = (struct pollfd){.fd = owes ? nodes[i].fd : -1, .events = POLLIN};
-      left += owes;
+      const bool pending = nodes[i].fd >= 0 && nodes[i].replies < replies;
+      waiting[i] = (struct pollfd){.fd = pending ? nodes[i].fd : -1, .events = POLLIN};
+      left += pending;
     }
     if (left == 0 || granted_count() >= enough) return;
     if (poll(waiting, (nfds_t)node_count, -1) < 0) continue;
@@ -148,14 +148,14 @@ int main(int argc, char** argv) {
 
   const int quorum = node_count / 2 + 1;
   send_to_all(append_set(argv[2], token));
-  gather(1, quorum);
+  wait_for_replies(1, quorum);
 
-  const bool won = granted_count() >= quorum;
+  const bool acquired = granted_count() >= quorum;
   int reachable = 0;
   for (int i = 0; i < node_count; ++i) reachable += nodes[i].fd >= 0;
-  const int status = won ? run(argv + 3) : reachable >= quorum ? kHeld : kUnavailable;
+  const int status = acquired ? run(argv + 3) : reachable >= quorum ? kHeld : kUnavailable;
 
   send_to_all(append_release(argv[2], token));
-  gather(2, node_count + 1);
+  wait_for_replies(2, node_count + 1);
   return status;
 }

@@ -1,7 +1,6 @@
 // floor_tls PORT CA-FILE NAME COMMAND [ARG]...
 //
-// The yardstick for TLS: floor with one server, whose certificate is verified, and nothing but
-// OpenSSL between them.
+// TLS baseline: like floor, with one server and plain OpenSSL. Verifies the server's certificate.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -20,7 +19,7 @@ enum { kUsage = 64, kUnavailable = 69, kHeld = 75 };
 
 extern char** environ;
 
-static SSL* connect_to(const char* port, const char* authority) {
+static SSL* connect_to(const char* port, const char* ca_file) {
   struct sockaddr_in address = {.sin_family = AF_INET,
                                 .sin_port = htons((unsigned short)atoi(port)),
                                 .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -29,7 +28,7 @@ static SSL* connect_to(const char* port, const char* authority) {
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   SSL_CTX* context = SSL_CTX_new(TLS_client_method());
   if (fd < 0 || connect(fd, (struct sockaddr*)&address, sizeof address) != 0 ||
-      SSL_CTX_load_verify_file(context, authority) != 1) {
+      SSL_CTX_load_verify_file(context, ca_file) != 1) {
     exit(kUnavailable);
   }
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
@@ -40,14 +39,14 @@ static SSL* connect_to(const char* port, const char* authority) {
   return ssl;
 }
 
-// Sends `request` and returns the first byte of its one-line answer.
-static char ask(SSL* ssl, const char* request) {
-  char answer[512];
+// Sends `request` and returns the first byte of its one-line reply.
+static char send_command(SSL* ssl, const char* request) {
+  char reply[512];
   const int length = (int)strlen(request);
-  if (SSL_write(ssl, request, length) != length || SSL_read(ssl, answer, sizeof answer) <= 0) {
+  if (SSL_write(ssl, request, length) != length || SSL_read(ssl, reply, sizeof reply) <= 0) {
     exit(kUnavailable);
   }
-  return answer[0];
+  return reply[0];
 }
 
 int main(int argc, char** argv) {
@@ -62,7 +61,7 @@ int main(int argc, char** argv) {
   snprintf(token, sizeof token, "%016llx", random);
   SSL* ssl = connect_to(argv[1], argv[2]);
   snprintf(request, sizeof request, "SET %s %s NX PX 30000\r\n", argv[3], token);
-  if (ask(ssl, request) != '+') return kHeld;
+  if (send_command(ssl, request) != '+') return kHeld;
 
   pid_t pid = 0;
   int status = 0;
@@ -73,6 +72,6 @@ int main(int argc, char** argv) {
            "EVAL \"if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) "
            "end return 0\" 1 %s %s\r\n",
            argv[3], token);
-  ask(ssl, request);
+  send_command(ssl, request);
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }

@@ -16,20 +16,20 @@
 namespace redlock::bench {
 namespace {
 
-/// Of runner and guard together.
-constexpr double kDirtyAimKib = 2 * 1024;
-/// The runner for each renewal; the guard not at all while its lease is renewed.
-constexpr double kRunnerWakeupsAim = 2;
-constexpr double kGuardWakeupsAim = 1.0 / 3;
+/// Runner and guard combined.
+constexpr double kMaxDirtyKib = 2 * 1024;
+/// Per renewal. The guard should not wake up while renewals succeed.
+constexpr double kMaxRunnerWakeups = 2;
+constexpr double kMaxGuardWakeups = 1.0 / 3;
 /// With the default ttl of 30 s.
 constexpr double kRenewalsPerMinute = 6;
 constexpr int kRenewals = 10;
-constexpr int kPatienceMs = 20'000;
-constexpr int kLookEveryMs = 20;
-/// Long enough for what belongs to a renewal that was just seen, short beside the next one.
+constexpr int kTimeoutMs = 20'000;
+constexpr int kPollIntervalMs = 20;
+/// Long enough for a renewal to complete, and much shorter than the renewal interval.
 constexpr int kSettleMs = 200;
 
-// The number after `key` in a file of /proc; it has to be there.
+// Returns the number after `key` in /proc/PID/`file`. A missing key is fatal.
 double proc_number(pid_t pid, const std::string& file, const std::string& key) {
   const std::string path = "/proc/" + std::to_string(pid) + "/" + file;
   std::ifstream lines(path);
@@ -37,17 +37,17 @@ double proc_number(pid_t pid, const std::string& file, const std::string& key) {
     if (line.compare(0, key.size(), key) == 0)
       return std::strtod(line.c_str() + key.size(), nullptr);
   }
-  give_up(path + " has no " + key);
+  fatal(path + " has no " + key);
 }
 
-// redlock-run and its child; the guard is known by its name.
+// A running redlock-run. Its guard is identified by process name.
 class Holder {
  public:
   explicit Holder(const std::vector<std::string>& argv) {
     std::vector<char*> arguments = exec_arguments(argv);
     if (::posix_spawnp(&runner_, argv[0].c_str(), nullptr, nullptr, arguments.data(), environ) !=
         0) {
-      give_up("cannot run " + argv[0]);
+      fatal("cannot run " + argv[0]);
     }
   }
   Holder(const Holder&) = delete;
@@ -59,7 +59,7 @@ class Holder {
 
   pid_t runner() const { return runner_; }
 
-  /// 0 while there is none.
+  /// Returns 0 if the guard has not started yet.
   pid_t guard() const {
     const std::string runner = std::to_string(runner_);
     std::ifstream children("/proc/" + runner + "/task/" + runner + "/children");
@@ -77,20 +77,20 @@ class Holder {
 };
 
 pid_t wait_for_guard(const Holder& holder) {
-  for (int waited = 0; waited < kPatienceMs; waited += kLookEveryMs) {
+  for (int waited = 0; waited < kTimeoutMs; waited += kPollIntervalMs) {
     if (const pid_t guard = holder.guard()) return guard;
-    ::poll(nullptr, 0, kLookEveryMs);
+    ::poll(nullptr, 0, kPollIntervalMs);
   }
-  give_up("redlock-run has no child named redlock-guard");
+  fatal("redlock-run has no child named redlock-guard");
 }
 
 int wait_for_renewals(Monitor& monitor, int wanted) {
   int renewals = 0;
-  for (int waited = 0; renewals < wanted; waited += kLookEveryMs) {
-    if (waited > kPatienceMs * wanted) give_up("redlock-run does not renew");
-    ::poll(nullptr, 0, kLookEveryMs);
-    const std::vector<Seen> seen = monitor.take();
-    renewals += static_cast<int>(std::count_if(seen.begin(), seen.end(), is_lock_request));
+  for (int waited = 0; renewals < wanted; waited += kPollIntervalMs) {
+    if (waited > kTimeoutMs * wanted) fatal("redlock-run did not renew its lease in time");
+    ::poll(nullptr, 0, kPollIntervalMs);
+    const std::vector<MonitorEntry> entries = monitor.take();
+    renewals += static_cast<int>(std::count_if(entries.begin(), entries.end(), is_lock_request));
   }
   ::poll(nullptr, 0, kSettleMs);
   return renewals;
@@ -99,7 +99,7 @@ int wait_for_renewals(Monitor& monitor, int wanted) {
 struct Memory {
   double resident = 0;
   double proportional = 0;
-  double own = 0;
+  double private_total = 0;
   double dirty = 0;
 };
 
@@ -110,18 +110,18 @@ Memory memory_of(pid_t pid) {
           proc_number(pid, file, "Private_Clean:") + dirty, dirty};
 }
 
-void print_memory(std::string_view who, const Memory& memory) {
-  fmt::print("{:<38}{:>12.0f}{:>14.0f}{:>12.0f}{:>12.0f}\n", who, memory.resident,
-             memory.proportional, memory.own, memory.dirty);
+void print_memory(std::string_view label, const Memory& memory) {
+  fmt::print("{:<38}{:>12.0f}{:>14.0f}{:>12.0f}{:>12.0f}\n", label, memory.resident,
+             memory.proportional, memory.private_total, memory.dirty);
 }
 
 double switches(pid_t pid) {
   return proc_number(pid, "status", "voluntary_ctxt_switches:");
 }
 
-void print_aim(std::string_view what, double at_most, double value) {
-  fmt::print("aim: {} at most {:.1f}; measured {:.1f}, {}\n", what, at_most, value,
-             value <= at_most ? "met" : "missed");
+void print_target(std::string_view what, double limit, double value) {
+  fmt::print("target: {} at most {:.1f}; measured {:.1f}, {}\n", what, limit, value,
+             value <= limit ? "met" : "missed");
 }
 
 }  // namespace
@@ -142,17 +142,19 @@ void report_holding(const std::vector<std::string>& argv, std::uint16_t port) {
 
   const Memory both{runner_memory.resident + guard_memory.resident,
                     runner_memory.proportional + guard_memory.proportional,
-                    runner_memory.own + guard_memory.own, runner_memory.dirty + guard_memory.dirty};
+                    runner_memory.private_total + guard_memory.private_total,
+                    runner_memory.dirty + guard_memory.dirty};
   fmt::print("{:<38}{:>12}{:>14}{:>12}{:>12}\n", "memory while COMMAND runs, KiB", "resident",
              "proportional", "private", "dirty");
   print_memory("runner", runner_memory);
   print_memory("guard", guard_memory);
   print_memory("both", both);
-  print_aim("private dirty memory of both, KiB,", kDirtyAimKib, both.dirty);
-  fmt::print("wake-ups in {} renewals; a minute at the default ttl: runner {:.1f}, guard {:.1f}\n",
-             renewals, runner_wakeups * kRenewalsPerMinute, guard_wakeups * kRenewalsPerMinute);
-  print_aim("wake-ups of the runner for a renewal", kRunnerWakeupsAim, runner_wakeups);
-  print_aim("wake-ups of the guard for a renewal", kGuardWakeupsAim, guard_wakeups);
+  print_target("private dirty memory of both, KiB,", kMaxDirtyKib, both.dirty);
+  fmt::print(
+      "wake-ups per minute at the default TTL, from {} renewals: runner {:.1f}, guard {:.1f}\n",
+      renewals, runner_wakeups * kRenewalsPerMinute, guard_wakeups * kRenewalsPerMinute);
+  print_target("runner wake-ups per renewal", kMaxRunnerWakeups, runner_wakeups);
+  print_target("guard wake-ups per renewal", kMaxGuardWakeups, guard_wakeups);
 }
 
 }  // namespace redlock::bench

@@ -1,5 +1,5 @@
-// Watches a Redis server from outside (MONITOR): when which request arrived. The server stamps its
-// lines with the clock of this machine, so that they fit between the times of an Execution.
+// Uses MONITOR to record when requests reach a Redis server. The server is local, so its timestamps
+// are comparable with those of an Execution.
 #pragma once
 
 #include <cstdint>
@@ -11,28 +11,28 @@
 namespace redlock::bench {
 
 /// A command that the server executed.
-struct Seen {
+struct MonitorEntry {
   double at_ms = 0;  ///< on clock_ms()
   bool by_script = false;
-  std::string command;  ///< in capitals
+  std::string command;  ///< upper case
 };
 
-/// Does the command ask for the lock? For what belongs to a lock wrapper: SET, EVAL, EVALSHA.
-bool is_lock_request(const Seen& seen);
+/// True for SET, EVAL or EVALSHA sent by a client, which acquire, renew or release a lock.
+bool is_lock_request(const MonitorEntry& entry);
 
 class Monitor {
  public:
-  /// Connects to 127.0.0.1; a server that does not answer ends the bench.
+  /// Connects to 127.0.0.1. Calls fatal() on failure.
   explicit Monitor(std::uint16_t port);
 
-  /// What was executed since the last call, in order.
-  std::vector<Seen> take();
+  /// Returns the commands executed since the last call, in order.
+  std::vector<MonitorEntry> take();
 
  private:
   std::string read_line();
 
-  UniqueFd watching_;
-  UniqueFd asking_;
+  UniqueFd monitor_fd_;
+  UniqueFd command_fd_;
   std::string unread_;
   int marks_ = 0;
 };

@@ -22,7 +22,7 @@ std::vector<std::string> split_at_tabs(const std::string& line) {
 
 Peer parse_peer(const std::string& line) {
   const std::vector<std::string> fields = split_at_tabs(line);
-  if (fields.size() < 4) give_up("not a peer: '" + line + "'");
+  if (fields.size() < 4) fatal("invalid peer line: '" + line + "'");
   Peer peer;
   peer.id = fields[0];
   peer.label = fields[1];
@@ -59,17 +59,18 @@ void run_rounds(const std::vector<Peer>& peers, Sampling sampling,
       if (!peer.present()) continue;
       const Execution execution = execute(peer.argv);
       if (execution.status != peer.expected_status) {
-        give_up("'" + peer.label + "' ended with " + std::to_string(execution.status) +
-                " instead of " + std::to_string(peer.expected_status) + ":\n" + execution.err);
+        fatal("'" + peer.label + "' exited with " + std::to_string(execution.status) +
+              " instead of " + std::to_string(peer.expected_status) + ":\n" + execution.err);
       }
       take(index, execution);
     }
   }
 }
 
-double quantile(std::vector<double> values, double share) {
+double quantile(std::vector<double> values, double fraction) {
   if (values.empty()) return 0;
-  const auto position = static_cast<std::ptrdiff_t>(share * static_cast<double>(values.size() - 1));
+  const auto position =
+      static_cast<std::ptrdiff_t>(fraction * static_cast<double>(values.size() - 1));
   std::nth_element(values.begin(), values.begin() + position, values.end());
   return values[static_cast<std::size_t>(position)];
 }
@@ -83,7 +84,7 @@ void record_median(const Peer& peer, const std::vector<double>& ms) {
   if (path == nullptr) return;
   std::ofstream file(path, std::ios::app);
   file << peer.id << '\t' << fmt::format("{:.1f}", median(ms)) << '\n';
-  if (!file.flush()) give_up(std::string("cannot write ") + path);
+  if (!file.flush()) fatal(std::string("cannot write ") + path);
 }
 
 }  // namespace redlock::bench

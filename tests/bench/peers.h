@@ -1,5 +1,5 @@
-// What is compared: the list that scripts/bench writes to stdin, run in shuffled rounds so that
-// whatever else the machine does hits all alike.
+// The programs to compare, which scripts/bench lists on stdin. They run in shuffled rounds so that
+// background load affects them equally.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,14 @@
 
 namespace redlock::bench {
 
-/// One line of the list: ID, label, expected exit status, words of the command; or ID, label,
-/// "missing", reason. Separated by tabs.
+/// One tab-separated input line: ID, label, expected exit status, arguments; or ID, label,
+/// "missing", reason.
 struct Peer {
   std::string id;
   std::string label;
   int expected_status = 0;
   std::vector<std::string> argv;
-  std::string missing;  ///< why it cannot be compared; empty when it can
+  std::string missing;  ///< why the program is unavailable; otherwise empty
 
   bool present() const { return missing.empty(); }
 };
@@ -28,24 +28,22 @@ struct Sampling {
   std::uint32_t seed = 0;
 };
 
-/// Reads stdin to its end; a line it does not understand ends the bench.
+/// Reads stdin until EOF. A malformed line is fatal.
 std::vector<Peer> read_peers();
 
-/// Runs every present peer twice, so that the caches are warm and nothing fails at the first time
-/// only.
+/// Runs every available peer twice to warm the caches and exclude first-run effects.
 void warm_up(const std::vector<Peer>& peers);
 
-/// Runs every present peer once a round, in an order that changes with each round, and hands over
-/// what it cost. An unexpected exit status ends the bench: what fails early would look fast.
+/// Runs every available peer once per round, in random order, and passes each result to `take`.
+/// An unexpected exit status is fatal, because a program that fails early would appear fast.
 void run_rounds(const std::vector<Peer>& peers, Sampling sampling,
                 const std::function<void(std::size_t peer, const Execution&)>& take);
 
-/// The value below which `share` (0..1) of the values lie; 0 without values.
-double quantile(std::vector<double> values, double share);
+/// `fraction` is in [0, 1]. Returns 0 if `values` is empty.
+double quantile(std::vector<double> values, double fraction);
 double median(const std::vector<double>& values);
 
-/// Adds a line with the peer's ID and the median of `ms` to the file that BENCH_DATA names, for
-/// scripts/pictures; without the variable does nothing.
+/// Appends the peer's ID and the median of `ms` to $BENCH_DATA, if set, for scripts/pictures.
 void record_median(const Peer& peer, const std::vector<double>& ms);
 
 }  // namespace redlock::bench

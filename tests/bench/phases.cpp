@@ -11,8 +11,8 @@
 namespace redlock::bench {
 namespace {
 
-// The spans between five instants: start, request for the lock at the server, COMMAND's main(),
-// release at the server, end. Programs without a server have but three.
+// Intervals between five events: start, acquire request at the server, COMMAND's main(), release
+// request at the server, exit. Programs without a server have only three events.
 struct Phases {
   std::vector<double> to_acquire;
   std::vector<double> to_command;
@@ -25,16 +25,16 @@ struct Phases {
 
 double stamped_ms(const Peer& peer, const Execution& execution) {
   std::int64_t ns = 0;
-  if (execution.out.size() != sizeof ns) give_up("COMMAND of '" + peer.label + "' is not stamp");
+  if (execution.out.size() != sizeof ns) fatal("COMMAND of '" + peer.label + "' is not stamp");
   std::memcpy(&ns, execution.out.data(), sizeof ns);
   return static_cast<double>(ns) / 1e6;
 }
 
 // "EVALSHA (SET INCR), EVALSHA (GET DEL)": what the client sent, and what the scripts called.
-std::string describe(const std::vector<Seen>& all) {
+std::string describe(const std::vector<MonitorEntry>& all) {
   std::string text;
   bool in_script = false;
-  for (const Seen& seen : all) {
+  for (const MonitorEntry& seen : all) {
     if (in_script && !seen.by_script) text += ")";
     if (seen.by_script) {
       text += in_script ? " " : " (";
@@ -48,7 +48,7 @@ std::string describe(const std::vector<Seen>& all) {
 }
 
 void add(Phases& phases, const Peer& peer, const Execution& execution,
-         const std::vector<Seen>& seen) {
+         const std::vector<MonitorEntry>& seen) {
   const double command = stamped_ms(peer, execution);
   phases.start_to_command.push_back(command - execution.started_ms);
   phases.command_to_end.push_back(execution.ended_ms - command);
@@ -56,7 +56,7 @@ void add(Phases& phases, const Peer& peer, const Execution& execution,
   const auto acquire = std::find_if(seen.begin(), seen.end(), is_lock_request);
   const auto release = std::find_if(seen.rbegin(), seen.rend(), is_lock_request);
   if (acquire == seen.end() || release->at_ms <= command) {
-    give_up("'" + peer.label + "' sent: " + describe(seen));
+    fatal("'" + peer.label + "' sent: " + describe(seen));
   }
   phases.to_acquire.push_back(acquire->at_ms - execution.started_ms);
   phases.to_command.push_back(command - acquire->at_ms);
@@ -74,8 +74,8 @@ void print_span(const std::vector<double>& span) {
 }
 
 void print_table(const std::vector<Peer>& peers, const std::vector<Phases>& all) {
-  fmt::print("{:<38}{:>10}{:>10}{:>10}{:>10}{:>10}{:>10}\n", "where it goes, median ms", "start to",
-             "acquire", "start to", "COMMAND", "release", "COMMAND");
+  fmt::print("{:<38}{:>10}{:>10}{:>10}{:>10}{:>10}{:>10}\n", "time per phase, median ms",
+             "start to", "acquire", "start to", "COMMAND", "release", "COMMAND");
   fmt::print("{:<38}{:>10}{:>10}{:>10}{:>10}{:>10}{:>10}\n", "", "acquire", "to COMM.", "COMMAND",
              "to rel.", "to end", "to end");
   for (std::size_t i = 0; i < peers.size(); ++i) {

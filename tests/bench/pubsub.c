@@ -1,9 +1,8 @@
 // pubsub PORT NAME COMMAND [ARG]...
 //
-// The yardstick for waiting: a lock that is handed over by a message, with nothing around it. SET
-// NX, else SUBSCRIBE and another SET; after each message another one. Whoever is done deletes the
-// key and tells all that wait. No time limits, no order, no renewal: whoever dies is waited for in
-// vain.
+// Baseline for waiting: a minimal lock with Pub/Sub handoff. If SET NX fails, subscribes, retries,
+// and retries again after each message. The holder deletes the key and notifies all waiters. There
+// are no timeouts, fairness or renewal: if the holder dies, the waiters block forever.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -32,8 +31,8 @@ static int connect_to(const char* port) {
   return fd;
 }
 
-// Sends an inline command and returns the first byte of what comes next.
-static char ask(int fd, const char* format, const char* name) {
+// Sends an inline command and returns the first byte of the reply.
+static char send_command(int fd, const char* format, const char* name) {
   char buffer[2048];
   const int length = snprintf(buffer, sizeof buffer, format, name, name);
   if (send(fd, buffer, (size_t)length, MSG_NOSIGNAL) != length ||
@@ -56,17 +55,18 @@ int main(int argc, char** argv) {
   static const char set[] = "SET %s 1 NX PX 60000\r\n";
   const int fd = connect_to(argv[1]);
   int messages = -1;
-  char news[4096];
-  while (ask(fd, set, argv[2]) != '+') {
+  char notification[4096];
+  while (send_command(fd, set, argv[2]) != '+') {
     if (messages < 0) {
       messages = connect_to(argv[1]);
-      ask(messages, "SUBSCRIBE %s\r\n", argv[2]);
-    } else if (recv(messages, news, sizeof news, 0) <= 0) {
+      send_command(messages, "SUBSCRIBE %s\r\n", argv[2]);
+    } else if (recv(messages, notification, sizeof notification, 0) <= 0) {
       return 69;
     }
   }
   const int status = run(argv + 3);
-  ask(fd, "EVAL \"redis.call('DEL', KEYS[1]) return redis.call('PUBLISH', KEYS[1], 1)\" 1 %s\r\n",
+  send_command(
+      fd, "EVAL \"redis.call('DEL', KEYS[1]) return redis.call('PUBLISH', KEYS[1], 1)\" 1 %s\r\n",
       argv[2]);
   return status;
 }

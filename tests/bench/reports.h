@@ -1,4 +1,4 @@
-// The parts of the report. Each measures and prints; plain text, at most 100 columns.
+// Report sections. Each runs its measurements and prints plain text of at most 100 columns.
 #pragma once
 
 #include <cstdint>
@@ -9,29 +9,28 @@
 
 namespace redlock::bench {
 
-/// What the whole process costs, as a table with ratios to the peers `true`, `flock` and `floor`.
+/// Total process cost, with ratios to the peers `true`, `flock` and `floor`.
 void report_cost(const std::vector<Peer>& peers, Sampling sampling);
 
-/// Where the time goes between start and end, and which requests were sent. COMMAND of every peer
-/// must be stamp; the lock must be on the server that listens on `port`.
+/// Time per phase, and the requests sent. Every peer must run stamp as COMMAND, and any Redis lock
+/// must use the server on `port`.
 void report_phases(const std::vector<Peer>& peers, Sampling sampling, std::uint16_t port);
 
-/// Memory and wake-ups while COMMAND runs. `argv` is a redlock-run with an idle COMMAND that
-/// outlives the measurement (it is ended then) and renews on the server on `port`.
+/// Memory and wake-ups while COMMAND runs. `argv` starts redlock-run with the server on `port` and
+/// an idle COMMAND that outlasts the measurement. It is terminated afterwards.
 void report_holding(const std::vector<std::string>& argv, std::uint16_t port);
 
-/// How soon the next one of two that wait begins. COMMAND of every peer is added: `section` with
-/// its arguments. `work` is a directory of this bench's.
+/// Handoff latency with two waiters. The program `section` and its arguments are appended to each
+/// peer's command line. `work` is a scratch directory.
 void report_handoff(const std::vector<Peer>& peers, Sampling sampling, const std::string& section,
                     const std::string& work);
 
-/// 10, 100 and 1,000 at once; a peer's label begins with the largest number that it can take.
-/// `port` is the server whose cost is counted.
+/// Cost of 10, 100 and 1,000 concurrent waiters, including the load on the server on `port`. Each
+/// peer's label starts with its maximum number of waiters.
 void report_stampede(const std::vector<Peer>& peers, std::uint16_t port, const std::string& section,
                      const std::string& work);
 
-/// What the server at `port` bears when a thousand `argv`, each of which is to end with 75, start
-/// at once.
+/// Load on the server on `port` from 1,000 concurrent runs of `argv`. Each must exit with 75.
 void report_refusals(const std::vector<std::string>& argv, std::uint16_t port,
                      const std::string& work);
 

@@ -1,5 +1,5 @@
-// section FILE NUMBER MILLISECONDS: a COMMAND that works for so long and then adds to FILE who it
-// was and when it began and ended: three 64-bit integers, times of CLOCK_MONOTONIC in nanoseconds.
+// section FILE NUMBER MILLISECONDS: a COMMAND that sleeps, then appends three 64-bit integers to
+// FILE: NUMBER and its start and end times (CLOCK_MONOTONIC, nanoseconds).
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-// stamp: a COMMAND that writes to stdout when it began to run: CLOCK_REALTIME in nanoseconds, as
-// eight bytes. As small as a program can be, so that it stands for `true`.
+// stamp: a COMMAND that writes its start time to stdout as eight bytes (CLOCK_REALTIME,
+// nanoseconds). Kept minimal so that its cost is comparable to `true`.
 #include <stdint.h>
 #include <time.h>
 #include <unistd.h>

@@ -190,7 +190,7 @@ tests:
         exp_alerts:
           - exp_labels: {name: never}
             exp_annotations:
-              summary: "never has succeeded on no host for more than 26 hours"
+              summary: "never has not succeeded on any host for more than 26 hours"
       - eval_time: 130m
         alertname: LockLost
         exp_alerts:

@@ -1,4 +1,4 @@
-#include "rush.h"
+#include "contention.h"
 
 #include <fcntl.h>
 #include <hiredis/hiredis.h>
@@ -21,7 +21,8 @@ namespace {
 std::vector<Section> read_sections(const std::string& path) {
   std::vector<Section> sections;
   std::ifstream file(path, std::ios::binary);
-  for (Section one; file.read(reinterpret_cast<char*>(&one), sizeof one);) sections.push_back(one);
+  for (Section section; file.read(reinterpret_cast<char*>(&section), sizeof section);)
+    sections.push_back(section);
   std::sort(sections.begin(), sections.end(),
             [](const Section& a, const Section& b) { return a.began_ns < b.began_ns; });
   return sections;
@@ -32,18 +33,18 @@ void start(const std::vector<std::string>& argv, std::vector<pid_t>& pids) {
   pids.push_back(0);
   if (::posix_spawnp(&pids.back(), argv[0].c_str(), nullptr, nullptr, arguments.data(), environ) !=
       0) {
-    give_up("cannot run " + argv[0]);
+    fatal("cannot run " + argv[0]);
   }
 }
 
-std::string ask(std::uint16_t port, const std::string& section) {
+std::string query_info(std::uint16_t port, const std::string& section) {
   const std::unique_ptr<redisContext, decltype(&redisFree)> context(
       ::redisConnect("127.0.0.1", port), redisFree);
-  if (!context || context->err != 0) give_up("a Redis server is gone");
+  if (!context || context->err != 0) fatal("cannot connect to the Redis server");
   const std::unique_ptr<void, decltype(&freeReplyObject)> reply(
       ::redisCommand(context.get(), "INFO %s", section.c_str()), freeReplyObject);
   const auto* const text = static_cast<const redisReply*>(reply.get());
-  if (text == nullptr || text->str == nullptr) give_up("a Redis server does not answer INFO");
+  if (text == nullptr || text->str == nullptr) fatal("no reply to INFO from the Redis server");
   return {text->str, text->len};
 }
 
@@ -54,7 +55,7 @@ double number_after(const std::string& text, const std::string& key) {
 
 }  // namespace
 
-std::vector<double> Rush::gaps() const {
+std::vector<double> ContentionResult::gaps() const {
   std::vector<double> gaps;
   for (std::size_t i = 1; i < sections.size(); ++i) {
     gaps.push_back(static_cast<double>(sections[i].began_ns - sections[i - 1].ended_ns) / 1e6);
@@ -62,23 +63,23 @@ std::vector<double> Rush::gaps() const {
   return gaps;
 }
 
-double Rush::inversions() const {
-  double wrong = 0;
+double ContentionResult::inversions() const {
+  double inverted = 0;
   double pairs = 0;
   for (std::size_t i = 0; i < sections.size(); ++i) {
     for (std::size_t j = i + 1; j < sections.size(); ++j, ++pairs) {
-      wrong += sections[j].number < sections[i].number ? 1 : 0;
+      inverted += sections[j].number < sections[i].number ? 1 : 0;
     }
   }
-  return pairs == 0 ? 0 : wrong / pairs;
+  return pairs == 0 ? 0 : inverted / pairs;
 }
 
-Rush rush(const RushPlan& plan, const std::string& work) {
+ContentionResult run_contention(const ContentionPlan& plan, const std::string& work) {
   const std::string record = work + "/sections";
   std::ofstream(record, std::ios::trunc).close();
   std::vector<pid_t> pids;
   const double start_ms = clock_ms();
-  for (int i = 0; i < plan.starters; ++i) {
+  for (int i = 0; i < plan.contenders; ++i) {
     std::vector<std::string> argv = plan.argv;
     argv.insert(argv.end(), {record, std::to_string(i), std::to_string(plan.section_ms)});
     start(argv, pids);
@@ -89,24 +90,24 @@ Rush rush(const RushPlan& plan, const std::string& work) {
     int status = 0;
     ::waitpid(pid, &status, 0);
     if (!WIFEXITED(status) || WEXITSTATUS(status) != plan.expected_status) {
-      give_up(plan.argv[0] + " ended with status " + std::to_string(status));
+      fatal(plan.argv[0] + " ended with wait status " + std::to_string(status));
     }
   }
-  Rush result{read_sections(record), clock_ms() - start_ms};
+  ContentionResult result{read_sections(record), clock_ms() - start_ms};
   const std::size_t expected = plan.expected_status == 0 ? pids.size() : 0;
-  if (result.sections.size() != expected) give_up("not every COMMAND ran");
+  if (result.sections.size() != expected) fatal("not every COMMAND ran");
   for (const double gap : result.gaps()) {
-    if (gap < 0) give_up(plan.argv[0] + " let two COMMANDs run at once");
+    if (gap < 0) fatal(plan.argv[0] + " let two COMMANDs run at once");
   }
   return result;
 }
 
-/// Not total_commands_processed: that counts what scripts call as well.
+/// Avoids total_commands_processed, which includes commands called by scripts.
 ServerCost server_cost(std::uint16_t port) {
   ServerCost cost;
-  const std::string cpu = ask(port, "cpu");
+  const std::string cpu = query_info(port, "cpu");
   cost.cpu_ms = (number_after(cpu, "used_cpu_user:") + number_after(cpu, "used_cpu_sys:")) * 1e3;
-  const std::string commands = ask(port, "commandstats");
+  const std::string commands = query_info(port, "commandstats");
   for (const char* const name : {"eval", "evalsha", "subscribe", "unsubscribe"}) {
     cost.requests += number_after(commands, "cmdstat_" + std::string(name) + ":calls=");
   }

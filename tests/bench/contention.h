@@ -1,4 +1,4 @@
-// Many processes that want one lock at the same time, and what it costs to serve them all.
+// Runs concurrent contenders for one lock and measures the cost.
 #pragma once
 
 #include <cstdint>
@@ -7,39 +7,38 @@
 
 namespace redlock::bench {
 
-/// One COMMAND (section.c): who, and when on one clock.
+/// The record that section.c writes: contender index and CLOCK_MONOTONIC timestamps.
 struct Section {
   std::int64_t number = 0;
   std::int64_t began_ns = 0;
   std::int64_t ended_ns = 0;
 };
 
-struct RushPlan {
-  /// The lock's words; COMMAND comes behind them.
+struct ContentionPlan {
+  /// The lock command followed by the section program, whose arguments are appended.
   std::vector<std::string> argv;
-  int starters = 0;
+  int contenders = 0;
   int section_ms = 0;
-  /// Between two starts.
+  /// Delay between process starts.
   double spacing_ms = 0;
-  /// How each of them has to end.
   int expected_status = 0;
 };
 
-struct Rush {
-  /// In the order in which they began.
+struct ContentionResult {
+  /// Sorted by start time.
   std::vector<Section> sections;
   double wall_ms = 0;
 
   /// From the end of one COMMAND to the beginning of the next, ms.
   std::vector<double> gaps() const;
-  /// How many of all pairs ran in another order than that of their starts.
+  /// Fraction of contender pairs that ran in the opposite order to their launch.
   double inversions() const;
 };
 
-/// `work` is a directory for the record. A process that fails ends the bench.
-Rush rush(const RushPlan& plan, const std::string& work);
+/// `work` is a scratch directory. An unexpected exit status is fatal.
+ContentionResult run_contention(const ContentionPlan& plan, const std::string& work);
 
-/// What a Redis server has done so far.
+/// Cumulative counters of a Redis server.
 struct ServerCost {
   double requests = 0;  ///< commands that clients sent
   double cpu_ms = 0;
