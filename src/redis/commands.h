@@ -1,4 +1,4 @@
-// What is sent to a server for each request of the lock, word by word.
+// Builds the Redis command for each lock request.
 #pragma once
 
 #include <cstdint>
@@ -10,8 +10,16 @@
 
 namespace redlock::redis {
 
-/// The words of one command.
+/// A command name and its arguments.
 using Command = std::vector<std::string>;
+
+inline Command eval_command(const char* script, const std::vector<std::string>& keys,
+                            const std::vector<std::string>& arguments = {}) {
+  Command command{"EVAL", script, std::to_string(keys.size())};
+  command.insert(command.end(), keys.begin(), keys.end());
+  command.insert(command.end(), arguments.begin(), arguments.end());
+  return command;
+}
 
 /// A request of the lease, adapted to what one server accepts.
 struct Request : core::Request {
@@ -23,20 +31,25 @@ struct Request : core::Request {
 
 class Commands {
  public:
-  /// `identity` must outlive it.
+  /// `identity` must outlive this object.
   explicit Commands(const LockIdentity& identity);
 
-  /// The script that executes `request`, with its keys and arguments.
+  /// The EVAL command that executes `request`.
   Command script(const Request& request) const;
-  /// Our own channel: a release publishes there when it is our turn in the waiting line.
+  /// The Pub/Sub channel on which this run receives wait queue notifications.
   const std::string& channel() const { return channel_; }
 
  private:
-  std::uint32_t slot_of(const core::Request& request) const;
-  void add_slots(Command& command) const;
+  Command acquire(const Request& request) const;
+  Command renew(const Request& request, FencingToken fence) const;
+  Command release(const Request& request) const;
+  Command queue(const Request& request) const;
+  std::string history_argument(const Request& request) const;
+  std::string ttl_argument(const Request& request) const;
+  std::uint32_t slot_of(const Request& request) const;
+  bool has_slots() const { return identity_.slots.size() > 1; }
 
   const LockIdentity& identity_;
-  const std::string waiters_key_;
   const std::string channel_;
 };
 

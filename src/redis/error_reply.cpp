@@ -11,26 +11,26 @@ namespace {
 using core::Answer;
 using core::Outcome;
 
-enum class Where {
-  start,   ///< the first word of the error, or of what a script's error wraps
-  phrase,  ///< anywhere: words without a code, whose surroundings differ between versions
+enum class Match {
+  start,   ///< at the start of the error, or of the error that a script error wraps
+  phrase,  ///< anywhere: for errors without a code, whose context differs between versions
 };
 
 struct ErrorRow {
   std::string_view text;
-  Where where;
+  Match match;
   Answer answer;
   FollowUp follow_up;
-  std::string_view remedy;  ///< put behind the server's words
-  bool by_acl = false;      ///< the user has no right to do that
+  std::string_view remedy;  ///< appended to the error text
+  bool by_acl = false;      ///< caused by a missing ACL permission
   bool transient = false;   ///< as in core::Outcome
 };
 
-constexpr ErrorRow transient_row(std::string_view text, Where where = Where::start,
+constexpr ErrorRow transient_row(std::string_view text, Match match = Match::start,
                                  FollowUp follow_up = FollowUp::none,
                                  std::string_view remedy = "") {
   return {.text = text,
-          .where = where,
+          .match = match,
           .answer = Answer::failed,
           .follow_up = follow_up,
           .remedy = remedy,
@@ -38,25 +38,22 @@ constexpr ErrorRow transient_row(std::string_view text, Where where = Where::sta
 }
 
 constexpr std::string_view kClusterRemedy =
-    "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT";
+    "the server is a Redis Cluster node; use redis+cluster://HOST:PORT";
 constexpr std::string_view kCrossSlotRemedy =
-    "for a Redis Cluster write redis+cluster://HOST:PORT; behind a sharding proxy, put a hash tag "
+    "for a Redis Cluster use redis+cluster://HOST:PORT; behind a sharding proxy, put a hash tag "
     "such as {job} into NAME";
 constexpr std::string_view kEvalRemedy =
-    "the lock needs EVAL; take it out of rename-command, or allow it by ACL: +eval";
-
+    "locking requires EVAL; remove it from rename-command, or allow it in the ACL with +eval";
 constexpr std::string_view kScriptRemedy =
-    "a proxy of Tair has read the script: set its parameter script_check_enable to 0";
-
-constexpr std::string_view kDiskRemedy = "its log says why it cannot write to its disk";
-constexpr std::string_view kMemoryRemedy = "raise its maxmemory";
+    "a Tair proxy rejected the script; set its parameter script_check_enable to 0";
+constexpr std::string_view kDiskRemedy = "the server cannot write to disk; see its log";
+constexpr std::string_view kMemoryRemedy = "increase the server's maxmemory";
 constexpr std::string_view kPasswordRemedy =
-    "it wants a password: REDLOCK_RUN_PASSWORD, --password-file, or in the URL";
+    "the server requires a password; use REDLOCK_RUN_PASSWORD, --password-file or the URL";
 constexpr std::string_view kProtectedRemedy =
-    "give the server a password, which all its clients need then: requirepass";
+    "set requirepass on the server; all of its clients will then need the password";
 
-/// The first match wins. An error that matches no row is `failed`: the server's words are shown,
-/// and another try does no harm.
+/// The first match wins. Any other error is `failed`: its text is reported and a retry is safe.
 constexpr std::array kErrors = {
     transient_row("LOADING"),
     transient_row("BUSY"),
@@ -64,40 +61,40 @@ constexpr std::array kErrors = {
     transient_row("CLUSTERDOWN"),
     transient_row("TRYAGAIN"),
     transient_row("NOREPLICAS"),
-    ErrorRow{"MISCONF", Where::start, Answer::failed, FollowUp::none, kDiskRemedy},
-    ErrorRow{"OOM", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
-    ErrorRow{"ERR Out of memory", Where::start, Answer::failed, FollowUp::none, kMemoryRemedy},
-    ErrorRow{"NOSCRIPT", Where::start, Answer::failed, FollowUp::none, ""},
-    transient_row("READONLY", Where::start, FollowUp::reconnect, kReplicaRemedy),
-    transient_row("REDIRECT", Where::start, FollowUp::reconnect),
-    ErrorRow{"MOVED", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
-    ErrorRow{"ASK", Where::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
-    ErrorRow{"CROSSSLOT", Where::start, Answer::misconfigured, FollowUp::none, kCrossSlotRemedy},
-    ErrorRow{"NOAUTH", Where::start, Answer::refused, FollowUp::none, kPasswordRemedy},
-    ErrorRow{"WRONGPASS", Where::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"NOPERM", Where::start, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"DENIED", Where::start, Answer::refused, FollowUp::none, kProtectedRemedy},
+    ErrorRow{"MISCONF", Match::start, Answer::failed, FollowUp::none, kDiskRemedy},
+    ErrorRow{"OOM", Match::start, Answer::failed, FollowUp::none, kMemoryRemedy},
+    ErrorRow{"ERR Out of memory", Match::start, Answer::failed, FollowUp::none, kMemoryRemedy},
+    ErrorRow{"NOSCRIPT", Match::start, Answer::failed, FollowUp::none, ""},
+    transient_row("READONLY", Match::start, FollowUp::reconnect, kReplicaRemedy),
+    transient_row("REDIRECT", Match::start, FollowUp::reconnect),
+    ErrorRow{"MOVED", Match::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
+    ErrorRow{"ASK", Match::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
+    ErrorRow{"CROSSSLOT", Match::start, Answer::misconfigured, FollowUp::none, kCrossSlotRemedy},
+    ErrorRow{"NOAUTH", Match::start, Answer::refused, FollowUp::none, kPasswordRemedy},
+    ErrorRow{"WRONGPASS", Match::start, Answer::refused, FollowUp::none, ""},
+    ErrorRow{"NOPERM", Match::start, Answer::refused, FollowUp::none, "", true},
+    ErrorRow{"DENIED", Match::start, Answer::refused, FollowUp::none, kProtectedRemedy},
     transient_row("ERR max number of clients"),
-    // Before AUTH a server reads at most ten words; at a longer command it hangs up.
-    ErrorRow{"unauthenticated multibulk length", Where::phrase, Answer::refused, FollowUp::none,
+    // Before AUTH, a server closes the connection on a command with more than ten arguments.
+    ErrorRow{"unauthenticated multibulk length", Match::phrase, Answer::refused, FollowUp::none,
              kPasswordRemedy},
-    ErrorRow{"unauthenticated bulk length", Where::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"unauthenticated bulk length", Match::phrase, Answer::refused, FollowUp::none,
              kPasswordRemedy},
-    transient_row("while the cluster is down", Where::phrase),
-    // The server refused UNSUBSCRIBE, so this connection takes no other command any more.
-    ErrorRow{"ERR Can't execute", Where::start, Answer::failed, FollowUp::reconnect, ""},
-    ErrorRow{"ERR invalid password", Where::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"ERR operation not permitted", Where::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"ERR unknown command", Where::start, Answer::refused, FollowUp::explain_no_eval,
+    transient_row("while the cluster is down", Match::phrase),
+    // The server rejected UNSUBSCRIBE, so the connection is stuck in subscriber mode.
+    ErrorRow{"ERR Can't execute", Match::start, Answer::failed, FollowUp::reconnect, ""},
+    ErrorRow{"ERR invalid password", Match::start, Answer::refused, FollowUp::none, ""},
+    ErrorRow{"ERR operation not permitted", Match::start, Answer::refused, FollowUp::none, ""},
+    ErrorRow{"ERR unknown command", Match::start, Answer::refused, FollowUp::explain_no_eval,
              kEvalRemedy},
-    ErrorRow{"The user executing the script can't", Where::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"The user executing the script can't", Match::phrase, Answer::refused, FollowUp::none,
              "", true},
-    ErrorRow{"can't run this command", Where::phrase, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"ACL failure in script", Where::phrase, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"bad lua script", Where::phrase, Answer::refused, FollowUp::ask_simpler,
+    ErrorRow{"can't run this command", Match::phrase, Answer::refused, FollowUp::none, "", true},
+    ErrorRow{"ACL failure in script", Match::phrase, Answer::refused, FollowUp::none, "", true},
+    ErrorRow{"bad lua script", Match::phrase, Answer::refused, FollowUp::ask_simpler,
              kScriptRemedy},
-    ErrorRow{"Unknown command called from", Where::phrase, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"Unknown Redis command called from", Where::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"Unknown command called from", Match::phrase, Answer::refused, FollowUp::none, ""},
+    ErrorRow{"Unknown Redis command called from", Match::phrase, Answer::refused, FollowUp::none,
              ""},
 };
 
@@ -105,38 +102,38 @@ bool is_word_character(char c) {
   return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
 }
 
-/// Whether `text` stands in `error` at `position` and is not the beginning of a longer word.
-bool stands_at(std::string_view error, std::size_t position, std::string_view text) {
+/// Whether `text` occurs in `error` at `position` and ends at a word boundary.
+bool matches_at(std::string_view error, std::size_t position, std::string_view text) {
   if (error.substr(position, text.size()) != text) return false;
   const std::size_t end = position + text.size();
   return end == error.size() || !is_word_character(error[end]);
 }
 
-/// Redis up to 6.2 wraps what a command in a script said: "@user_script: 7: -OOM command not
-/// allowed" or "ERR Error running script (call to ...): @user_script:7: ...". Only such errors are
-/// searched for a code word beyond their beginning: others quote what the client sent.
-bool wraps_another(std::string_view error) {
+/// Redis up to 6.2 wraps the error of a command in a script: "@user_script: 7: -OOM command not
+/// allowed" or "ERR Error running script (call to ...): @user_script:7: ...". Only these errors are
+/// searched for an embedded error code, because others may quote the client's input.
+bool is_script_error(std::string_view error) {
   return error.starts_with("@user_script") || error.starts_with("ERR @user_script") ||
          error.starts_with("ERR Error running script") || error.starts_with("Error running script");
 }
 
 bool matches(const ErrorRow& row, std::string_view error) {
-  if (row.where == Where::phrase) {
+  if (row.match == Match::phrase) {
     // An error about an unknown command quotes its arguments, which may contain any phrase.
     return !error.starts_with("ERR unknown command") && error.find(row.text) != std::string::npos;
   }
-  if (stands_at(error, 0, row.text)) return true;
+  if (matches_at(error, 0, row.text)) return true;
   // Some services put ERR before the code.
-  if (error.starts_with("ERR ") && stands_at(error, 4, row.text)) return true;
-  if (!wraps_another(error)) return false;
+  if (error.starts_with("ERR ") && matches_at(error, 4, row.text)) return true;
+  if (!is_script_error(error)) return false;
   for (std::size_t i = error.find(row.text); i != std::string_view::npos;
        i = error.find(row.text, i + 1)) {
-    if (!is_word_character(error[i - 1]) && stands_at(error, i, row.text)) return true;
+    if (!is_word_character(error[i - 1]) && matches_at(error, i, row.text)) return true;
   }
   return false;
 }
 
-/// The row for `error`; null if it is none of those.
+/// Null if no row matches.
 const ErrorRow* find_row(std::string_view error) {
   const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
                                  [error](const ErrorRow& each) { return matches(each, error); });
@@ -155,7 +152,7 @@ Outcome with_reason(Answer answer, std::string reason) {
 std::string server_words(std::string_view error) {
   constexpr std::string_view kScript = "@user_script";
   const std::size_t script = error.rfind(kScript);
-  if (wraps_another(error) && script != std::string_view::npos) {
+  if (is_script_error(error) && script != std::string_view::npos) {
     error.remove_prefix(script + kScript.size());
     error.remove_prefix(std::min(error.find_first_not_of(": 0123456789-"), error.size()));
   }
@@ -170,11 +167,11 @@ std::string server_words(std::string_view error) {
 }
 
 Judgement judge_error(std::string_view error) {
-  std::string words = error.empty() ? "an error without a reason" : server_words(error);
+  std::string reason = error.empty() ? "empty error reply" : server_words(error);
   const ErrorRow* const row = find_row(error);
-  if (row == nullptr) return {with_reason(Answer::failed, std::move(words)), FollowUp::none};
-  if (!row->remedy.empty()) words += " (" + std::string(row->remedy) + ")";
-  Outcome outcome = with_reason(row->answer, std::move(words));
+  if (row == nullptr) return {with_reason(Answer::failed, std::move(reason)), FollowUp::none};
+  if (!row->remedy.empty()) reason += " (" + std::string(row->remedy) + ")";
+  Outcome outcome = with_reason(row->answer, std::move(reason));
   outcome.transient = row->transient;
   return {std::move(outcome), row->follow_up};
 }

@@ -17,7 +17,7 @@ std::optional<Duration> take_ms(std::string_view& text) {
   return Duration::milliseconds(*ms);
 }
 
-/// "ID AT TOOK OUTCOME HOST:PID:SINCE", `clock` being the present time of the history.
+/// Parses "ID AT DURATION OUTCOME HOST:PID:SINCE". `clock` is the current time on the scale of AT.
 std::optional<PastRun> parse_run(std::string_view line, Duration clock) {
   PastRun run;
   std::string_view id = take_piece(line, " ");
@@ -50,13 +50,13 @@ void History::merge(const History& other) {
 }
 
 std::string note_of(const core::RunEnd& end) {
-  std::string note = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
-  if (end.verdict.value != 0) note += ":" + std::to_string(end.verdict.value);
-  return end.lost_lock ? note + "!" : note;
+  std::string text = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
+  if (end.verdict.value != 0) text += ":" + std::to_string(end.verdict.value);
+  return end.lost_lock ? text + "!" : text;
 }
 
 Command recall(const LockKey& key, HistoryKey which) {
-  return {"EVAL", scripts::kRecall, "1", history_key(key, which)};
+  return eval_command(scripts::kReadHistory, {history_key(key, which)});
 }
 
 std::optional<History> parse_history(const Reply& reply) {
@@ -64,12 +64,12 @@ std::optional<History> parse_history(const Reply& reply) {
   if (reply.kind != Reply::Kind::array || parts.size() != 2) return std::nullopt;
   History history;
   std::string_view text = parts[0].text;
-  std::string_view head = take_piece(text, "\n");
-  const std::optional<Duration> noted = take_ms(head);
-  const auto fence = whole_number<std::uint64_t>(take_piece(head, " "));
-  const std::optional<Duration> success = take_ms(head);
-  if (!noted || !fence || !success) return history;
-  const Duration clock = *noted + kHistoryLife - Duration::milliseconds(parts[1].integer);
+  std::string_view header = take_piece(text, "\n");
+  const std::optional<Duration> updated_at = take_ms(header);
+  const auto fence = whole_number<std::uint64_t>(take_piece(header, " "));
+  const std::optional<Duration> success = take_ms(header);
+  if (!updated_at || !fence || !success) return history;
+  const Duration clock = *updated_at + kHistoryLife - Duration::milliseconds(parts[1].integer);
   history.fence = *fence;
   if (*success > Duration()) history.success_ago = std::max(clock - *success, Duration());
   while (!text.empty()) {

@@ -1,5 +1,4 @@
-// What a server remembers of the runs of a lock. The text itself is written by the scripts; see
-// kNote in redis/scripts.h.
+// The run history that a server stores for a lock. redis/lua/lib/history.lua defines the format.
 #pragma once
 
 #include <cstdint>
@@ -16,33 +15,33 @@
 
 namespace redlock::redis {
 
-/// For how long after its last note a history is kept; kNote has the same.
+/// How long a history is kept after its last update. Must equal HISTORY_TTL_MS in the script.
 inline constexpr Duration kHistoryLife = Duration::milliseconds(7'776'000'000);
 
-/// One run, as one server remembers it.
+/// One history entry from one server.
 struct PastRun {
-  /// The first digits of its run-id.
+  /// A prefix of the run ID.
   std::string id;
-  /// The slot that it had, from 1; 0 for a lock without slots.
+  /// Counted from 1; 0 for a lock without slots.
   std::uint32_t slot = 0;
-  /// Host, pid, and when it began by the clock of that host.
   Holder who;
-  /// Since it ended or, if no end is known, since it began.
+  /// Time since the run ended or, if no end is recorded, since it started.
   Duration ago;
-  /// nullopt: no end is known.
+  /// nullopt if no end is recorded.
   std::optional<Duration> took;
-  /// A word of core::outcome_of(), or `running` if no end is known. Later versions may have others.
+  /// A value of core::outcome_of(), or `running` if no end is recorded. Later versions may add
+  /// more.
   std::string outcome;
   /// failure: the exit status; killed: the signal; not_started: the errno.
   std::optional<int> value;
-  /// The lock had been lost, and COMMAND went on.
+  /// COMMAND continued after the lock was lost.
   bool lost_lock = false;
 };
 
 struct History {
-  /// The largest fencing token that was given out to a run that is remembered; 0: none is known.
+  /// The largest recorded fencing token; 0 if there is none.
   std::uint64_t fence = 0;
-  /// Since a run has succeeded. That run may be too old to be among `runs`.
+  /// Time since the last successful run, which may no longer be in `runs`.
   std::optional<Duration> success_ago;
   std::vector<PastRun> runs;
 
@@ -50,13 +49,13 @@ struct History {
   void merge(const History& other);
 };
 
-/// How a run ended, as kNote takes it.
+/// The "DURATION OUTCOME" fields of a history entry.
 std::string note_of(const core::RunEnd& end);
 
-/// The command that asks for the history of the lock `key`, without a slot.
+/// The command that reads the history of the lock `key`, which has no slot suffix.
 Command recall(const LockKey& key, HistoryKey which);
-/// An empty history if there is none; nullopt when `reply` is an error, or of a form that no Redis
-/// server gives. Lines that are no runs are left out.
+/// Returns an empty history if none is stored, and nullopt for an error or an unexpected reply.
+/// Malformed entries are skipped.
 std::optional<History> parse_history(const Reply& reply);
 
 }  // namespace redlock::redis

@@ -7,45 +7,38 @@
 
 namespace redlock::redis {
 
-Command look_at(const LockKey& key, const LockKey& line) {
-  return {"EVAL", scripts::kLook, "3", key.get(), fence_key(key), waiters_key(line)};
+Command look_at(const LockKey& key, const LockKey& base_key) {
+  return eval_command(scripts::kStatus, {key.get(), fence_key(key), waiters_key(base_key)});
 }
 
 std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != Reply::Kind::array || parts.size() != 4) return std::nullopt;
-  LockStatus seen;
+  LockStatus status;
   const std::int64_t pttl = parts[0].integer;
-  seen.exists = pttl != -2;
-  seen.remaining = pttl == -1 ? Duration::infinite() : Duration::milliseconds(pttl < 0 ? 0 : pttl);
-  seen.holder = parts[1].text;
-  std::from_chars(parts[2].text.data(), parts[2].text.data() + parts[2].text.size(), seen.fence);
-  seen.waiting = parts[3].integer;
-  return seen;
+  status.exists = pttl != scripts::kPttlNoKey;
+  status.remaining = pttl == scripts::kPttlNoExpiry ? Duration::infinite()
+                                                    : Duration::milliseconds(pttl < 0 ? 0 : pttl);
+  status.holder = parts[1].text;
+  std::from_chars(parts[2].text.data(), parts[2].text.data() + parts[2].text.size(), status.fence);
+  status.waiting = parts[3].integer;
+  return status;
 }
 
-Command take_away(const LockKey& key, const LockKey& line, const std::string& holder,
+Command take_away(const LockKey& key, const LockKey& base_key, const std::string& holder,
                   std::optional<std::size_t> slot) {
-  // Its history is the holder's: that will say how it ended.
-  return {"EVAL",    std::string(scripts::kNoNote) + std::string(scripts::kReleaseAndCall),
-          "3",       key.get(),
-          key.get(), waiters_key(line),
-          holder,    "",
-          "",        slot ? ":" + std::to_string(*slot) : ""};
+  // No history key is passed: the holder records how its run ended.
+  return eval_command(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(base_key)},
+                      {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
 }
 
 std::optional<Removal> parse_removal(const Reply& reply) {
-  const bool known = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
+  const bool valid = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
                      reply.elements[0].kind == Reply::Kind::integer;
-  if (!known) return std::nullopt;
-  switch (reply.elements[0].integer) {
-    case 1:
-      return Removal::removed;
-    case -2:
-      return Removal::gone;
-    default:
-      return Removal::changed;
-  }
+  if (!valid) return std::nullopt;
+  const scripts::Code code{reply.elements[0].integer};
+  if (code == scripts::Code::ok) return Removal::removed;
+  return code == scripts::Code::not_found ? Removal::gone : Removal::changed;
 }
 
 }  // namespace redlock::redis

@@ -1,4 +1,4 @@
-// What a lock looks like to a process that neither holds it nor waits for it.
+// Commands that inspect or break a lock, and parsers for their replies.
 #pragma once
 
 #include <cstddef>
@@ -13,36 +13,37 @@
 
 namespace redlock::redis {
 
-/// How many bytes of a key's text are shown at most.
+/// The scripts truncate a key's value to this many bytes.
 inline constexpr std::size_t kShownMost = 512;
 
-/// A key as a server has shown it.
+/// The state of a lock key on one server.
 struct LockStatus {
   bool exists = false;
   /// Infinite when it never expires.
   Duration remaining;
-  /// All of its text, or its first kShownMost bytes; empty when it is not a plain string.
+  /// The key's value, possibly truncated; empty if the key is not a string.
   std::string holder;
-  /// The last number given out; 0 if there was none.
+  /// The last fencing token issued; 0 if there is none.
   std::uint64_t fence = 0;
-  /// How many runs stand in the waiting line, including those that died there.
+  /// The length of the wait queue, including waiters that have died.
   std::int64_t waiting = 0;
 };
 
-/// The command that asks for a LockStatus; `line`: the key of the waiting line, which slots share.
-Command look_at(const LockKey& key, const LockKey& line);
-/// nullopt when `reply` is an error, or of a form that no Redis server gives.
+/// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
+/// the wait queue, which all slots share.
+Command look_at(const LockKey& key, const LockKey& base_key);
+/// Returns nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const Reply& reply);
 
-/// Deletes the key if its text still is `holder`, and calls the next in line. `slot`: the index of
-/// `key` among the slots, if there are several.
-Command take_away(const LockKey& key, const LockKey& line, const std::string& holder,
+/// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
+/// `slot` is the index of `key` if the lock has several slots.
+Command take_away(const LockKey& key, const LockKey& base_key, const std::string& holder,
                   std::optional<std::size_t> slot);
 
 enum class Removal {
   removed,
   gone,     ///< the key no longer existed
-  changed,  ///< another holder has the key, and keeps it
+  changed,  ///< the key has a different holder and was not deleted
 };
 std::optional<Removal> parse_removal(const Reply& reply);
 

@@ -1,5 +1,7 @@
 #include "redis/lock_text.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstddef>
 
@@ -18,8 +20,7 @@ constexpr std::string_view kHistoryOpen = ":history{";
 constexpr std::string_view kHistoryClose = "}:fence";
 constexpr std::size_t kRunIdDigits = 32;
 
-/// Whether Redis Cluster would hash only a part of `key`: what stands between the first '{' and the
-/// first '}' after it, if that is not empty.
+/// A Redis Cluster hash tag is the non-empty text between the first '{' and the next '}'.
 bool has_hash_tag(std::string_view key) {
   const std::size_t open = key.find('{');
   if (open == std::string_view::npos) return false;
@@ -27,22 +28,22 @@ bool has_hash_tag(std::string_view key) {
   return close != std::string_view::npos && close > open + 1;
 }
 
-/// `stem` without the braces that it got for its hash slot's sake, if it did.
+/// Removes the enclosing braces from `stem` if they were added as a hash tag.
 std::string_view without_braces(std::string_view stem) {
   if (stem.size() < 3 || !stem.starts_with('{') || !stem.ends_with('}')) return stem;
   const std::string_view inner = stem.substr(1, stem.size() - 2);
   return has_hash_tag(inner) ? stem : inner;
 }
 
-/// A key that begins with '}' gets braces that are no hash tag, hence the second form.
+/// The second condition covers lock keys that start with '}', whose added braces form no hash tag.
 bool looks_auxiliary(std::string_view key, std::string_view suffix) {
   if (!key.ends_with(suffix)) return false;
   const std::string_view stem = key.substr(0, key.size() - suffix.size());
   return has_hash_tag(key) || (stem.starts_with('{') && stem.ends_with('}'));
 }
 
-/// The auxiliary key of `key` with `suffix`, with the same hash slot if `key` allows that.
-std::string beside(const LockKey& key, std::string_view suffix) {
+/// Shares the hash slot of `key` if fits_cluster(key).
+std::string auxiliary_key(const LockKey& key, std::string_view suffix) {
   const std::string stem = has_hash_tag(key.get()) ? key.get() : "{" + key.get() + "}";
   return stem + std::string(suffix);
 }
@@ -60,7 +61,7 @@ bool is_hex_digit(char c) {
   return is_digit(c) || (c >= 'a' && c <= 'f');
 }
 
-/// Splits the number behind the last ':' off `text`.
+/// Removes the trailing ":NUMBER" from `text` and returns the number.
 std::optional<std::int64_t> take_last_number(std::string_view& text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;
@@ -75,10 +76,10 @@ Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name) {
   std::string key = std::string(prefix) + name.get();
   for (const std::string_view suffix : {kFenceSuffix, kWaitersSuffix}) {
     if (!looks_auxiliary(key, suffix)) continue;
-    return Error{"the key '" + printable(key) +
-                 "' would look like one that redlock-run keeps beside a lock; a name with {...} "
-                 "must not end in " +
-                 std::string(suffix)};
+    return Error{
+        fmt::format("the key '{}' could collide with an auxiliary key of another lock; a name with "
+                    "{{...}} must not end in {}",
+                    printable(key), suffix)};
   }
   return LockKey(std::move(key));
 }
@@ -111,8 +112,8 @@ std::optional<std::string> name_of(std::string_view key, std::string_view prefix
   return name;
 }
 
-LockKey slot_key(const LockKey& key, std::uint32_t slot, bool together) {
-  const bool tag = together && !has_hash_tag(key.get());
+LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot) {
+  const bool tag = same_hash_slot && !has_hash_tag(key.get());
   const std::string stem = tag ? "{" + key.get() + "}" : key.get();
   return LockKey(stem + "#" + std::to_string(slot));
 }
@@ -126,25 +127,26 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   return std::pair(LockKey(std::string(without_braces(text.substr(0, mark)))), *slot);
 }
 
-std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool together) {
+std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot) {
   if (count == 1) return {key};
   std::vector<LockKey> keys;
-  for (std::uint32_t slot = 1; slot <= count; ++slot) keys.push_back(slot_key(key, slot, together));
+  for (std::uint32_t slot = 1; slot <= count; ++slot)
+    keys.push_back(slot_key(key, slot, same_hash_slot));
   return keys;
 }
 
 std::string fence_key(const LockKey& key) {
-  return beside(key, kFenceSuffix);
+  return auxiliary_key(key, kFenceSuffix);
 }
 
 std::string waiters_key(const LockKey& key) {
-  return beside(key, kWaitersSuffix);
+  return auxiliary_key(key, kWaitersSuffix);
 }
 
 std::string history_key(const LockKey& key, HistoryKey which) {
   RR_ASSERT(which != HistoryKey::none);
-  std::string text = beside(key, kHistoryOpen);
-  if (which == HistoryKey::tagged) text += last_hash_tag(beside(key, ""));
+  std::string text = auxiliary_key(key, kHistoryOpen);
+  if (which == HistoryKey::tagged) text += last_hash_tag(auxiliary_key(key, ""));
   return text.append(kHistoryClose);
 }
 
@@ -157,7 +159,7 @@ std::optional<LockKey> lock_beside(std::string_view key) {
 }
 
 std::string wake_channel(const LockKey& key) {
-  return beside(key, ":wake:");
+  return auxiliary_key(key, ":wake:");
 }
 
 std::string pattern_of(std::string_view text) {
@@ -170,8 +172,8 @@ std::string pattern_of(std::string_view text) {
 }
 
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder) {
-  return Token(std::string(run_id) + "." + std::to_string(attempt.get()) + "@" + holder.host + ":" +
-               std::to_string(holder.pid) + ":" + std::to_string(holder.since));
+  return Token(
+      fmt::format("{}.{}@{}:{}:{}", run_id, attempt.get(), holder.host, holder.pid, holder.since));
 }
 
 std::optional<Holder> parse_place(std::string_view text) {

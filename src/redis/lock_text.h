@@ -1,5 +1,5 @@
-// The texts that a lock leaves on a server: the names of its keys, and the token stored under the
-// main one. Another program may have written what a server returns, so it is never trusted.
+// The formats of a lock's key names and of its token. Values read from a server are untrusted,
+// because any client may have written them.
 #pragma once
 
 #include <cstdint>
@@ -17,34 +17,30 @@
 
 namespace redlock::redis {
 
-/// The key of a lock: `prefix` + `name`, exact bytes. Fails (a usage error) when the key would look
-/// like an auxiliary key of another lock: its fencing counter or waiting line.
+/// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if the key could
+/// collide with an auxiliary key (fencing counter, history or wait queue) of another lock.
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 
-/// Whether the auxiliary keys of `key` have the hash slot of `key` in a Redis Cluster. Those of a
-/// key with a '}' and no hash tag cannot.
+/// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
+/// contains '}' but no hash tag.
 bool fits_cluster(const LockKey& key);
 
-/// The key of the same lock in a Redis Cluster. A name that ends in # and a number means one slot
-/// of another lock, which must have the same hash slot as the other ones.
+/// The key of the same lock in a Redis Cluster. NAME#N denotes a slot of the lock NAME, so it gets
+/// the hash tag that all of those slots share.
 LockKey key_in_cluster(const LockKey& key);
-/// The name of the lock that has `key`; nullopt if the key does not begin with `prefix`, or is an
-/// auxiliary one.
+/// The lock name for `key`; nullopt if the key does not start with `prefix` or is auxiliary.
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix);
 
-/// The key of one of several slots, counted from 1: KEY#1 and so on. `together`: all with one hash
-/// slot of a Redis Cluster, as {KEY}#1.
-LockKey slot_key(const LockKey& key, std::uint32_t slot, bool together);
-/// The lock and the number that slot_key() made `key` of; nullopt if it does not look like that.
+/// The key of a slot, counted from 1: KEY#1, or {KEY}#1 if `same_hash_slot` is set.
+LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot);
+/// The inverse of slot_key(); nullopt if `key` has no slot suffix.
 std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key);
-/// The keys of the `count` slots of the lock `key`, each a lock of its own; just `key` for one
-/// slot.
-std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool together);
+/// The keys of all slots, each an independent lock; only `key` itself if `count` is 1.
+std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot);
 
-/// The key of the fencing counter that belongs to `key`; with the same hash slot if `key` allows
-/// that.
+/// The key of the fencing counter. It shares the hash slot of `key` if fits_cluster(key).
 std::string fence_key(const LockKey& key);
-/// The same for the waiting line.
+/// The key of the wait queue, with the same hash slot as the fencing counter.
 std::string waiters_key(const LockKey& key);
 /// Where the history of a lock is stored. A run uses the first that the server accepts; readers
 /// merge both keys.
@@ -53,68 +49,66 @@ enum class HistoryKey {
   tagged,    ///< {KEY}:history{KEY}:fence, for servers that hash the last braces (Redis Enterprise)
   none,      ///< no history is kept
 };
-/// The key of the history of `key`, which is without a slot. `which` must not be `none`.
+/// The history key for `key`, which has no slot suffix. `which` must not be `none`.
 std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
-/// The key of the lock to which `key` belongs as its fencing counter or its history; nullopt if it
-/// is neither.
+/// The inverse of fence_key() and history_key(); nullopt for any other key.
 std::optional<LockKey> lock_beside(std::string_view key);
-/// What the wake channels of `key` begin with; the run-id of the run that listens follows.
+/// The prefix of the lock's notification channels. Each waiter appends its run ID.
 std::string wake_channel(const LockKey& key);
 
-/// The pattern, for SCAN and ACL, that matches exactly this text.
+/// Escapes `text` for use in a SCAN or ACL pattern.
 std::string pattern_of(std::string_view text);
 
-/// Who took a lock and when, as its token says.
+/// The process that acquired a lock, as recorded in its token.
 struct Holder {
-  /// Made printable: without control characters or broken UTF-8.
+  /// When parsed, control characters and invalid UTF-8 are escaped.
   std::string host;
   std::int64_t pid = 0;
   /// Seconds since the epoch, by that host's clock.
   std::int64_t since = 0;
-  /// COMMAND has ended, but the lock stays taken for its remaining time.
+  /// COMMAND has ended, but the lock is retained until it expires.
   bool over = false;
 };
 
-/// The token `RUNID.ATTEMPT@HOST:PID:SINCE`. `holder.host` goes in as it is.
+/// The token `RUNID.ATTEMPT@HOST:PID:SINCE`. `holder.host` is not escaped.
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
 
-/// Reads HOST:PID:SINCE, the end of a token; nullopt for anything else.
+/// Parses HOST:PID:SINCE, the end of a token; nullopt if malformed.
 std::optional<Holder> parse_place(std::string_view text);
-/// Reads a token written by make_token(); nullopt for anything else.
+/// Parses a token written by make_token(); nullopt for any other value.
 std::optional<Holder> parse_holder(std::string_view token);
 
-/// Whether nobody holds the lock, but a release keeps it for a moment for the run that it called.
+/// Whether `token` is RUNID.0, with which a release briefly reserves the lock for the next waiter.
 bool is_kept_for_next(std::string_view token);
 
-/// What the requests of one run to all servers have in common.
+/// The parameters shared by all requests of one run.
 struct LockIdentity {
-  /// The lock's own key, without a slot: the waiting line belongs to it.
+  /// The key without a slot suffix. It determines the keys of the wait queue and the history.
   LockKey key;
   /// The slot_keys() of `key`.
   std::vector<LockKey> slots;
   /// 128 random bits as 32 lower-case hex digits.
   std::string run_id;
   Duration ttl;
-  /// The token of one attempt: for the same attempt always the same text, made by make_token()
-  /// with this run_id.
+  /// Returns a make_token() result with this run_id, always the same for a given attempt.
   std::function<Token(core::Attempt)> token;
-  /// Milliseconds since the epoch when the attempt was begun, the same for all servers. No new
-  /// fencing token is smaller, so tokens grow even after a server has lost its data.
+  /// The start of an attempt in ms since the epoch, the same for all servers. It is the lower bound
+  /// for a new fencing token, so tokens increase even after a server has lost its data.
   std::function<std::int64_t(core::Attempt)> wall_ms;
-  /// A server that has been up for less does not grant a new lock; zero: all do.
+  /// A server with less uptime does not grant a new lock. Zero disables the check.
   Duration min_uptime;
-  /// How many replicas must have the lock, too, before it counts.
+  /// The number of replicas that must acknowledge the lock.
   std::int64_t wait_replicas = 0;
-  /// How long replicas, and Sentinels, get to confirm a lock.
+  /// The timeout for replicas and Sentinels to confirm a lock.
   Duration wait_limit;
-  /// wait_limit was set explicitly, so replicas that exceed it are not a transient failure.
+  /// That timeout was set explicitly, so replicas that exceed it are not a transient failure.
   bool strict_wait_limit = false;
   /// Set if this run joins the lease of another run, which it renews but neither acquires nor
   /// releases: the fencing token of that lease. `token` is then that run's for every attempt.
   std::optional<FencingToken> outer_fence;
-  /// Whether to ask each server once if it may evict the lock.
+  /// Whether to check each server's eviction policy once.
   bool asks_for_memory = false;
-  /// Whether servers must say which they are, because one of several could be listed twice.
+  /// There are several servers, so each must report its run_id to detect duplicates.
   bool several = false;
 
   const LockKey& key_of(core::Attempt attempt) const {

@@ -1,10 +1,13 @@
 #include "redis/reply.h"
 
+#include <fmt/core.h>
+
 #include "base/assert.h"
 #include "base/printable.h"
 #include "base/text.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
+#include "redis/scripts.h"
 
 namespace redlock::redis {
 namespace {
@@ -12,55 +15,53 @@ namespace {
 using core::Answer;
 using core::Outcome;
 using core::RequestKind;
-
-// --- replies of our scripts ----------------------------------------------------------------------
+using scripts::Code;
 
 Judgement unexpected() {
   return {with_reason(Answer::misconfigured,
-                      "it answers in a way that no Redis server does; check host and port"),
+                      "unexpected reply for a Redis server; check host and port"),
           FollowUp::none};
 }
 
-/// PTTL of a key that exists: -1 without a ttl.
 Duration remaining_from(const Reply& pttl) {
-  if (pttl.integer == -1) return Duration::infinite();
+  if (pttl.integer == scripts::kPttlNoExpiry) return Duration::infinite();
   return Duration::milliseconds(pttl.integer < 0 ? 0 : pttl.integer);
 }
 
 constexpr auto kInteger = Reply::Kind::integer;
 constexpr auto kText = Reply::Kind::text;
-constexpr std::size_t kHolderLimit = 512;
+constexpr std::size_t kMaxHolderLength = 512;
 
-bool has_form(const Reply& reply, const std::vector<Reply::Kind>& form) {
-  if (reply.kind != Reply::Kind::array || reply.elements.size() != form.size()) return false;
+bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
+  if (reply.kind != Reply::Kind::array || reply.elements.size() != types.size()) return false;
   std::size_t i = 0;
-  for (const Reply::Kind kind : form) {
+  for (const Reply::Kind kind : types) {
     if (reply.elements[i++].kind != kind) return false;
   }
   return true;
 }
 
-/// Held, or foreign: by whom and for how long.
+/// `answer` is held or foreign.
 Outcome held_by(Answer answer, const Reply& pttl, const Reply& holder) {
   Outcome outcome;
   outcome.answer = answer;
   outcome.remaining = remaining_from(pttl);
-  outcome.holder = holder.text.substr(0, kHolderLimit);
-  // The token of each attempt of a run begins with its RUNID and a dot; other programs use one
-  // value for all servers.
-  const std::optional<Holder> holder_of_ours = parse_holder(outcome.holder);
-  outcome.runs = holder_of_ours && !holder_of_ours->over;
-  outcome.finished = holder_of_ours && holder_of_ours->over;
-  outcome.calls_next = holder_of_ours.has_value() || is_kept_for_next(outcome.holder);
+  outcome.holder = holder.text.substr(0, kMaxHolderLength);
+  // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
+  // servers.
+  const std::optional<Holder> parsed = parse_holder(outcome.holder);
+  outcome.runs = parsed && !parsed->over;
+  outcome.finished = parsed && parsed->over;
+  outcome.calls_next = parsed.has_value() || is_kept_for_next(outcome.holder);
   outcome.holder_id =
       outcome.calls_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
   return outcome;
 }
 
-/// What the reply of the acquire script says about the server itself.
-void note_server(const std::string& said, Outcome& outcome) {
-  outcome.uptime_hidden = said == "-";
-  if (!outcome.uptime_hidden) outcome.server = said;
+/// `server` is the server's run_id, empty if unknown, or "-" if INFO is denied.
+void set_server_id(const std::string& server, Outcome& outcome) {
+  outcome.uptime_hidden = server == "-";
+  if (!outcome.uptime_hidden) outcome.server = server;
 }
 
 Judgement absent(Answer answer) {
@@ -69,18 +70,17 @@ Judgement absent(Answer answer) {
   return {std::move(outcome), FollowUp::confirm_absence};
 }
 
-/// Held by another run. With several slots the reply lists each, and the outcome is about the one
-/// that will be free first.
-std::optional<Outcome> judge_held(const Reply& reply) {
-  std::vector<Reply::Kind> form{kInteger, kInteger, kText, kText};
-  const std::size_t slots = form.size();
-  while (form.size() < reply.elements.size()) form.insert(form.end(), {kInteger, kText});
-  if (!has_form(reply, form)) return std::nullopt;
+/// With several slots the reply lists all of them, and the outcome describes the first to expire.
+std::optional<Outcome> parse_held(const Reply& reply) {
+  std::vector<Reply::Kind> types{kInteger, kInteger, kText, kText};
+  const std::size_t slots = types.size();
+  while (types.size() < reply.elements.size()) types.insert(types.end(), {kInteger, kText});
+  if (!has_types(reply, types)) return std::nullopt;
   Outcome outcome = held_by(Answer::held, reply.elements[1], reply.elements[2]);
-  note_server(reply.elements[3].text, outcome);
-  for (std::size_t i = slots; i < form.size(); i += 2) {
+  set_server_id(reply.elements[3].text, outcome);
+  for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(Answer::held, reply.elements[i], reply.elements[i + 1]);
-    if (reply.elements[i].integer == -2) {
+    if (reply.elements[i].integer == scripts::kPttlNoKey) {
       outcome.slots.emplace_back();
       continue;
     }
@@ -93,90 +93,91 @@ std::optional<Outcome> judge_held(const Reply& reply) {
   return outcome;
 }
 
-Judgement judge_acquire(std::int64_t code, const Reply& reply) {
-  if (code == 1 && has_form(reply, {kInteger, kText, kText})) {
+Judgement parse_acquire(Code code, const Reply& reply) {
+  if (code == Code::ok && has_types(reply, {kInteger, kText, kText})) {
     const std::optional<std::uint64_t> fence = whole_number<std::uint64_t>(reply.elements[1].text);
     if (!fence) return unexpected();
     Outcome outcome;
     outcome.answer = Answer::granted;
     outcome.fence = FencingToken(*fence);
-    note_server(reply.elements[2].text, outcome);
+    set_server_id(reply.elements[2].text, outcome);
     return {std::move(outcome), FollowUp::none};
   }
-  if (code == 0) {
-    std::optional<Outcome> held = judge_held(reply);
+  if (code == Code::held) {
+    std::optional<Outcome> held = parse_held(reply);
     if (!held) return unexpected();
     return {std::move(*held), FollowUp::none};
   }
-  if (code == -3 && has_form(reply, {kInteger})) {
-    return {with_reason(Answer::failed, "a newer attempt of this run has the key"), FollowUp::none};
-  }
-  if (code == -4 && has_form(reply, {kInteger})) {
-    return {with_reason(Answer::misconfigured,
-                        "the key of the fencing counter (the lock's key in braces and :fence) "
-                        "holds something else; delete or rename it"),
+  if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
+    return {with_reason(Answer::failed, "a newer attempt of this run holds the key"),
             FollowUp::none};
   }
-  if (code == -5 && has_form(reply, {kInteger, kInteger})) {
+  if (code == Code::invalid_counter && has_types(reply, {kInteger})) {
+    return {with_reason(Answer::misconfigured,
+                        "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
+                        "delete or rename it"),
+            FollowUp::none};
+  }
+  if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
     const std::int64_t uptime = reply.elements[1].integer;
-    // It can be negative, because the server computes it from its wall clock.
-    const std::string what = uptime < 0
-                                 ? "its clock was set back by " +
-                                       printable(Duration() - Duration::seconds(uptime)) +
-                                       " or more since it started, so it counts as too young"
-                                 : "it started " + std::to_string(uptime) + "s ago, too recently";
-    return {with_reason(Answer::young, what + " to vote (--min-uptime); -w waits for that"),
+    // The uptime can be negative, because the server computes it from its wall clock.
+    const std::string cause =
+        uptime < 0 ? fmt::format("the server's clock was set back by at least {} since it started",
+                                 printable(Duration() - Duration::seconds(uptime)))
+                   : fmt::format("the server started {}s ago", uptime);
+    return {with_reason(Answer::young,
+                        cause + ", so --min-uptime excludes it from the quorum; use -w to wait"),
             FollowUp::none};
   }
   return unexpected();
 }
 
-Judgement judge_renew(std::int64_t code, const Reply& reply) {
-  if (code == 1 && has_form(reply, {kInteger, kInteger})) {
+Judgement parse_renew(Code code, const Reply& reply) {
+  if (code == Code::ok && has_types(reply, {kInteger, kInteger})) {
     Outcome outcome;
     outcome.answer = Answer::granted;
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome), FollowUp::none};
   }
-  if (code == 0 && has_form(reply, {kInteger, kInteger, kText})) {
+  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(Answer::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
-  if (code == -1 && has_form(reply, {kInteger})) return absent(Answer::foreign);
-  if (code == -2 && has_form(reply, {kInteger})) return absent(Answer::gone);
+  if (code == Code::wrong_type && has_types(reply, {kInteger})) return absent(Answer::foreign);
+  if (code == Code::not_found && has_types(reply, {kInteger})) return absent(Answer::gone);
   return unexpected();
 }
 
-Judgement judge_release(std::int64_t code, const Reply& reply) {
-  if (code == 0 && has_form(reply, {kInteger, kInteger, kText})) {
+Judgement parse_release(Code code, const Reply& reply) {
+  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(Answer::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
-  if (!has_form(reply, {kInteger})) return unexpected();
-  if (code == 1) {
+  if (!has_types(reply, {kInteger})) return unexpected();
+  if (code == Code::ok) {
     Outcome outcome;
     outcome.answer = Answer::granted;
     return {std::move(outcome), FollowUp::none};
   }
-  if (code == 0) return absent(Answer::foreign);
-  if (code == -2) return absent(Answer::gone);
+  if (code == Code::held) return absent(Answer::foreign);
+  if (code == Code::not_found) return absent(Answer::gone);
   return unexpected();
 }
 
-Judgement judge_queue(const Reply& reply) {
-  if (!has_form(reply, {kInteger, kText, kText, kInteger, kText})) return unexpected();
+Judgement parse_queue(const Reply& reply) {
+  if (!has_types(reply, {kInteger, kText, kText, kInteger, kText})) return unexpected();
   const std::optional<std::uint64_t> place = whole_number<std::uint64_t>(reply.elements[2].text);
   const std::int64_t ahead = reply.elements[3].integer;
   if (!place || ahead < 0) return unexpected();
   Outcome outcome = held_by(Answer::held, reply.elements[0], reply.elements[1]);
-  if (reply.elements[0].integer == -2) outcome.answer = Answer::gone;
+  if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.answer = Answer::gone;
   outcome.standing = {
       .place = *place, .ahead = static_cast<std::uint64_t>(ahead), .listening = *place > 0};
   outcome.reason = server_words(reply.elements[4].text);
   return {std::move(outcome), FollowUp::none};
 }
 
-/// What ROLE calls the server; empty when it did not say.
+/// Empty if the reply does not contain a role.
 std::string_view role_name(const Reply& role) {
   if (role.kind != Reply::Kind::array || role.elements.empty()) return {};
   return role.elements.front().text;
@@ -190,28 +191,28 @@ Judgement judge(RequestKind kind, const Reply& reply) {
       reply.elements.front().kind != kInteger) {
     return unexpected();
   }
-  const std::int64_t code = reply.elements.front().integer;
+  const Code code{reply.elements.front().integer};
   switch (kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
-      return judge_acquire(code, reply);
+      return parse_acquire(code, reply);
     case RequestKind::renew:
-      return judge_renew(code, reply);
+      return parse_renew(code, reply);
     case RequestKind::release:
-      return judge_release(code, reply);
+      return parse_release(code, reply);
     case RequestKind::queue:
-      return judge_queue(reply);
+      return parse_queue(reply);
   }
   RR_ASSERT(false);
 }
 
 Judgement judge_join(const Reply& reply, FencingToken fence) {
-  Judgement verdict = judge(RequestKind::renew, reply);
-  if (verdict.outcome.answer == Answer::granted) verdict.outcome.fence = fence;
-  if (verdict.outcome.answer == Answer::gone || verdict.outcome.answer == Answer::foreign) {
-    verdict.outcome = with_reason(Answer::misconfigured, "the lease to be joined has ended");
+  Judgement result = judge(RequestKind::renew, reply);
+  if (result.outcome.answer == Answer::granted) result.outcome.fence = fence;
+  if (result.outcome.answer == Answer::gone || result.outcome.answer == Answer::foreign) {
+    result.outcome = with_reason(Answer::misconfigured, "the lease to be joined has ended");
   }
-  return verdict;
+  return result;
 }
 
 void note_subscription(const Reply& reply, Outcome& queued) {
@@ -220,17 +221,17 @@ void note_subscription(const Reply& reply, Outcome& queued) {
   if (subscribed) return;
   queued.standing.listening = false;
   queued.reason = reply.kind == Reply::Kind::error ? server_words(reply.text)
-                                                   : "it does not understand SUBSCRIBE";
+                                                   : "the server does not support SUBSCRIBE";
 }
 
 std::optional<Outcome> judge_auth(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected().outcome;
-  // "unknown command" means AUTH here, and an error without a code means the credentials.
+  // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
   Outcome outcome = judge_error(reply.text).outcome;
-  const bool names_a_state = outcome.answer == Answer::failed && !reply.text.starts_with("ERR ");
+  const bool state_error = outcome.answer == Answer::failed && !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
-  if (names_a_state || full) return outcome;
+  if (state_error || full) return outcome;
   return with_reason(Answer::refused, server_words(reply.text));
 }
 
@@ -246,21 +247,22 @@ std::optional<Outcome> judge_select(const Reply& reply) {
                            " (databases in a cluster require Valkey 9; remove the number from the "
                            "URL and use --prefix)");
   }
-  const bool has_none = reply.text.starts_with("ERR unknown command");
-  return with_reason(
-      Answer::misconfigured,
-      server_words(reply.text) + (has_none ? " (it has no databases; is it a Sentinel?)"
-                                           : " (the database number of the URL)"));
+  const bool unsupported = reply.text.starts_with("ERR unknown command");
+  return with_reason(Answer::misconfigured,
+                     server_words(reply.text) +
+                         (unsupported ? " (the server has no databases; it may be a Sentinel)"
+                                      : " (check the database number in the URL)"));
 }
 
 namespace {
 
-/// The outcome of an error that is about us or the server; nullopt if it is about the command.
+/// The outcome for NOAUTH or a server-wide error; nullopt for an error specific to the command.
 std::optional<Outcome> general_failure(const Reply& reply) {
   if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
   Outcome outcome = judge_error(reply.text).outcome;
-  const bool about_command = outcome.answer == Answer::refused && !reply.text.starts_with("NOAUTH");
-  return about_command ? std::nullopt : std::optional(std::move(outcome));
+  const bool command_specific =
+      outcome.answer == Answer::refused && !reply.text.starts_with("NOAUTH");
+  return command_specific ? std::nullopt : std::optional(std::move(outcome));
 }
 
 }  // namespace
@@ -269,12 +271,12 @@ std::optional<Outcome> judge_cluster(const Reply& reply) {
   if (reply.text.find("cluster support disabled") == std::string::npos)
     return general_failure(reply);
   return with_reason(Answer::misconfigured,
-                     "it is no node of a Redis Cluster: write redis://HOST:PORT");
+                     "cluster mode is disabled on this server; use redis://HOST:PORT");
 }
 
 std::optional<Outcome> judge_right_to_wait(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
-  // A replica rejects WAIT. Its reply to the script leads to the master.
+  // A replica rejects WAIT. Its reply to the script redirects to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
   if (is_server_state(reply.text)) return judge_error(reply.text).outcome;
   return with_reason(Answer::refused, server_words(reply.text) + " (--wait-replicas needs WAIT)");
@@ -284,38 +286,40 @@ std::optional<Outcome> judge_role(const Reply& reply) {
   if (auto failure = general_failure(reply)) return failure;
   const std::string_view name = role_name(reply);
   if (name != "slave" && name != "replica") return std::nullopt;
-  return with_reason(Answer::failed, "it is still a replica");
+  return with_reason(Answer::failed, "the server is still a replica");
 }
 
-Judgement judge_wait(const Judgement& granted, std::int64_t wanted, const Reply& reply) {
+Judgement judge_wait(const Judgement& granted, std::int64_t required, const Reply& reply) {
   // Any other reply is `failed` and never `refused`, because the key is set.
   if (reply.kind != kInteger) {
     return {with_reason(Answer::failed, server_words(reply.text) + " (for WAIT)"), FollowUp::none};
   }
-  if (reply.integer >= wanted) return granted;
-  return {with_reason(Answer::failed, "only " + std::to_string(reply.integer) + " of " +
-                                          std::to_string(wanted) +
-                                          " replicas have taken the lock over (--wait-replicas)"),
+  if (reply.integer >= required) return granted;
+  return {with_reason(Answer::failed,
+                      fmt::format("only {} of {} replicas acknowledged the lock (--wait-replicas)",
+                                  reply.integer, required)),
           FollowUp::none};
 }
 
-Judgement confirm_absence(const Judgement& claim, const Reply& role) {
+Judgement confirm_absence(const Judgement& tentative, const Reply& role) {
   const std::string_view name = role_name(role);
   if (name == "slave" || name == "replica") {
-    return {with_reason(Answer::failed, "it is a replica (" + std::string(kReplicaRemedy) + ")"),
-            FollowUp::reconnect};
+    return {
+        with_reason(Answer::failed, fmt::format("the server is a replica ({})", kReplicaRemedy)),
+        FollowUp::reconnect};
   }
   if (name == "sentinel") {
-    return {with_reason(Answer::failed, "it is a Sentinel by now"), FollowUp::reconnect};
+    return {with_reason(Answer::failed, "the server is now a Sentinel"), FollowUp::reconnect};
   }
-  return {claim.outcome, FollowUp::none};
+  return {tentative.outcome, FollowUp::none};
 }
 
-Judgement explain_no_eval(const Judgement& claim, const Reply& role) {
-  if (role_name(role) != "sentinel") return {claim.outcome, FollowUp::none};
+Judgement explain_no_eval(const Judgement& tentative, const Reply& role) {
+  if (role_name(role) != "sentinel") return {tentative.outcome, FollowUp::none};
   return {
-      with_reason(Answer::misplaced,
-                  "it is a Sentinel, which holds no data: write redis+sentinel://HOST:PORT/MASTER"),
+      with_reason(
+          Answer::misplaced,
+          "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER"),
       FollowUp::none};
 }
 
@@ -338,12 +342,14 @@ Outcome refused(std::string_view reason) {
 }
 
 Outcome not_redis(std::string_view detail) {
-  // What OpenSSL sends to a client that does not speak TLS begins with the record type 21.
+  // OpenSSL replies to a plaintext client with an alert, which starts with record type 21.
   if (detail.find("\\x15") != std::string_view::npos) {
-    return with_reason(Answer::misconfigured, "it speaks TLS: write rediss://");
+    return with_reason(Answer::misconfigured, "the server requires TLS; use rediss://");
   }
-  return with_reason(Answer::misconfigured, "it does not speak the Redis protocol (" +
-                                                printable(detail, 100) + "); check host and port");
+  return with_reason(
+      Answer::misconfigured,
+      fmt::format("the server does not speak the Redis protocol ({}); check host and port",
+                  printable(detail, 100)));
 }
 
 }  // namespace redlock::redis

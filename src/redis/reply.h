@@ -1,5 +1,5 @@
-// The one table that says what each reply of a server means for the lock. Pure: no connection, no
-// hiredis. A reason is one printable line of bounded length; a holder is passed on as it is.
+// Converts server replies to lock outcomes, without I/O. An outcome's `reason` is one printable
+// line of bounded length; its `holder` is not sanitized.
 #pragma once
 
 #include <cstdint>
@@ -18,21 +18,21 @@ struct Reply {
 
   Kind kind = Kind::nil;
   std::int64_t integer = 0;
-  /// status, error, text: the bytes.
+  /// Set for status, error and text.
   std::string text = {};
   std::vector<Reply> elements = {};
 };
 
-/// What a reply asks the connection to do besides reporting the outcome.
+/// What the caller must do in addition to reporting the outcome.
 enum class FollowUp {
   none,
-  /// Report, then drop the connection: the next one looks for the server afresh.
+  /// Report, then close the connection, so that the server is discovered again.
   reconnect,
-  /// Ask ROLE first: only a master may say that our lock is not there (confirm_absence()).
+  /// Send ROLE first: a missing lock counts only on a master. See confirm_absence().
   confirm_absence,
-  /// Ask ROLE first: a server without EVAL may be a Sentinel (explain_no_eval()).
+  /// Send ROLE first: a server without EVAL may be a Sentinel. See explain_no_eval().
   explain_no_eval,
-  /// It has read the script and refuses what is in it: send one with less.
+  /// A proxy rejected the script's text: retry with a script that uses fewer features.
   ask_simpler,
 };
 
@@ -41,51 +41,50 @@ struct Judgement {
   FollowUp follow_up = FollowUp::none;
 };
 
-/// Judges the reply to the script of `kind` (redis/scripts.h).
+/// Parses the reply to the script for `kind` (redis/lua).
 Judgement judge(core::RequestKind kind, const Reply& reply);
 
-/// Judges the reply to the renewal by which a run joins another run's lease instead of acquiring:
-/// granted, with `fence`, or misconfigured if that lease has ended.
+/// Parses the reply to the renewal with which a run joins another run's lease: granted, with
+/// `fence`, or misconfigured if that lease has ended.
 Judgement judge_join(const Reply& reply, FencingToken fence);
 
-/// Notes in `queued`, the outcome of a queue request, if `reply` refuses the SUBSCRIBE behind it:
-/// then nobody can call us.
+/// Updates `queued`, the outcome of a queue request, if `reply` rejects the following SUBSCRIBE.
 void note_subscription(const Reply& reply, core::Outcome& queued);
 
-/// Judges the reply to AUTH or SELECT: nullopt when it worked, else the outcome of all requests
-/// that wait for this connection. It contains nothing that was sent.
+/// Checks the reply to AUTH or SELECT. Returns nullopt on success, otherwise the outcome for all
+/// requests pending on the connection. The outcome never quotes the command's arguments.
 std::optional<core::Outcome> judge_auth(const Reply& reply);
 std::optional<core::Outcome> judge_select(const Reply& reply);
 
-/// Judges the reply to ROLE where a master is needed: nullopt when it is one, or does not say.
+/// Checks the reply to ROLE. Returns nullopt if the server is a master or its role is unknown.
 std::optional<core::Outcome> judge_role(const Reply& reply);
 
-/// Judges the reply to ASKING or READWRITE: nullopt unless the server is certain to be in no
-/// cluster, or reports a failure of its own.
+/// Checks the reply to ASKING or READWRITE. Returns nullopt unless cluster mode is disabled or the
+/// server reports an error that is not specific to the command.
 std::optional<core::Outcome> judge_cluster(const Reply& reply);
 
-/// Judges the reply to a WAIT for 0 replicas: nullopt when we have the right to WAIT.
+/// Checks the reply to a WAIT for 0 replicas. Returns nullopt if WAIT is permitted.
 std::optional<core::Outcome> judge_right_to_wait(const Reply& reply);
 
-/// `granted` stands if `reply`, the reply to WAIT, tells of at least `wanted` replicas.
-Judgement judge_wait(const Judgement& granted, std::int64_t wanted, const Reply& reply);
+/// Returns `granted` if the reply to WAIT reports at least `required` replicas, otherwise `failed`.
+Judgement judge_wait(const Judgement& granted, std::int64_t required, const Reply& reply);
 
-/// `claim` is foreign or gone and stands if `role`, the reply to ROLE, does not contradict it.
-/// Where ROLE is forbidden or unknown the claim stands.
-Judgement confirm_absence(const Judgement& claim, const Reply& role);
-/// `claim` is the refusal of EVAL; becomes `misconfigured` if `role` tells of a Sentinel.
-Judgement explain_no_eval(const Judgement& claim, const Reply& role);
+/// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
+/// Sentinel. It is also returned if ROLE is denied or unsupported.
+Judgement confirm_absence(const Judgement& tentative, const Reply& role);
+/// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
+Judgement explain_no_eval(const Judgement& tentative, const Reply& role);
 
-/// Judges a reply of the wrong form: an error, or something that no Redis server answers.
+/// The outcome for a reply that is an error or does not have the expected structure.
 core::Outcome judge_instead(const Reply& reply);
 
-/// The outcome of a request that got no reply to judge.
+/// The outcome of a request that received no reply.
 core::Outcome unknown(std::string_view reason);
-/// The same for a cause that usually passes: a timeout, a broken connection, a failover.
+/// Like unknown(), for a usually temporary cause: a timeout, a connection error, a failover.
 core::Outcome transient(std::string_view reason);
-/// The outcome when credentials are missing or not trusted, and no reply says so.
+/// The outcome for missing or untrusted credentials, detected without an error reply.
 core::Outcome refused(std::string_view reason);
-/// The peer does not speak the Redis protocol; `detail` are the protocol reader's words.
+/// The outcome for a protocol error; `detail` is the protocol parser's error text.
 core::Outcome not_redis(std::string_view detail);
 
 }  // namespace redlock::redis

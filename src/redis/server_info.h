@@ -1,4 +1,4 @@
-// What a server says about itself in reply to INFO.
+// The parsed reply to INFO.
 #pragma once
 
 #include <cstdint>
@@ -12,17 +12,17 @@ namespace redlock::redis {
 class ServerInfo {
  public:
   ServerInfo() = default;
-  /// From the reply to INFO; empty if `reply` is something else.
+  /// Empty if `reply` is not a bulk string.
   explicit ServerInfo(const Reply& reply);
 
   bool empty() const { return fields_.empty(); }
-  /// Printable; empty when there is none of that name.
+  /// The printable value; empty if the field is missing.
   std::string field(const std::string& name) const;
-  /// 0 when there is none of that name.
+  /// 0 if the field is missing.
   std::int64_t number(const std::string& name) const;
   /// Whether the server evicts keys, locks included, when its memory is full.
   bool may_evict() const;
-  /// Some database other than this one has keys.
+  /// Whether any database other than `db` contains keys.
   bool has_others_than(std::uint32_t db) const;
 
  private:

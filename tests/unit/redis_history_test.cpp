@@ -9,34 +9,34 @@ TEST_SUITE_BEGIN("redis.history");
 namespace redlock::redis {
 namespace {
 
-constexpr std::int64_t kLifeMs = 7'776'000'000;
+constexpr std::int64_t kHistoryTtlMs = 7'776'000'000;
 
-/// The reply to recall() when the last note was made `ago_ms` ago.
-Reply said(const std::string& text, std::int64_t ago_ms = 0) {
+/// The reply for a history that was last updated `ago_ms` ago.
+Reply history_reply(const std::string& text, std::int64_t ago_ms = 0) {
   return {.kind = Reply::Kind::array,
           .elements = {{.kind = Reply::Kind::text, .text = text},
-                       {.kind = Reply::Kind::integer, .integer = kLifeMs - ago_ms}}};
+                       {.kind = Reply::Kind::integer, .integer = kHistoryTtlMs - ago_ms}}};
 }
 
-std::string note(core::Ending ending, int value, bool lost_lock = false) {
+std::string formatted_end(core::Ending ending, int value, bool lost_lock = false) {
   return note_of({.verdict = {.ending = ending, .value = value},
                   .took = Duration::seconds(4),
                   .lost_lock = lost_lock});
 }
 
-TEST_CASE("a note says how long the run took, one word for its end, and the number behind that") {
-  CHECK(note(core::Ending::command_exited, 0) == "4000 success");
-  CHECK(note(core::Ending::command_exited, 3) == "4000 failure:3");
-  CHECK(note(core::Ending::command_killed, 9) == "4000 killed:9");
-  CHECK(note(core::Ending::not_executable, 2) == "4000 not_started:2");
-  CHECK(note(core::Ending::command_exited, 0, true) == "4000 success!");
+TEST_CASE("the end of a run is formatted as duration, outcome and optional value") {
+  CHECK(formatted_end(core::Ending::command_exited, 0) == "4000 success");
+  CHECK(formatted_end(core::Ending::command_exited, 3) == "4000 failure:3");
+  CHECK(formatted_end(core::Ending::command_killed, 9) == "4000 killed:9");
+  CHECK(formatted_end(core::Ending::not_executable, 2) == "4000 not_started:2");
+  CHECK(formatted_end(core::Ending::command_exited, 0, true) == "4000 success!");
 }
 
-TEST_CASE("ages are reckoned by the server's clock: what it had noted, and what has passed since") {
+TEST_CASE("ages are computed from the history's clock and its remaining TTL") {
   const auto history = parse_history(
-      said("9000 17 5000 2\n0a1b2c3d.2#4 8000 4000 failure:3! web 07:4242:1700000000\n"
-           "ffffffff.1 5000 1000 success web-03:1:1600000000\n",
-           500));
+      history_reply("9000 17 5000 2\n0a1b2c3d.2#4 8000 4000 failure:3! web 07:4242:1700000000\n"
+                    "ffffffff.1 5000 1000 success web-03:1:1600000000\n",
+                    500));
   REQUIRE(history);
   CHECK(history->fence == 17);
   CHECK(history->success_ago == Duration::milliseconds(4500));
@@ -56,26 +56,26 @@ TEST_CASE("ages are reckoned by the server's clock: what it had noted, and what 
 }
 
 TEST_CASE("a run without an end has no duration") {
-  const auto history = parse_history(said("9 17 0 1\n0a1b2c3d.1 9 - running web:1:2\n"));
+  const auto history = parse_history(history_reply("9 17 0 1\n0a1b2c3d.1 9 - running web:1:2\n"));
   REQUIRE(history->runs.size() == 1);
   CHECK(!history->runs[0].took);
   CHECK(history->runs[0].outcome == "running");
   CHECK(!history->success_ago);
 }
 
-TEST_CASE("no history, or text that is none, is an empty one; what is broken in it is left out") {
-  CHECK(parse_history(said(""))->runs.empty());
-  CHECK(parse_history(said("somebody else's"))->runs.empty());
-  CHECK(parse_history(said("9 17 0 3\nx\n\n0a1b2c3d.1 x - running web:1:2\n"
-                           "0a1b2c3d.1 9 - running web:0:2\n"))
+TEST_CASE("a missing or invalid history is empty, and malformed entries are skipped") {
+  CHECK(parse_history(history_reply(""))->runs.empty());
+  CHECK(parse_history(history_reply("somebody else's"))->runs.empty());
+  CHECK(parse_history(history_reply("9 17 0 3\nx\n\n0a1b2c3d.1 x - running web:1:2\n"
+                                    "0a1b2c3d.1 9 - running web:0:2\n"))
             ->runs.empty());
   CHECK(!parse_history({.kind = Reply::Kind::error, .text = "NOPERM"}));
 }
 
-TEST_CASE("what others have written stays text") {
+TEST_CASE("control characters and invalid UTF-8 in a history are escaped") {
   const auto history =
-      parse_history(said("9 1 0 1\na\x1b[2J.1 9 5 \x1b]0;x:1 we\x07"
-                         "b\xff:1:2\n"));
+      parse_history(history_reply("9 1 0 1\na\x1b[2J.1 9 5 \x1b]0;x:1 we\x07"
+                                  "b\xff:1:2\n"));
   REQUIRE(history->runs.size() == 1);
   CHECK(history->runs[0].id == "a\\x1b[2J");
   CHECK(history->runs[0].outcome == "\\x1b]0;x");

@@ -27,7 +27,7 @@ TEST_CASE("the key is prefix and name, byte for byte") {
   CHECK(make_lock_key("", LockName("/x")).value().get() == "/x");
 }
 
-TEST_CASE("a lock that is kept for the next is told from one that is held") {
+TEST_CASE("a reservation is distinguished from a holder's token") {
   CHECK(is_kept_for_next(std::string(kRun) + ".0"));
   const Holder holder{.host = "a", .pid = 1, .since = 1};
   CHECK_FALSE(is_kept_for_next(make_token(kRun, core::Attempt(0), holder).get()));
@@ -35,20 +35,20 @@ TEST_CASE("a lock that is kept for the next is told from one that is held") {
   CHECK_FALSE(is_kept_for_next("1.0"));
 }
 
-TEST_CASE("the fencing counter stands beside the lock, in its slot") {
+TEST_CASE("the fencing counter shares the lock's hash slot") {
   CHECK(fence_of("lock:job") == "{lock:job}:fence");
   CHECK(fence_of("lock:{a}b") == "lock:{a}b:fence");
-  CHECK(fence_of("{}a") == "{{}a}:fence");  // an empty tag is none
+  CHECK(fence_of("{}a") == "{{}a}:fence");  // empty braces are not a hash tag
   CHECK(fence_of("a{b") == "{a{b}:fence");  // hashes as a{b
   CHECK(fence_of("a}b{") == "{a}b{}:fence");
   CHECK(fence_of("{a}:fence") == "{a}:fence:fence");
 }
 
-TEST_CASE(
-    "the slots of a lock are locks of their own, together in a cluster where they have to be") {
-  const auto keys = [](const char* key, std::uint32_t count, bool together) {
+TEST_CASE("each slot has its own key, with a shared hash tag in a cluster") {
+  const auto keys = [](const char* key, std::uint32_t count, bool same_hash_slot) {
     std::vector<std::string> names;
-    for (const LockKey& one : slot_keys(LockKey(key), count, together)) names.push_back(one.get());
+    for (const LockKey& one : slot_keys(LockKey(key), count, same_hash_slot))
+      names.push_back(one.get());
     return names;
   };
   using Names = std::vector<std::string>;
@@ -58,10 +58,10 @@ TEST_CASE(
   CHECK(keys("lock:{x}a", 2, true) == Names{"lock:{x}a#1", "lock:{x}a#2"});
 }
 
-TEST_CASE("the key of a slot tells which one it is, and of which lock") {
-  for (const bool together : {false, true}) {
+TEST_CASE("a slot key splits into the lock key and the slot number") {
+  for (const bool same_hash_slot : {false, true}) {
     for (const char* lock : {"lock:a", "lock:{x}a", "lock:a#7"}) {
-      const auto slot = split_slot(slot_key(LockKey(lock), 12, together));
+      const auto slot = split_slot(slot_key(LockKey(lock), 12, same_hash_slot));
       REQUIRE(slot);
       CHECK(slot->first == LockKey(lock));
       CHECK(slot->second == 12);
@@ -72,7 +72,7 @@ TEST_CASE("the key of a slot tells which one it is, and of which lock") {
   CHECK(!split_slot(LockKey("lock:a#")));
 }
 
-TEST_CASE("a name whose key would look like an auxiliary key is refused") {
+TEST_CASE("a name that could collide with an auxiliary key is rejected") {
   CHECK(refused("", "{lock:job}:fence"));
   CHECK(refused("", "{lock:job}:waiters"));
   CHECK(refused("lock:", "{a}b:fence"));
@@ -86,7 +86,7 @@ TEST_CASE("a name whose key would look like an auxiliary key is refused") {
   CHECK(key.error().message.find("'{a\\x0a}:fence'") != std::string::npos);
 }
 
-TEST_CASE("no acceptable key is the fencing counter or the history of another") {
+TEST_CASE("no valid lock key equals the counter key or history key of another lock") {
   const std::string alphabet[] = {"{", "}", "a", ":fence"};
   std::vector<std::string> keys = {""};
   for (std::size_t first = 0, length = 0; length < 6; ++length) {
@@ -104,7 +104,7 @@ TEST_CASE("no acceptable key is the fencing counter or the history of another") 
   }
 }
 
-TEST_CASE("a counter and a history tell whose they are") {
+TEST_CASE("counter keys and history keys map back to their lock") {
   const auto owner = [](const std::string& key) {
     return lock_beside(key).value_or(LockKey("none")).get();
   };
@@ -117,7 +117,7 @@ TEST_CASE("a counter and a history tell whose they are") {
   CHECK(owner(waiters_key(LockKey("lock:job"))) == "none");
 }
 
-TEST_CASE("a token tells its holder") {
+TEST_CASE("a token encodes its holder") {
   const Token token = make_token(kRun, core::Attempt(7), {"web-07", 4242, 1'700'000'000});
   CHECK(token.get() == kRun + ".7@web-07:4242:1700000000"s);
   const auto holder = parse_holder(token.get());
@@ -127,7 +127,7 @@ TEST_CASE("a token tells its holder") {
   CHECK(holder->since == 1'700'000'000);
 }
 
-TEST_CASE("a host may be called anything, but is printable afterwards") {
+TEST_CASE("any host name is accepted and made printable") {
   const auto odd = parse_holder(kRun + ".1@a:b@c:1:2:3"s);
   REQUIRE(odd);
   CHECK(odd->host == "a:b@c:1");
@@ -136,7 +136,7 @@ TEST_CASE("a host may be called anything, but is printable afterwards") {
   CHECK(parse_holder(kRun + ".1@"s + std::string(5000, 'h') + ":1:2")->host.size() == 255);
 }
 
-TEST_CASE("foreign texts have no holder") {
+TEST_CASE("malformed tokens and tokens of other clients have no holder") {
   const std::string run = kRun;
   for (const std::string& text : {""s,
                                   "x"s,
@@ -169,7 +169,7 @@ TEST_CASE("foreign texts have no holder") {
   }
 }
 
-TEST_CASE("in a cluster the lock NAME#2 is the second slot of NAME, and known by that name") {
+TEST_CASE("in a cluster, NAME#2 maps to the second slot of NAME and back") {
   for (const char* name : {"job#2", "a b#10", "x#y#3"}) {
     const LockKey key = make_lock_key("lock:", LockName(name)).value();
     const std::string stem = std::string(name).substr(0, std::string(name).rfind('#'));

@@ -1,5 +1,4 @@
-// The reply table, row by row, for each kind of request: bytes of a scripted server on the wire,
-// outcome at the other end.
+// Checks the outcome of each kind of request for raw replies from a fake server.
 #include <doctest/doctest.h>
 
 #include <limits>
@@ -30,8 +29,8 @@ struct Exchange {
   bool connection_kept = false;
 };
 
-Exchange converse(RequestKind kind, const std::string& bytes,
-                  const std::string& role = resp::array({resp::bulk("master")})) {
+Exchange exchange_with(RequestKind kind, const std::string& bytes,
+                       const std::string& role = resp::array({resp::bulk("master")})) {
   FakeRedis server([&](const FakeRedis::Command& command) {
     return Reaction{command.front() == "ROLE" ? role : bytes};
   });
@@ -44,7 +43,7 @@ Exchange converse(RequestKind kind, const std::string& bytes,
   return result;
 }
 
-TEST_CASE("a server whose clock was set back counts as young, and says why") {
+TEST_CASE("a negative uptime is below the minimum and is reported as a clock change") {
   for (const std::int64_t uptime :
        {std::int64_t{-7199}, std::numeric_limits<std::int64_t>::min()}) {
     const redis::Reply young{
@@ -53,15 +52,15 @@ TEST_CASE("a server whose clock was set back counts as young, and says why") {
                      {.kind = redis::Reply::Kind::integer, .integer = uptime}}};
     const Outcome outcome = redis::judge(core::RequestKind::acquire, young).outcome;
     CHECK(outcome.answer == Answer::young);
-    CHECK(outcome.reason.find("its clock was set back") != std::string::npos);
+    CHECK(outcome.reason.find("the server's clock was set back") != std::string::npos);
   }
 }
 
 struct ErrorRow {
   std::string text;
   Answer answer;
-  bool kept = true;    ///< the connection is used for the next request
-  std::string says{};  ///< part of the reason; else the text itself
+  bool kept = true;        ///< the connection is used for the next request
+  std::string expected{};  ///< a substring of the reason; defaults to `text`
 };
 
 const std::vector<ErrorRow> kErrors = {
@@ -81,10 +80,10 @@ const std::vector<ErrorRow> kErrors = {
     {"ERR Script attempted to execute a write command while the cluster is down and readonly",
      Answer::failed},
     {"ERR Protocol error: unauthenticated multibulk length", Answer::refused, true,
-     "it wants a password"},
+     "the server requires a password"},
     {"ERR Unknown command called from script", Answer::refused},
     {"READONLY You can't write against a read only replica.", Answer::failed, false,
-     "replica. (unless a failover is under way, give the address of its master)"},
+     "replica. (unless a failover is in progress, use the address of its master)"},
     {"ERR READONLY you can't write against a read only instance", Answer::failed, false, "master"},
     {"REDIRECT 10.0.0.2:6379", Answer::failed, false},
     {"MOVED 3999 127.0.0.1:6381", Answer::misconfigured, true, "Redis Cluster"},
@@ -96,8 +95,7 @@ const std::vector<ErrorRow> kErrors = {
     {"NOPERM this user has no permissions to run the 'eval' command", Answer::refused},
     {"DENIED Redis is running in protected mode", Answer::refused},
     {"ERR operation not permitted", Answer::refused},
-    // Inside a script, by version: up to 6.2 a call's position stands before it, from 7.0 on the
-    // script's name behind.
+    // Errors inside a script: Redis up to 6.2 prepends the location; 7.0 and later append it.
     {"@user_script: 9: -OOM command not allowed when used memory > 'maxmemory'.", Answer::failed,
      true, "OOM command not allowed"},
     {"ERR Error running script (call to f_0123): @user_script:9: @user_script: 9: -MISCONF Redis "
@@ -121,23 +119,24 @@ const std::vector<ErrorRow> kErrors = {
      Answer::refused, true, "User cron has no permissions to run the 'set' command"},
     {"ERR Unknown Redis command called from script script: 0123", Answer::refused, true,
      "called from"},
-    // A code word counts where the server put it, not where it quotes something.
+    // An error code does not match in quoted text or as part of a longer word.
     {"ERR unknown thing 'READONLY' MOVED OOM", Answer::failed},
     {"ERR Error running script (call to f_0123): @user_script:9: the BUSYWORD is not BUSYNESS",
      Answer::failed, true, "the BUSYWORD is not"},
     {"ASKING is no code word, though ASK is one", Answer::failed},
 };
 
-TEST_CASE("error replies mean the same for every kind of request") {
+TEST_CASE("error replies are classified identically for every kind of request") {
   for (const ErrorRow& row : kErrors) {
     for (const RequestKind kind : kKinds) {
       CAPTURE(row.text);
       CAPTURE(static_cast<int>(kind));
-      const Exchange result = converse(kind, resp::error(row.text));
+      const Exchange result = exchange_with(kind, resp::error(row.text));
       CHECK(result.outcome.answer == row.answer);
       CHECK(result.connection_kept == row.kept);
-      const std::string says = row.says.empty() ? row.text : row.says;
-      CHECK_MESSAGE(result.outcome.reason.find(says) != std::string::npos, result.outcome.reason);
+      const std::string expected = row.expected.empty() ? row.text : row.expected;
+      CHECK_MESSAGE(result.outcome.reason.find(expected) != std::string::npos,
+                    result.outcome.reason);
       CHECK(result.outcome.reason.find("0123") == std::string::npos);
       // Once for each HistoryKey.
       const bool falls_back = row.text.starts_with("CROSSSLOT") && kind != RequestKind::renew;
@@ -146,7 +145,7 @@ TEST_CASE("error replies mean the same for every kind of request") {
   }
 }
 
-TEST_CASE("what a user may not do is told from what a server cannot, in the words of any version") {
+TEST_CASE("ACL denials of every server version are distinguished from other errors") {
   for (const char* const denied :
        {"NOPERM this user has no permissions to run the 'eval' command or its subcommand",
         "NOPERM User cron has no permissions to run the 'set' command",
@@ -165,19 +164,19 @@ TEST_CASE("what a user may not do is told from what a server cannot, in the word
   }
 }
 
-TEST_CASE("a server without EVAL is asked what it is") {
+TEST_CASE("a server without EVAL is queried with ROLE") {
   const std::string no_eval = resp::error(
       "ERR unknown command 'EVAL', with args beginning with: 'local WRONGTYPE OOM' '2' 'secret'");
   const std::string sentinel =
       resp::array({resp::bulk("sentinel"), resp::array({resp::bulk("mymaster")})});
   for (const RequestKind kind : kKinds) {
-    const Exchange by_sentinel = converse(kind, no_eval, sentinel);
+    const Exchange by_sentinel = exchange_with(kind, no_eval, sentinel);
     CHECK(by_sentinel.outcome.answer == Answer::misplaced);
     CHECK(by_sentinel.outcome.reason.find("Sentinel") != std::string::npos);
     for (const std::string& role :
          {resp::array({resp::bulk("master")}), resp::error("ERR unknown command 'ROLE'"),
           resp::error("NOPERM this user has no permissions to run the 'role' command")}) {
-      const Exchange by_other = converse(kind, no_eval, role);
+      const Exchange by_other = exchange_with(kind, no_eval, role);
       CHECK(by_other.outcome.answer == Answer::refused);
       CHECK(by_other.outcome.reason.find("+eval") != std::string::npos);
       CHECK(by_other.outcome.reason.find("secret") == std::string::npos);
@@ -187,32 +186,33 @@ TEST_CASE("a server without EVAL is asked what it is") {
   }
 }
 
-TEST_CASE("granted") {
+TEST_CASE("successful replies are parsed as granted") {
   const Outcome acquired =
-      converse(RequestKind::acquire, "*3\r\n:1\r\n$13\r\n1700000000123\r\n$3\r\nabc\r\n").outcome;
+      exchange_with(RequestKind::acquire, "*3\r\n:1\r\n$13\r\n1700000000123\r\n$3\r\nabc\r\n")
+          .outcome;
   CHECK(acquired.answer == Answer::granted);
   CHECK(acquired.fence == FencingToken(1'700'000'000'123));
   CHECK(acquired.server == "abc");
   CHECK(!acquired.uptime_hidden);
-  const Outcome secretive =
-      converse(RequestKind::heal, "*3\r\n:1\r\n$1\r\n7\r\n$1\r\n-\r\n").outcome;
-  CHECK(secretive.answer == Answer::granted);
-  CHECK(secretive.server.empty());
-  CHECK(secretive.uptime_hidden);
-  const Outcome renewed = converse(RequestKind::renew, "*2\r\n:1\r\n:1\r\n").outcome;
+  const Outcome info_denied =
+      exchange_with(RequestKind::heal, "*3\r\n:1\r\n$1\r\n7\r\n$1\r\n-\r\n").outcome;
+  CHECK(info_denied.answer == Answer::granted);
+  CHECK(info_denied.server.empty());
+  CHECK(info_denied.uptime_hidden);
+  const Outcome renewed = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:1\r\n").outcome;
   CHECK(renewed.answer == Answer::granted);
   CHECK(renewed.raised);
-  const Outcome not_raised = converse(RequestKind::renew, "*2\r\n:1\r\n:0\r\n").outcome;
+  const Outcome not_raised = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:0\r\n").outcome;
   CHECK(not_raised.answer == Answer::granted);
   CHECK(!not_raised.raised);
-  CHECK(converse(RequestKind::release, "*1\r\n:1\r\n").outcome.answer == Answer::granted);
+  CHECK(exchange_with(RequestKind::release, "*1\r\n:1\r\n").outcome.answer == Answer::granted);
 }
 
-TEST_CASE("held") {
+TEST_CASE("a held reply reports the holder and the remaining TTL") {
   const std::string holder = "somebody's token";
   const auto held = [&](std::int64_t pttl) {
-    return converse(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(pttl),
-                                                       resp::bulk(holder), resp::bulk("abc")}))
+    return exchange_with(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(pttl),
+                                                            resp::bulk(holder), resp::bulk("abc")}))
         .outcome;
   };
   CHECK(held(1500).server == "abc");
@@ -225,12 +225,12 @@ TEST_CASE("held") {
   CHECK(held(-2).remaining == Duration());
 }
 
-TEST_CASE("of several slots each holder is told, and the outcome is about the first to be free") {
-  const auto slots = [](std::vector<std::string> said) {
+TEST_CASE("with slots, the outcome lists every holder and describes the first slot to expire") {
+  const auto slots = [](std::vector<std::string> elements) {
     std::vector<std::string> reply{resp::integer(0), resp::integer(900), resp::bulk("b"),
                                    resp::bulk("")};
-    reply.insert(reply.end(), said.begin(), said.end());
-    return converse(RequestKind::acquire, resp::array(reply)).outcome;
+    reply.insert(reply.end(), elements.begin(), elements.end());
+    return exchange_with(RequestKind::acquire, resp::array(reply)).outcome;
   };
   const Outcome taken = slots({resp::integer(-1), resp::bulk("a"), resp::integer(900),
                                resp::bulk("b"), resp::integer(300), resp::bulk("")});
@@ -246,10 +246,10 @@ TEST_CASE("of several slots each holder is told, and the outcome is about the fi
   CHECK(slots({resp::bulk("a"), resp::integer(1)}).answer == Answer::misconfigured);
 }
 
-TEST_CASE("all attempts of one run are one holder") {
+TEST_CASE("all attempts of a run have the same holder ID") {
   const auto holder_id = [](const std::string& token) {
-    return converse(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(5),
-                                                       resp::bulk(token), resp::bulk("")}))
+    return exchange_with(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(5),
+                                                            resp::bulk(token), resp::bulk("")}))
         .outcome.holder_id;
   };
   const std::string other_run(32, 'f');
@@ -258,13 +258,13 @@ TEST_CASE("all attempts of one run are one holder") {
   CHECK(holder_id("a.1") != holder_id("a.2"));
 }
 
-TEST_CASE("acquire: refusals of our own script") {
-  const Outcome young = converse(RequestKind::acquire, "*2\r\n:-5\r\n:7\r\n").outcome;
+TEST_CASE("the failure codes of the acquire script are parsed") {
+  const Outcome young = exchange_with(RequestKind::acquire, "*2\r\n:-5\r\n:7\r\n").outcome;
   CHECK(young.answer == Answer::young);
   CHECK(young.reason.find("7s") != std::string::npos);
   CHECK(young.reason.find("--min-uptime") != std::string::npos);
-  CHECK(converse(RequestKind::acquire, "*1\r\n:-3\r\n").outcome.answer == Answer::failed);
-  const Outcome bad_counter = converse(RequestKind::acquire, "*1\r\n:-4\r\n").outcome;
+  CHECK(exchange_with(RequestKind::acquire, "*1\r\n:-3\r\n").outcome.answer == Answer::failed);
+  const Outcome bad_counter = exchange_with(RequestKind::acquire, "*1\r\n:-4\r\n").outcome;
   CHECK(bad_counter.answer == Answer::misconfigured);
   CHECK(bad_counter.reason.find(":fence") != std::string::npos);
 }
@@ -286,27 +286,27 @@ const std::vector<Absence> kAbsences = {
     {RequestKind::release, resp::array({resp::integer(-2)}), Answer::gone},
 };
 
-TEST_CASE("foreign and gone count when a master says so, or nobody contradicts") {
+TEST_CASE("a foreign or missing key is reported if the server is a master or its role is unknown") {
   for (const Absence& row : kAbsences) {
     for (const std::string& role :
          {resp::array({resp::bulk("master"), resp::integer(0), resp::array({})}),
           resp::error("NOPERM this user has no permissions to run the 'role' command"),
           resp::error("ERR unknown command 'ROLE'"), resp::nil(), resp::array({})}) {
       CAPTURE(role);
-      const Exchange result = converse(row.kind, row.bytes, role);
+      const Exchange result = exchange_with(row.kind, row.bytes, role);
       CHECK(result.outcome.answer == row.answer);
       CHECK(result.commands == 2);
       CHECK(result.connection_kept);
     }
   }
-  CHECK(converse(RequestKind::renew, kAbsences[0].bytes).outcome.holder == "their");
+  CHECK(exchange_with(RequestKind::renew, kAbsences[0].bytes).outcome.holder == "their");
 }
 
-TEST_CASE("a replica's or a Sentinel's foreign and gone do not count") {
+TEST_CASE("a foreign or missing key on a replica or Sentinel is a server failure") {
   for (const Absence& row : kAbsences) {
     for (const char* role : {"slave", "replica", "sentinel"}) {
       CAPTURE(role);
-      const Exchange result = converse(row.kind, row.bytes, resp::array({resp::bulk(role)}));
+      const Exchange result = exchange_with(row.kind, row.bytes, resp::array({resp::bulk(role)}));
       CHECK(result.outcome.answer == Answer::failed);
       CHECK(!result.outcome.reason.empty());
       CHECK(!result.connection_kept);
@@ -314,7 +314,7 @@ TEST_CASE("a replica's or a Sentinel's foreign and gone do not count") {
   }
 }
 
-TEST_CASE("well-formed nonsense is no Redis server") {
+TEST_CASE("valid RESP with an unexpected structure is a configuration error") {
   for (const std::string& bytes :
        {resp::nil(), resp::ok(), resp::integer(1), resp::bulk("1"), resp::array({}),
         resp::array({resp::bulk("1")}), resp::array({resp::integer(7)}), std::string("*-1\r\n"),
@@ -328,34 +328,34 @@ TEST_CASE("well-formed nonsense is no Redis server") {
         resp::array({resp::integer(0), resp::integer(5)})}) {
     for (const RequestKind kind : kKinds) {
       CAPTURE(bytes);
-      const Exchange result = converse(kind, bytes);
+      const Exchange result = exchange_with(kind, bytes);
       CHECK(result.outcome.answer == Answer::misconfigured);
       CHECK(result.outcome.reason.find("check host and port") != std::string::npos);
     }
   }
 }
 
-TEST_CASE("what is not the Redis protocol") {
+TEST_CASE("a reply in another protocol is a configuration error") {
   using namespace std::string_literals;
   struct Row {
     std::string bytes;
-    std::string says;
+    std::string expected;
   };
   for (const Row& row :
        {Row{"HTTP/1.1 400 Bad Request\r\n\r\n", "does not speak the Redis protocol"},
         Row{"SSH-2.0-OpenSSH_9.2\r\n", "check host and port"},
         Row{"\x15\x03\x03\x00\x02\x02\x46"s, "TLS"}}) {
     for (const RequestKind kind : kKinds) {
-      const Exchange result = converse(kind, row.bytes);
+      const Exchange result = exchange_with(kind, row.bytes);
       CHECK(result.outcome.answer == Answer::misconfigured);
-      CHECK_MESSAGE(result.outcome.reason.find(row.says) != std::string::npos,
+      CHECK_MESSAGE(result.outcome.reason.find(row.expected) != std::string::npos,
                     result.outcome.reason);
       CHECK(!result.connection_kept);
     }
   }
 }
 
-TEST_CASE("no answer: unknown") {
+TEST_CASE("the outcome is unknown if the connection closes without a reply") {
   for (const RequestKind kind : kKinds) {
     FakeRedis server([](const FakeRedis::Command&) { return Reaction{"", true}; });
     NodeDriver driver(server.url());
@@ -367,14 +367,15 @@ TEST_CASE("no answer: unknown") {
   }
 }
 
-TEST_CASE("reasons are one bounded line") {
+TEST_CASE("a reason is one line of bounded length") {
   const Outcome outcome =
-      converse(RequestKind::acquire, resp::error("ERR \x1b[2J" + std::string(5000, 'x'))).outcome;
+      exchange_with(RequestKind::acquire, resp::error("ERR \x1b[2J" + std::string(5000, 'x')))
+          .outcome;
   CHECK(outcome.reason.size() == 200);
   CHECK(outcome.reason.starts_with("ERR \\x1b[2Jx"));
 }
 
-TEST_CASE("AUTH: a state of the server is not a refusal") {
+TEST_CASE("AUTH: a server state error is not an authentication failure") {
   const auto answer = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;
@@ -389,7 +390,7 @@ TEST_CASE("AUTH: a state of the server is not a refusal") {
   CHECK(answer("ERR unknown command 'AUTH', with args beginning with: 'x'") == Answer::refused);
 }
 
-TEST_CASE("SELECT: an error without a code is about the database number") {
+TEST_CASE("SELECT: a generic error indicates an invalid database number") {
   const auto answer = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;

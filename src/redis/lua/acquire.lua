@@ -1,0 +1,5 @@
+-- Acquires a lock without slots. The request must not exceed ten arguments: before AUTH, a server
+-- closes the connection on a longer one instead of replying NOAUTH.
+--#include lib/acquire.lua
+
+return acquire('')

@@ -1,0 +1,19 @@
+-- Acquires one slot of a lock. A HELD reply is extended by the PTTL and the holder of every slot.
+--#include lib/common.lua
+--#include lib/acquire.lua
+
+-- The keys of all slots start at this index of KEYS.
+local FIRST_SLOT = 4
+-- '#N', counted from 1.
+local SLOT = ARGV[5]
+
+local reply = acquire(SLOT)
+if reply[1] == HELD then
+  for i = FIRST_SLOT, #KEYS do
+    local holder = redis.pcall('GET', KEYS[i])
+    if not holder or is_error(holder) then holder = '' end
+    reply[#reply + 1] = redis.call('PTTL', KEYS[i])
+    reply[#reply + 1] = holder:sub(1, MAX_HOLDER_BYTES)
+  end
+end
+return reply

@@ -1,0 +1,68 @@
+--#include lib/common.lua
+--#include lib/history.lua
+
+local LOCK_KEY = KEYS[1]
+-- KEYS[2] is HISTORY_KEY, or LOCK_KEY again if no history is kept.
+local FENCE_KEY = KEYS[3]
+-- ARGV[1] is TOKEN.
+local TTL_MS = ARGV[2]
+local MIN_FENCE = ARGV[3]
+-- In seconds. '0' only identifies the server; '' skips INFO.
+local MIN_UPTIME = ARGV[4]
+
+-- 2^53 - 1: Lua numbers are doubles.
+local MAX_FENCE = 9007199254740991
+
+-- Returns the server's run_id ('' if unknown, '-' if INFO is denied) and its uptime, if known.
+local function server_info()
+  if MIN_UPTIME == '' then return '' end
+  local info = redis.pcall('INFO', 'server')
+  if is_error(info) then return '-' end
+  return info:match('run_id:(%w+)') or '', tonumber(info:match('uptime_in_seconds:(-?%d+)'))
+end
+
+-- Whether `holder`, a token of the same run, is from a later attempt or is marked as finished.
+local function is_superseded_by(holder)
+  local attempt = tonumber(holder:match('^%x+%.(%d+)'))
+  return holder:sub(-1) == '+' or attempt and attempt > tonumber(TOKEN:match('%.(%d+)'))
+end
+
+-- Sets the lock key if it is free or belongs to this run. `slot` is the suffix for the history.
+-- Returns an error or one of:
+--   {OK, fencing token, server}
+--   {HELD, PTTL, holder ('' if the key is not a string), server}
+--   {STALE_ATTEMPT}
+--   {INVALID_COUNTER}
+--   {BELOW_MIN_UPTIME, uptime in seconds}
+local function acquire(slot)
+  local server, uptime = server_info()
+  local holder = redis.pcall('GET', LOCK_KEY)
+  if is_wrong_type(holder) then holder = '' end
+  if is_error(holder) then return holder end
+
+  local run = TOKEN:match('^%x+%.')
+  -- RUNID.0 is a reservation for this run; see release_and_notify.lua.
+  if holder and holder ~= run .. '0' then
+    if holder:sub(1, #run) ~= run then
+      return {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
+    end
+    if is_superseded_by(holder) then return {STALE_ATTEMPT} end
+  elseif uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+    return {BELOW_MIN_UPTIME, uptime}
+  end
+
+  local counter = redis.pcall('GET', FENCE_KEY)
+  if is_wrong_type(counter) then return {INVALID_COUNTER} end
+  if is_error(counter) then return counter end
+  counter = tonumber(counter or '0')
+  if not (counter and counter >= 0 and counter < MAX_FENCE) then return {INVALID_COUNTER} end
+  local fence = ('%.0f'):format(math.max(counter + 1, tonumber(MIN_FENCE)))
+
+  -- Write the counter first: if the server is out of memory, nothing is acquired.
+  local reply = redis.pcall('SET', FENCE_KEY, fence)
+  if is_error(reply) then return reply end
+  reply = redis.pcall('SET', LOCK_KEY, TOKEN, 'PX', TTL_MS)
+  if is_error(reply) then return reply end
+  if HISTORY_KEY ~= LOCK_KEY then record_run('- running', slot, fence) end
+  return {OK, fence, server}
+end

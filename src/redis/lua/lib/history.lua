@@ -1,0 +1,73 @@
+-- The run history of a lock is one string: a header, then COUNT entries, last updated first.
+--
+--   CLOCK FENCE SUCCESS COUNT
+--   ID AT DURATION OUTCOME HOST:PID:SINCE
+--
+-- CLOCK is the time of the last update in ms since the history was created; SUCCESS (the last
+-- successful run) and AT are on the same scale. Every update resets the key's TTL, so PTTL gives
+-- the elapsed time without the permission for TIME and without any client's clock. FENCE is the
+-- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
+-- lock has slots.
+--
+-- Creating long strings dominates the run time, so the entries are not split into a table.
+--#include lib/common.lua
+
+-- Every script that includes this file takes these two arguments.
+local HISTORY_KEY = KEYS[2]
+local TOKEN = ARGV[1]
+
+-- 90 days, as in redis/history.h.
+local HISTORY_TTL_MS = 7776000000
+local MAX_HISTORY_BYTES = 2048
+local MAX_ENTRIES_BYTES = 1984
+local MAX_ENTRIES = 20
+local ID_DIGITS = 8
+
+-- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
+-- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition. Errors
+-- are ignored, because the lock does not depend on the history.
+local function record_run(result, slot, fence)
+  local text = redis.pcall('GET', HISTORY_KEY) or ''
+  if is_error(text) then return end
+  local id, attempt = TOKEN:sub(1, ID_DIGITS), TOKEN:match('%.%d+')
+  local clock, max_fence, success, count, offset = text:match('^(%d+) (%d+) (%d+) (%d+)\n()')
+  -- The position of the newline before this run's entry.
+  local found
+  if clock and #text <= MAX_HISTORY_BYTES then
+    local ttl = redis.pcall('PTTL', HISTORY_KEY)
+    if is_error(ttl) then return end
+    clock, count = clock + HISTORY_TTL_MS - ttl, tonumber(count)
+    found = text:find('\n' .. id .. '.', 1, true)
+  else
+    -- The history is missing or corrupt.
+    text, clock, max_fence, success, count, offset = '', 1, 0, 0, 0, 1
+  end
+
+  local entries, at = '', clock
+  if found then
+    local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
+    -- A delayed release of a failed attempt must not remove a later attempt's entry.
+    if result == '' and old_attempt ~= attempt then return end
+    slot, count = slot or old_slot, count - 1
+    -- Acquiring the key again in the same attempt keeps the start time.
+    if fence and old_attempt == attempt then at = old_at end
+    if found >= offset then entries = text:sub(offset, found) end
+    offset = text:find('\n', found + 1, true) + 1
+  end
+  if result ~= '' then
+    if result:find('success', 1, true) then success = clock end
+    local origin = (TOKEN:match('@(.*)') or ''):gsub('%c', '?')
+    entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
+    count = count + 1
+  elseif not found then
+    return
+  end
+
+  entries = entries .. text:sub(offset)
+  while entries ~= '' and (count > MAX_ENTRIES or #entries > MAX_ENTRIES_BYTES) do
+    entries, count = entries:match('^(.*\n)[^\n]+\n$') or '', count - 1
+  end
+  max_fence = math.max(fence or 0, max_fence)
+  text = ('%.0f %.0f %.0f %d\n'):format(clock, max_fence, success, count) .. entries
+  redis.pcall('SET', HISTORY_KEY, text, 'PX', HISTORY_TTL_MS)
+end

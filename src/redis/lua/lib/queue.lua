@@ -1,0 +1,38 @@
+-- The wait queue is a sorted set of run IDs. Scores are assigned in order of arrival and start at
+-- the fencing counter, which makes them nearly equal on all servers.
+--#include lib/common.lua
+
+local LOCK_KEY = KEYS[1]
+local FENCE_KEY = KEYS[2]
+local QUEUE_KEY = KEYS[3]
+local RUN_ID = ARGV[1]
+-- The score from an earlier request, or '0' to join at the end.
+local SCORE = ARGV[2]
+
+-- Longer than a waiter's maximum polling interval.
+local QUEUE_TTL_MS = 180000
+
+local try = redis.pcall
+
+-- Adds this run to the queue. `ttl` and `holder` describe the lock. Returns one of:
+--   {ttl, holder, score, number of waiters ahead, ''}
+--   {ttl, holder, '0', 0, error text}
+local function enqueue(ttl, holder)
+  holder = holder:sub(1, MAX_HOLDER_BYTES)
+  local score = tonumber(SCORE)
+  if score == 0 then
+    score = tonumber(try('GET', FENCE_KEY)) or 0
+    local last = try('ZRANGE', QUEUE_KEY, -1, -1, 'WITHSCORES')[2]
+    if last then score = math.max(score, last + 1) end
+    if not (score >= 1 and score < 2^53) then score = 1 end
+  end
+  score = ('%.0f'):format(score)
+  local err = is_error(try('ZADD', QUEUE_KEY, score, RUN_ID))
+    or is_error(try('PEXPIRE', QUEUE_KEY, QUEUE_TTL_MS))
+    -- This channel has no subscribers. The call tests whether a release is permitted to publish.
+    or is_error(try('PUBLISH', QUEUE_KEY, ''))
+  local rank = err or try('ZRANK', QUEUE_KEY, RUN_ID)
+  err = err or is_error(rank)
+  if err then return {ttl, holder, '0', 0, err} end
+  return {ttl, holder, score, rank, ''}
+end

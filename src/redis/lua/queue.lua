@@ -1,0 +1,11 @@
+-- Joins the wait queue and reports the lock's state. A lock reserved for this run counts as free.
+-- Keep this script short: the request and the following SUBSCRIBE must fit in one TCP segment, so
+-- that no release is executed between them.
+--#include lib/common.lua
+--#include lib/queue.lua
+
+local holder = try('GET', LOCK_KEY)
+if is_wrong_type(holder) then holder = '' end
+if is_error(holder) then return holder end
+if not holder or holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
+return enqueue(try('PTTL', LOCK_KEY), holder)

@@ -1,0 +1,19 @@
+-- Like queue.lua, but reports a free slot or else the slot that expires first.
+--#include lib/common.lua
+--#include lib/queue.lua
+
+-- The keys of all slots start at this index of KEYS.
+local FIRST_SLOT = 4
+
+local min_ttl, min_holder
+for i = FIRST_SLOT, #KEYS do
+  local holder, ttl = try('GET', KEYS[i]), try('PTTL', KEYS[i])
+  if is_wrong_type(holder) then holder = '' end
+  if is_error(holder) then return holder end
+  if not holder or holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
+  -- A negative TTL means that the key never expires.
+  if not min_ttl or ttl >= 0 and (min_ttl < 0 or ttl < min_ttl) then
+    min_ttl, min_holder = ttl, holder
+  end
+end
+return enqueue(min_ttl, min_holder)
