@@ -79,7 +79,7 @@ rr_add_tests(model rr_model)
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
-rr_add_tests(e2e rr_chaos rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
+rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
 target_sources(e2e PRIVATE e2e/undertaker.cpp)
 # LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
@@ -107,7 +107,7 @@ set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_rep
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(fuzz PRIVATE fmt::fmt)
+target_link_libraries(fuzz PRIVATE fmt::fmt rr_lua)
 target_compile_options(fuzz PRIVATE -O1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all)
 target_link_options(fuzz PRIVATE -fsanitize=fuzzer,address,undefined)
 

@@ -104,7 +104,7 @@ TEST_CASE("a server with constant replies is rejected, and an endless SCAN is ab
     CHECK_ENDING(ending, exit_with(78));
     CHECK_MESSAGE(contains(ending.out, "FAIL  answers"), ending.out);
     const Ending status = redlock({"-r", constant.url(), "--status", "job"}).run();
-    CHECK_MESSAGE(contains(status.out, "in a way that no Redis server does"), status.out);
+    CHECK_MESSAGE(contains(status.out, "unexpected reply for a Redis server"), status.out);
   }
   std::atomic<int> cursor = 1;
   const FakeRedis endless([&cursor](const FakeRedis::Command&) {

@@ -185,7 +185,7 @@ TEST_CASE("a server outside of a cluster is refused as one") {
   RedisServer server;
   const Ending ending = run_at("redis+cluster://" + server.name(), {"job", "true"}).run();
   CHECK_ENDING(ending, exit_with(78));
-  CHECK(contains(ending.err, "write redis://HOST:PORT"));
+  CHECK(contains(ending.err, "use redis://HOST:PORT"));
   CHECK(server.keys().empty());
 }
 

@@ -158,7 +158,7 @@ TEST_CASE("--wait-replicas releases the lock unless enough replicas acknowledge 
   }
   const Ending replica = job(group.server(1).url(), {"--connect-timeout", "1s"}, {}).run();
   CHECK_ENDING(replica, exit_with(69));
-  CHECK(contains(replica.err, "give the address of its master"));
+  CHECK(contains(replica.err, "use the address of its master"));
 }
 
 TEST_CASE("without acknowledged renewals, the job is killed before the replica's key expires") {

@@ -159,10 +159,12 @@ void Link::pump_requests(std::uint64_t number) {
     const Message message = std::move(connection.requests.front().message);
     connection.requests.pop_front();
     // A subscribed connection unsubscribes before any other request.
-    node_.listen(message.run, nullptr, 0);
+    node_.unsubscribe(message.run);
     const core::Outcome outcome = node_.execute(message);
     if (!connection.open) continue;
-    if (message.request.kind == core::RequestKind::queue) node_.listen(message.run, this, number);
+    if (message.request.kind == core::RequestKind::queue) {
+      node_.subscribe(message.run, std::bind_front(&Link::call, this, number));
+    }
     send_back(number, {.request = message.request.id, .outcome = outcome});
   }
   if (!connection.open && connection.requests.empty()) connections_.erase(it);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include "sim/world.h"
 
@@ -11,11 +10,13 @@ namespace redlock::sim {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000'000;
+constexpr Duration kReservationTtl = Duration::milliseconds(200);
+constexpr Duration kWaitQueueTtl = Duration::seconds(180);
 
 }  // namespace
 
 Node::Node(World& world, std::size_t i, Clock clock) : index(i), world_(world), clock_(clock) {
-  // It has been up for long.
+  // The initial uptime exceeds any minimum.
   started_at_ = local().ns() / kSecond - 1'000'000;
 }
 
@@ -28,15 +29,15 @@ std::uint32_t Node::slot_of(const Message& message) const {
 }
 
 const Key* Node::key(std::uint32_t slot) {
-  std::optional<Key>& key = memory_.slots[slot].key;
+  std::optional<Key>& key = data_.slots[slot].key;
   if (key && key->expires <= local() && !world_.plan.broken.keys_never_expire) key.reset();
   return key ? &*key : nullptr;
 }
 
-const Key* Node::key_in_the_way_of(std::uint64_t run, std::uint32_t slot) {
+const Key* Node::blocking_key(std::uint64_t run, std::uint32_t slot) {
   const Key* const held = key(slot);
-  const bool kept = held != nullptr && held->run == run && held->attempt == core::Attempt();
-  return kept ? nullptr : held;
+  const bool reserved = held != nullptr && held->run == run && held->attempt == core::Attempt();
+  return reserved ? nullptr : held;
 }
 
 bool Node::holds(std::uint64_t run, core::Attempt attempt) {
@@ -44,7 +45,11 @@ bool Node::holds(std::uint64_t run, core::Attempt attempt) {
   return held != nullptr && held->run == run && held->attempt == attempt;
 }
 
-/// Redis counts whole seconds of its clock, from the whole second in which it was started.
+bool Node::matches_token(const Message& message) {
+  return holds(message.run, message.request.attempt) && !key(slot_of(message))->over;
+}
+
+/// Redis truncates both the start time and the current time to seconds.
 std::int64_t Node::uptime_seconds() const {
   return local().ns() / kSecond - started_at_;
 }
@@ -65,31 +70,32 @@ core::Outcome Node::execute(const Message& message) {
   return {};
 }
 
-core::Outcome Node::held_by(const Key& key) const {
+core::Outcome Node::held_by(const Key& key, core::Answer answer) const {
   core::Outcome outcome;
-  outcome.answer = core::Answer::held;
+  outcome.answer = answer;
   outcome.remaining = key.expires - local();
-  outcome.holder_id = key.run == kStranger ? "a stranger" : "run " + std::to_string(key.run);
+  outcome.holder_id = key.run == kStranger ? "another client" : "run " + std::to_string(key.run);
   outcome.holder = outcome.holder_id + "." + std::to_string(key.attempt.get());
   outcome.calls_next = key.run != kStranger;
+  outcome.runs = key.attempt != core::Attempt() && !key.over;
   outcome.finished = key.over;
   return outcome;
 }
 
-/// Of several slots the one that is free first, and who has each of them.
-core::Outcome Node::held_for(std::uint64_t run, std::uint32_t slot) {
+/// With several slots, lists all holders and reports the slot that expires first.
+core::Outcome Node::held_with_slots(std::uint32_t slot) {
   core::Outcome outcome = held_by(*key(slot));
   for (std::uint32_t i = 0; world_.plan.slots > 1 && i < world_.plan.slots; ++i) {
-    const Key* const one = key_in_the_way_of(run, i);
-    if (one == nullptr) {
+    if (key(i) == nullptr) {
       outcome.slots.emplace_back();
       continue;
     }
-    core::Outcome other = held_by(*one);
-    std::vector<std::string> slots = std::move(outcome.slots);
-    slots.push_back(other.holder_id);
-    if (other.remaining < outcome.remaining) outcome = std::move(other);
-    outcome.slots = std::move(slots);
+    const core::Outcome other = held_by(*key(i));
+    outcome.slots.push_back(other.holder_id);
+    if (other.remaining >= outcome.remaining) continue;
+    outcome.remaining = other.remaining;
+    outcome.holder = other.holder;
+    outcome.calls_next = other.calls_next;
   }
   return outcome;
 }
@@ -97,31 +103,31 @@ core::Outcome Node::held_for(std::uint64_t run, std::uint32_t slot) {
 core::Outcome Node::acquire(const Message& message) {
   const bool heals = message.request.kind == core::RequestKind::heal;
   const Plan& plan = world_.plan;
-  const bool asks_uptime = plan.min_uptime > Duration() && !heals;
+  const bool checks_uptime = plan.min_uptime > Duration() && !heals;
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
-  const Key* const held = key_in_the_way_of(message.run, slot);
+  const Key* const held = blocking_key(message.run, slot);
   if (held != nullptr && held->run != message.run && !plan.broken.acquire_overwrites) {
-    outcome = held_for(message.run, slot);
+    outcome = held_with_slots(slot);
   } else if (held != nullptr && held->run == message.run &&
-             held->attempt > message.request.attempt) {
+             (held->over || held->attempt > message.request.attempt)) {
     outcome.answer = core::Answer::failed;
     return outcome;
-  } else if (held == nullptr && asks_uptime &&
+  } else if (held == nullptr && checks_uptime &&
              uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1) {
     outcome.answer = core::Answer::young;
     if (plan.broken.says_young_but_sets) set_key(message);
     return outcome;
   } else {
-    const std::uint64_t least = heals ? message.request.fence.get() : message.floor;
-    std::uint64_t& counter = memory_.slots[slot].counter;
+    const std::uint64_t min_fence = heals ? message.request.fence.get() : message.floor;
+    std::uint64_t& counter = data_.slots[slot].counter;
     if (!plan.broken.counter_stands_still) ++counter;
-    counter = std::max(counter, least);
+    counter = std::max(counter, min_fence);
     set_key(message);
     outcome.answer = core::Answer::granted;
     outcome.fence = FencingToken(counter);
   }
-  if (plan.nodes > 1 || asks_uptime) {
+  if (plan.nodes > 1 || checks_uptime) {
     outcome.server = "s" + std::to_string(index) + "." + std::to_string(starts_);
   }
   return outcome;
@@ -131,72 +137,55 @@ core::Outcome Node::renew(const Message& message) {
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
   const Key* const held = key(slot);
-  const bool ours = holds(message.run, message.request.attempt);
   const Broken& broken = world_.plan.broken;
-  const bool wrongly = held == nullptr ? broken.renew_recreates : broken.renew_ignores_token;
-  if (!ours && !wrongly) {
-    outcome.answer = held == nullptr ? core::Answer::gone : core::Answer::foreign;
-    if (held != nullptr) outcome.holder = held_by(*held).holder;
+  const bool faulty = held == nullptr ? broken.renew_recreates : broken.renew_ignores_token;
+  if (!matches_token(message) && !faulty) {
+    if (held != nullptr) return held_by(*held, core::Answer::foreign);
+    outcome.answer = core::Answer::gone;
     return outcome;
   }
   set_key(message);
   if (!broken.raise_is_ignored) {
-    std::uint64_t& counter = memory_.slots[slot].counter;
+    std::uint64_t& counter = data_.slots[slot].counter;
     counter = std::max(counter, message.request.fence.get());
   }
   outcome.answer = core::Answer::granted;
-  outcome.raised = true;
+  outcome.raised = message.request.fence != FencingToken();
   return outcome;
 }
 
 core::Outcome Node::release(const Message& message) {
-  core::Outcome outcome;
+  const core::Request& request = message.request;
   const std::uint32_t slot = slot_of(message);
-  const Key* const held = key_in_the_way_of(message.run, slot);
-  const bool kept = held == nullptr && key(slot) != nullptr;
-  const bool ours = holds(message.run, message.request.attempt);
-  if (ours && message.request.keep > Duration()) {
-    if (!message.request.keep.is_infinite()) {
-      Key& taken = *memory_.slots[slot].key;
-      taken.expires = local() + message.request.keep;
-      taken.over = true;
-    }
-    leave_line(message.run);
-    call_next(false, slot);
-    outcome.answer = core::Answer::granted;
-    return outcome;
+  // Only a release that also leaves the queue cancels the run's own reservation.
+  const Key* const held = request.hand_over ? blocking_key(message.run, slot) : key(slot);
+  const bool ours = matches_token(message);
+  if (request.hand_over) dequeue(message.run);
+  core::Outcome outcome;
+  if (held != nullptr && !ours && !world_.plan.broken.release_ignores_token) {
+    outcome.answer = core::Answer::foreign;
+    return request.hand_over ? held_by(*held, outcome.answer) : outcome;
   }
-  if (ours || (world_.plan.broken.release_ignores_token && held != nullptr)) {
-    drop_key(message.run, slot);
-    outcome.answer = core::Answer::granted;
-  } else {
-    outcome.answer = held == nullptr ? core::Answer::gone : core::Answer::foreign;
+  outcome.answer = held == nullptr ? core::Answer::gone : core::Answer::granted;
+  const bool retains = ours && request.keep > Duration();
+  const bool deletes = !retains && key(slot) != nullptr;
+  if (deletes) drop_key(message.run, slot);
+  if (retains && !request.keep.is_infinite()) {
+    Key& retained = *data_.slots[slot].key;
+    retained.expires = local() + Duration::milliseconds(request.keep.ms() + 1);
+    retained.over = true;
   }
-  if (message.request.hand_over) {
-    if (kept) drop_key(message.run, slot);
-    leave_line(message.run);
-    if (key(slot) == nullptr) call_next(kept || outcome.answer == core::Answer::granted, slot);
-  }
+  if (request.hand_over) notify_waiters(deletes, slot);
   return outcome;
 }
 
-// --- the waiting line
-
-bool Node::queues(std::uint64_t run) const {
-  return std::any_of(memory_.line.begin(), memory_.line.end(),
-                     [run](const auto& one) { return one.second == run; });
+Node::WaitQueue& Node::waiters() {
+  if (data_.waiters_expire <= local()) data_.waiters.clear();
+  return data_.waiters;
 }
 
-void Node::leave_line(std::uint64_t run) {
-  std::erase_if(memory_.line, [run](const auto& one) { return one.second == run; });
-}
-
-void Node::listen(std::uint64_t run, Link* link, std::uint64_t number) {
-  if (link == nullptr) {
-    listeners_.erase(run);
-  } else {
-    listeners_[run] = {link, number};
-  }
+void Node::dequeue(std::uint64_t run) {
+  std::erase_if(waiters(), [run](const auto& waiter) { return waiter.second == run; });
 }
 
 core::Outcome Node::queue(const Message& message) {
@@ -204,7 +193,7 @@ core::Outcome Node::queue(const Message& message) {
   outcome.answer = core::Answer::held;
   outcome.remaining = Duration::infinite();
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
-    const Key* const held = key_in_the_way_of(message.run, slot);
+    const Key* const held = blocking_key(message.run, slot);
     if (held == nullptr) {
       outcome = core::Outcome();
       outcome.answer = core::Answer::gone;
@@ -214,41 +203,41 @@ core::Outcome Node::queue(const Message& message) {
   }
   std::uint64_t place = message.request.place;
   if (place == 0) {
-    const std::uint64_t last = memory_.line.empty() ? 0 : memory_.line.rbegin()->first;
-    place = std::max(memory_.slots[0].counter, last + 1);
+    const std::uint64_t last = waiters().empty() ? 0 : waiters().rbegin()->first;
+    place = std::max(data_.slots[0].counter, last + 1);
   }
-  leave_line(message.run);
-  const auto it = memory_.line.insert({place, message.run}).first;
-  const auto ahead = std::distance(memory_.line.begin(), it);
-  if (world_.plan.broken.registrations_are_lost) memory_.line.erase(it);
+  dequeue(message.run);
+  data_.waiters_expire = local() + kWaitQueueTtl;
+  const auto it = waiters().insert({place, message.run}).first;
+  const auto ahead = std::distance(waiters().begin(), it);
+  if (world_.plan.broken.registrations_are_lost) waiters().erase(it);
   outcome.standing = {
       .place = place, .ahead = static_cast<std::uint64_t>(ahead), .listening = true};
   return outcome;
 }
 
-/// Whether the server believes that `run` hears it.
-bool Node::tell(std::uint64_t run, std::uint32_t turns, std::uint32_t slot) {
-  const auto listener = listeners_.find(run);
-  return listener != listeners_.end() &&
-         listener->second.link->call(listener->second.connection, turns, slot);
+/// Returns whether PUBLISH would report a receiver.
+bool Node::notify(std::uint64_t run, std::uint32_t turns, std::uint32_t slot) {
+  const auto subscriber = subscribers_.find(run);
+  return subscriber != subscribers_.end() && subscriber->second(turns, slot);
 }
 
-/// The first that listens is called and taken out, and the lock kept for it, if it was held. The
-/// two behind it and the eighth, or the last before that, are to stand by.
-void Node::call_next(bool keep, std::uint32_t slot) {
+/// Notifies the second, third and eighth (or last) waiter as standbys, then dequeues waiters until
+/// one receives its notification. With `reserve`, the lock is reserved for that waiter.
+void Node::notify_waiters(bool reserve, std::uint32_t slot) {
   std::uint32_t rank = 0;
-  for (const auto& [place, run] : memory_.line) {
-    const bool last = rank == 7 || rank + 1 == memory_.line.size();
-    if (rank > 0 && (rank < 3 || last)) tell(run, std::min(rank, 3U), slot);
+  for (const auto& [place, run] : waiters()) {
+    const bool last = rank == 7 || rank + 1 == waiters().size();
+    if (rank > 0 && (rank < 3 || last)) notify(run, std::min(rank, 3U), slot);
     if (rank++ == 7) break;
   }
-  while (!memory_.line.empty()) {
-    const std::uint64_t run = memory_.line.begin()->second;
-    memory_.line.erase(memory_.line.begin());
-    if (!tell(run, 0, slot)) continue;
-    const TimePoint until = local() + Duration::milliseconds(200);
-    if (keep) {
-      memory_.slots[slot].key = Key{run, core::Attempt(), until, world_.schedule.now()};
+  while (!waiters().empty()) {
+    const std::uint64_t run = waiters().begin()->second;
+    waiters().erase(waiters().begin());
+    if (!notify(run, 0, slot)) continue;
+    const TimePoint until = local() + kReservationTtl;
+    if (reserve) {
+      data_.slots[slot].key = Key{run, core::Attempt(), until, world_.schedule.now()};
     }
     return;
   }
@@ -256,33 +245,33 @@ void Node::call_next(bool keep, std::uint32_t slot) {
 
 void Node::set_key(const Message& message) {
   world_.checks.key_is_set(*this, message);
-  memory_.slots[slot_of(message)].key =
+  data_.slots[slot_of(message)].key =
       Key{message.run, message.request.attempt,
           local() + std::max(world_.plan.timing.ttl, message.request.keep), message.sent};
 }
 
 void Node::drop_key(std::uint64_t by, std::uint32_t slot) {
   world_.checks.key_is_dropped(*this, by, slot);
-  memory_.slots[slot].key.reset();
+  data_.slots[slot].key.reset();
 }
 
 void Node::take_for_stranger(Duration ttl) {
-  memory_.slots[0].key = Key{kStranger, {}, local() + ttl, world_.schedule.now()};
+  data_.slots[0].key = Key{kStranger, {}, local() + ttl, world_.schedule.now()};
 }
 
 void Node::crash(Memory memory) {
-  static constexpr const char* kWords[] = {"node %n crashes, keeping its memory",
-                                           "node %n crashes and forgets everything",
-                                           "node %n crashes and will have an old snapshot"};
-  world_.note(Trace::kNobody, kWords[static_cast<int>(memory)], index);
+  static constexpr const char* kEvents[] = {"node %n crashes and keeps its data",
+                                            "node %n crashes and loses its data",
+                                            "node %n crashes and reverts to its last snapshot"};
+  world_.note(Trace::kNobody, kEvents[static_cast<int>(memory)], index);
   ++world_.counts.restarts;
   running_ = false;
   hangs_until_ = TimePoint::past();
   if (memory != Memory::kept) {
     world_.checks.memory_is_lost(*this);
-    memory_ = memory == Memory::stale ? saved_ : State{};
+    data_ = memory == Memory::stale ? snapshot_ : State{};
   }
-  listeners_.clear();
+  subscribers_.clear();
   world_.for_links_of(index, [](Link& link) { link.server_crashed(); });
 }
 
@@ -291,7 +280,7 @@ void Node::start() {
   running_ = true;
   ++starts_;
   started_at_ = local().ns() / kSecond;
-  disturbed_ = world_.schedule.now();
+  last_fault_ = world_.schedule.now();
   world_.note(Trace::kNobody, "node %n is up again", index);
 }
 
@@ -301,14 +290,14 @@ void Node::hang(TimePoint until) {
 }
 
 void Node::go_on() {
-  world_.note(Trace::kNobody, "node %n goes on", index);
-  disturbed_ = std::max(disturbed_, std::min(hangs_until_, world_.schedule.now()));
+  world_.note(Trace::kNobody, "node %n resumes", index);
+  last_fault_ = std::max(last_fault_, std::min(hangs_until_, world_.schedule.now()));
   hangs_until_ = TimePoint::past();
   world_.for_links_of(index, [](Link& link) { link.pump(); });
 }
 
 TimePoint Node::disturbed() const {
-  return running_ ? std::max(disturbed_, hangs_until_) : TimePoint::never();
+  return running_ ? std::max(last_fault_, hangs_until_) : TimePoint::never();
 }
 
 }  // namespace redlock::sim

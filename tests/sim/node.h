@@ -1,9 +1,10 @@
-// One server: the semantics of the scripts (src/redis/scripts.h), expiry by its own clock, crashes
-// and restarts with and without memory.
+// A simulated Redis server: the scripts in src/redis/lua, key expiry on its own clock, crashes and
+// restarts. e2e/redis_model_test.cpp compares it with the real scripts.
 #pragma once
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -16,29 +17,28 @@
 
 namespace redlock::sim {
 
-class Link;
 class World;
 
-/// A request on its way, with what the program puts into the command beside it.
+/// A request in transit, with the values that the real client adds to the command.
 struct Message {
   core::Request request;
   std::uint64_t run = 0;
   TimePoint sent;           ///< true time
-  std::uint64_t floor = 0;  ///< wall clock of its host in ms when the attempt was begun
+  std::uint64_t floor = 0;  ///< minimum fencing token: the host's wall clock (ms) at attempt start
 };
 
 struct Key {
-  std::uint64_t run = 0;  ///< kStranger: not one of ours
-  core::Attempt attempt;
-  TimePoint expires;  ///< by the server's own clock
-  TimePoint sent;     ///< true time at which the request was sent that set or renewed it last
-  bool over = false;  ///< its job has ended, and the lock stays taken
+  std::uint64_t run = 0;
+  core::Attempt attempt;  ///< 0 for a reservation
+  TimePoint expires;      ///< on the server's clock
+  TimePoint sent;         ///< true send time of the last request that set or renewed the key
+  bool over = false;      ///< the job has ended and the lock is retained
 };
 
-/// Somebody who uses the name without redlock-run.
+/// Key::run for a client other than redlock-run.
 inline constexpr std::uint64_t kStranger = 0;
 
-/// What a server remembers after a restart.
+/// The state of a server's data after a restart.
 enum class Memory {
   kept,
   lost,
@@ -47,35 +47,43 @@ enum class Memory {
 
 class Node {
  public:
+  /// Receives a notification. Returns false if the server knows that the subscriber is gone.
+  using Subscriber = std::function<bool(std::uint32_t turns, std::uint32_t slot)>;
+  /// Pairs of score and run.
+  using WaitQueue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
+
   Node(World& world, std::size_t index, Clock clock);
 
   core::Outcome execute(const Message& message);
 
-  /// The key of a slot, if there is one that has not expired.
+  /// Null if the slot's key is missing or has expired.
   const Key* key(std::uint32_t slot = 0);
   bool holds(std::uint64_t run, core::Attempt attempt);
-  /// Whether `run` stands in the waiting line.
-  bool queues(std::uint64_t run) const;
-  /// `run` listens on the connection `number` of `link`, or, with nullptr, no more.
-  void listen(std::uint64_t run, Link* link, std::uint64_t number);
+  std::uint64_t fencing_counter(std::uint32_t slot) const { return data_.slots[slot].counter; }
+  /// Empty if the queue has expired.
+  WaitQueue& waiters();
+  void subscribe(std::uint64_t run, Subscriber subscriber) {
+    subscribers_[run] = std::move(subscriber);
+  }
+  void unsubscribe(std::uint64_t run) { subscribers_.erase(run); }
   TimePoint local() const;
 
-  /// Down at once; connections break, and are refused until start().
+  /// Drops all connections and refuses new ones until start().
   void crash(Memory memory);
   void start();
   bool running() const { return running_; }
-  /// Executes nothing before `until` (SIGSTOP); never(): until go_on().
+  /// Suspends execution, like SIGSTOP, until `until` or resume().
   void hang(TimePoint until);
   void go_on();
   TimePoint hangs_until() const { return hangs_until_; }
   /// Writes a snapshot.
-  void save() { saved_ = memory_; }
-  /// A stranger sets the key for `ttl`.
+  void save() { snapshot_ = data_; }
+  /// Sets the first slot's key as a client other than redlock-run would.
   void take_for_stranger(Duration ttl);
   void set_ppm(std::int64_t ppm) { clock_.ppm = ppm; }
-  /// The last moment at which it was not in order; never() while it is not.
+  /// The end of the last fault; never() while the server is down.
   TimePoint disturbed() const;
-  /// As Redis says it.
+  /// As reported by INFO.
   std::int64_t uptime_seconds() const;
 
   const std::size_t index;
@@ -87,39 +95,37 @@ class Node {
   };
   struct State {
     std::array<Slot, kSlotsMost> slots;
-    /// The waiting line: places and the runs that have them.
-    std::set<std::pair<std::uint64_t, std::uint64_t>> line;
-  };
-  struct Listener {
-    Link* link = nullptr;
-    std::uint64_t connection = 0;
+    WaitQueue waiters;
+    TimePoint waiters_expire;
   };
 
   core::Outcome acquire(const Message& message);
   core::Outcome renew(const Message& message);
   core::Outcome release(const Message& message);
   core::Outcome queue(const Message& message);
-  void leave_line(std::uint64_t run);
-  bool tell(std::uint64_t run, std::uint32_t turns, std::uint32_t slot);
-  void call_next(bool keep, std::uint32_t slot);
+  void dequeue(std::uint64_t run);
+  bool notify(std::uint64_t run, std::uint32_t turns, std::uint32_t slot);
+  void notify_waiters(bool reserve, std::uint32_t slot);
   std::uint32_t slot_of(const Message& message) const;
-  /// Without one that is kept for `run` by a release.
-  const Key* key_in_the_way_of(std::uint64_t run, std::uint32_t slot);
-  core::Outcome held_for(std::uint64_t run, std::uint32_t slot);
-  core::Outcome held_by(const Key& key) const;
+  /// Like key(), but ignores a reservation for `run`.
+  const Key* blocking_key(std::uint64_t run, std::uint32_t slot);
+  /// Whether the key's value equals the request's token. A finished key has a different value.
+  bool matches_token(const Message& message);
+  core::Outcome held_with_slots(std::uint32_t slot);
+  core::Outcome held_by(const Key& key, core::Answer answer = core::Answer::held) const;
   void set_key(const Message& message);
   void drop_key(std::uint64_t by, std::uint32_t slot);
 
   World& world_;
   Clock clock_;
-  State memory_;
-  State saved_;
-  std::map<std::uint64_t, Listener> listeners_;  ///< by run
+  State data_;
+  State snapshot_;
+  std::map<std::uint64_t, Subscriber> subscribers_;  ///< by run
   bool running_ = true;
   std::uint64_t starts_ = 0;
-  std::int64_t started_at_ = 0;  ///< in seconds by its own clock
+  std::int64_t started_at_ = 0;  ///< in seconds, on the server's clock
   TimePoint hangs_until_ = TimePoint::past();
-  TimePoint disturbed_ = TimePoint::past();
+  TimePoint last_fault_ = TimePoint::past();
 };
 
 }  // namespace redlock::sim

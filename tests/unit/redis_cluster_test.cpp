@@ -244,7 +244,7 @@ TEST_CASE("a server outside of a cluster is not taken for one: two of them would
   NodeDriver driver(cluster_url(single));
   const core::Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::misconfigured);
-  CHECK(outcome.reason.find("write redis://") != std::string::npos);
+  CHECK(outcome.reason.find("use redis://") != std::string::npos);
 }
 
 }  // namespace

@@ -1,0 +1,388 @@
+// Differential test: random requests go to the Lua scripts on a real server and to the server
+// models of the simulator (sim/node.h) and the model checker (model/serve.h). Replies, stored data
+// and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single sequence.
+#include <doctest/doctest.h>
+#include <fmt/core.h>
+#include <hiredis/hiredis.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <memory>
+#include <random>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "model/serve.h"
+#include "redis/commands.h"
+#include "redis/reply.h"
+#include "sim/world.h"
+#include "support/redis_server.h"
+
+TEST_SUITE_BEGIN("e2e.redis_model");
+
+namespace redlock::test::redis_model {
+namespace {
+
+using core::Answer;
+using core::RequestKind;
+
+constexpr std::uint64_t kSequences = 40;
+/// Keeps fencing tokens within the model checker's eight bits.
+constexpr int kSteps = 150;
+
+/// Precedes each script and makes it independent of real time. TTLs are stored in the hash `ttl`,
+/// where only kAdvanceClock decrements them, and the uptime in the key `uptime`.
+constexpr const char* kVirtualClock = R"lua(
+local real = redis
+local function call(command, key, value, ...)
+  if command == 'INFO' then
+    local uptime = 'uptime_in_seconds:' .. real.call('GET', 'uptime')
+    return (real.call('INFO', key):gsub('uptime_in_seconds:%d+', uptime))
+  elseif command == 'PTTL' then
+    return tonumber(real.call('HGET', 'ttl', key)) or real.call('PTTL', key)
+  elseif command == 'PEXPIRE' then
+    if real.call('EXISTS', key) == 0 then return 0 end
+    real.call('HSET', 'ttl', key, value)
+    return 1
+  elseif command == 'SET' then
+    local option, ttl = ...
+    assert(select('#', ...) == (option == 'PX' and 2 or 0))
+    if ttl then real.call('HSET', 'ttl', key, ttl) else real.call('HDEL', 'ttl', key) end
+    return real.call('SET', key, value)
+  end
+  local reply = real.call(unpack({command, key, value, ...}))
+  if real.call('EXISTS', key) == 0 then real.call('HDEL', 'ttl', key) end
+  return reply
+end
+local redis = {call = call, pcall = call}
+)lua";
+
+constexpr const char* kAdvanceClock = R"lua(
+for _, key in ipairs(redis.call('HKEYS', 'ttl')) do
+  if redis.call('HINCRBY', 'ttl', key, -ARGV[1]) <= 0 then
+    redis.call('HDEL', 'ttl', key)
+    redis.call('DEL', key)
+  end
+end
+)lua";
+
+std::string run_id_of(std::uint64_t run) {
+  return fmt::format("{:08x}{:024}", run, 0);
+}
+
+/// The value that a real server stores for `key`.
+std::string stored_value(const sim::Key& key) {
+  if (key.run == sim::kStranger) return "another client";
+  if (key.attempt == core::Attempt()) return run_id_of(key.run) + ".0";
+  return redis::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
+         (key.over ? "+" : "");
+}
+
+/// Reduces a holder or holder ID from either side to RUNID[.ATTEMPT].
+std::string normalize(const std::string& holder) {
+  if (holder.starts_with("another client")) return "another client";
+  if (!holder.starts_with("run ")) return holder.substr(0, holder.find('@'));
+  std::size_t digits = 0;
+  const std::uint64_t run = std::stoull(holder.substr(4), &digits);
+  return run_id_of(run) + holder.substr(4 + digits);
+}
+
+std::string format_outcome(const core::Outcome& o) {
+  std::string text = fmt::format(
+      "result={} fence={} raised={} ttl={} holder={} id={} notifies={} running={} finished={} "
+      "score={} ahead={} subscribed={} identified={} slots=",
+      static_cast<int>(o.answer), o.fence.get(), o.raised, o.remaining.ms(), normalize(o.holder),
+      normalize(o.holder_id), o.calls_next, o.runs, o.finished, o.standing.place, o.standing.ahead,
+      o.standing.listening, !o.server.empty());
+  for (const std::string& holder : o.slots) text += normalize(holder) + ",";
+  return text;
+}
+
+redis::Reply convert(const Reply& reply) {
+  REQUIRE_MESSAGE(reply.kind != Reply::Kind::error, reply.text);
+  redis::Reply result{.integer = reply.integer, .text = reply.text};
+  if (reply.kind == Reply::Kind::integer) result.kind = redis::Reply::Kind::integer;
+  if (reply.kind == Reply::Kind::text) result.kind = redis::Reply::Kind::text;
+  if (reply.kind == Reply::Kind::array) result.kind = redis::Reply::Kind::array;
+  for (const Reply& element : reply.elements) result.elements.push_back(convert(element));
+  return result;
+}
+
+/// One connection that subscribes on behalf of all runs.
+class PubSubClient {
+ public:
+  explicit PubSubClient(std::uint16_t port)
+      : context_(::redisConnect("127.0.0.1", port), ::redisFree) {}
+
+  /// Returns "CHANNEL PAYLOAD" for each message that arrives before the command's reply.
+  std::multiset<std::string> command(const char* name, const std::string& argument) {
+    REQUIRE(::redisAppendCommand(context_.get(), "%s %s", name, argument.c_str()) == REDIS_OK);
+    std::multiset<std::string> messages;
+    while (true) {
+      void* raw = nullptr;
+      REQUIRE(::redisGetReply(context_.get(), &raw) == REDIS_OK);
+      const std::shared_ptr<redisReply> reply(static_cast<redisReply*>(raw), ::freeReplyObject);
+      if (reply->elements != 3 || std::string(reply->element[0]->str) != "message") return messages;
+      messages.insert(fmt::format("{} {}", reply->element[1]->str, reply->element[2]->str));
+    }
+  }
+
+ private:
+  std::unique_ptr<redisContext, void (*)(redisContext*)> context_;
+};
+
+class Sequence {
+ public:
+  Sequence(RedisServer& server, std::uint64_t seed)
+      : server_(server),
+        pubsub_(server.port()),
+        random_(seed),
+        basic_(seed % 4 == 0),
+        run_count_(basic_ || pick(2) == 0 ? 3 : 12),
+        world_(random_plan()),
+        node_(*world_.nodes[0]) {
+    server_.command({"FLUSHALL"});
+    // A name per sequence, because the previous subscriptions may not have been closed yet.
+    identity_.key = LockKey(fmt::format("lock:{}", seed));
+    identity_.slots = redis::slot_keys(identity_.key, world_.plan.slots, pick(2) == 0);
+    identity_.ttl = world_.plan.timing.ttl;
+    identity_.min_uptime = world_.plan.min_uptime;
+    identity_.several = world_.plan.nodes > 1;
+  }
+
+  void step() {
+    const std::uint32_t choice = pick(100);
+    if (choice < 12) {
+      // Multiples of 100 ms reach expiry times exactly. The long step expires the wait queue.
+      advance_clock(choice == 0 ? 90'000 : 100 * (1 + pick(7)));
+    } else if (choice < 13) {
+      restart();
+    } else if (choice < 14 && !basic_) {
+      set_foreign_key();
+    } else if (choice < 18 && !basic_) {
+      unsubscribe(1 + pick(run_count_));
+    } else if (choice < 22 && !basic_) {
+      // Fills the queue beyond the eight waiters that a release considers.
+      for (std::uint32_t i = 0; i < run_count_; ++i) execute(random_request(RequestKind::queue));
+    } else {
+      constexpr RequestKind kinds[] = {
+          RequestKind::acquire, RequestKind::acquire, RequestKind::heal, RequestKind::renew,
+          RequestKind::release, RequestKind::release, RequestKind::queue};
+      execute(random_request(kinds[pick(basic_ ? 6 : 7)]));
+    }
+    compare_state();
+  }
+
+  /// The steps so far, for failure messages.
+  std::string transcript;
+  std::set<std::pair<RequestKind, Answer>> covered;
+
+ private:
+  /// A number in [0, count).
+  std::uint32_t pick(std::uint32_t count) { return static_cast<std::uint32_t>(random_() % count); }
+
+  sim::Plan random_plan() {
+    sim::Plan plan;
+    plan.hosts = 0;
+    plan.ppm_most = 0;
+    plan.nodes = 1 + pick(2);
+    plan.slots = basic_ ? 1 : 1 + pick(3);
+    plan.min_uptime = Duration::seconds(pick(2));
+    return plan;
+  }
+
+  sim::Message random_request(RequestKind kind) {
+    sim::Message message;
+    core::Request& request = message.request;
+    request.kind = kind;
+    request.attempt = core::Attempt(1 + pick(12));
+    message.run = 1 + pick(run_count_);
+    // Favor the current holder, which uniform choices would rarely match.
+    const std::uint32_t slot = core::slot_of(request.attempt, world_.plan.slots);
+    const sim::Key* const key = node_.key(slot);
+    if (key != nullptr && key->run != sim::kStranger &&
+        pick(kind == RequestKind::queue ? 8 : 2) == 0) {
+      message.run = key->run;
+      if (key->attempt != core::Attempt() && pick(4) != 0) request.attempt = key->attempt;
+    }
+    const auto near_counter = [&] {
+      const std::uint64_t value =
+          std::max<std::uint64_t>(node_.fencing_counter(slot), 3) - 3 + pick(7);
+      return basic_ ? std::min<std::uint64_t>(value, 100) : value;
+    };
+    message.floor = near_counter();
+    if (pick(3) != 0) request.fence = FencingToken(near_counter());
+    if (pick(2) == 0) request.end.emplace();
+    if (basic_) return message;
+    // Lua's default number format loses digits above 10^14.
+    if (pick(50) == 0) message.floor = 1'700'000'000'000'001;
+    if (pick(3) == 0) request.place = near_counter();
+    request.hand_over = kind == RequestKind::release && pick(3) != 0;
+    if (pick(4) == 0) request.keep = Duration::milliseconds(100) * (1 + pick(20));
+    if (kind == RequestKind::release && pick(10) == 0) request.keep = Duration::infinite();
+    return message;
+  }
+
+  void execute(const sim::Message& message) {
+    const core::Request& r = message.request;
+    transcript +=
+        fmt::format("kind={} run={} attempt={} fence={} min_fence={} score={} notify={} keep={}\n",
+                    static_cast<int>(r.kind), message.run, r.attempt.get(), r.fence.get(),
+                    message.floor, r.place, r.hand_over, r.keep.ms());
+    const core::Outcome real = execute_script(message);
+    covered.emplace(r.kind, real.answer);
+    REQUIRE(format_outcome(node_.execute(message)) == format_outcome(real));
+    if (basic_) compare_model_checker(message, real);
+    if (r.kind == RequestKind::queue) subscribe(message.run);
+  }
+
+  core::Outcome execute_script(const sim::Message& message) {
+    redis::LockIdentity identity = identity_;
+    identity.run_id = run_id_of(message.run);
+    identity.token = [&](core::Attempt attempt) {
+      return Token(stored_value({message.run, attempt, {}, {}}));
+    };
+    identity.wall_ms = [&](core::Attempt) { return static_cast<std::int64_t>(message.floor); };
+    const auto history = pick(4) == 0 ? redis::HistoryKey::none : redis::HistoryKey::standard;
+    redis::Command command = redis::Commands(identity).script({message.request, history});
+    command[1].insert(0, kVirtualClock);
+    server_.set("uptime", std::to_string(node_.uptime_seconds()));
+    return redis::judge(message.request.kind, convert(server_.command(command))).outcome;
+  }
+
+  void compare_model_checker(const sim::Message& message, const core::Outcome& real) {
+    const auto byte = [](std::uint64_t value) { return static_cast<std::uint8_t>(value); };
+    model::Rules rules;
+    rules.timed = true;
+    rules.lease.timing = world_.plan.timing;
+    // The model checker tracks uptime outside serve().
+    checker_.young = identity_.min_uptime > Duration() && node_.uptime_seconds() < 2 ? 1 : 0;
+    model::Message modeled{.kind = static_cast<model::Ask>(message.request.kind),
+                           .attempt = byte(message.request.attempt.get()),
+                           .fence = byte(message.request.fence.get())};
+    model::serve(checker_, {byte(message.run % 2), byte(message.run), byte(message.floor)}, modeled,
+                 rules);
+    REQUIRE(static_cast<Answer>(modeled.answer) == real.answer);
+    REQUIRE(modeled.number == real.fence.get());
+    if (modeled.fence != 0) REQUIRE((modeled.raised != 0) == real.raised);
+    if (real.answer == Answer::held) REQUIRE(modeled.remaining == real.remaining.ns());
+    // compare_state() then checks the simulator's state against the real server.
+    const sim::Key* const key = node_.key();
+    REQUIRE(checker_.counter == node_.fencing_counter(0));
+    REQUIRE((checker_.owner != 0) == (key != nullptr));
+    if (key == nullptr) return;
+    REQUIRE(checker_.run == key->run);
+    REQUIRE(checker_.attempt == key->attempt.get());
+    REQUIRE(checker_.remaining == (key->expires - node_.local()).ns());
+  }
+
+  void compare_state() {
+    std::string simulated;
+    std::string real;
+    for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
+      const LockKey& name = identity_.slots[slot];
+      if (const sim::Key* const key = node_.key(slot)) {
+        simulated +=
+            fmt::format("{} ttl={} ", stored_value(*key), (key->expires - node_.local()).ms());
+      }
+      if (const auto value = server_.get(name.get())) {
+        real +=
+            fmt::format("{} ttl={} ", *value, server_.command({"HGET", "ttl", name.get()}).text);
+      }
+      simulated += fmt::format("counter={}\n", node_.fencing_counter(slot));
+      real += fmt::format("counter={}\n", server_.get(redis::fence_key(name)).value_or("0"));
+    }
+    for (const auto& [score, run] : node_.waiters())
+      simulated += fmt::format("{} {} ", run_id_of(run), score);
+    const Reply waiters =
+        server_.command({"ZRANGE", redis::waiters_key(identity_.key), "0", "-1", "WITHSCORES"});
+    for (const Reply& element : waiters.elements) real += element.text + " ";
+    for (const std::string& notification : notifications_) simulated += "\n" + notification;
+    for (const std::string& notification : pubsub_.command("PING", "sync"))
+      real += "\n" + notification;
+    notifications_.clear();
+    REQUIRE(simulated == real);
+  }
+
+  void advance_clock(std::uint32_t ms) {
+    transcript += fmt::format("advance {} ms\n", ms);
+    const Duration elapsed = Duration::milliseconds(ms);
+    REQUIRE(server_.command({"EVAL", kAdvanceClock, "0", std::to_string(ms)}).kind ==
+            Reply::Kind::nil);
+    world_.schedule.in(elapsed, [] {});
+    world_.schedule.run_next(TimePoint::never());
+    checker_.remaining =
+        static_cast<std::int32_t>(std::max<std::int64_t>(checker_.remaining - elapsed.ns(), 0));
+    if (checker_.remaining == 0) checker_.owner = 0;
+  }
+
+  /// Resets the uptime and the subscriptions, but keeps the data.
+  void restart() {
+    transcript += "restart\n";
+    node_.crash(sim::Memory::kept);
+    node_.start();
+    for (std::uint64_t run = 1; run <= run_count_; ++run)
+      pubsub_.command("UNSUBSCRIBE", channel(run));
+  }
+
+  void set_foreign_key() {
+    transcript += "set a foreign key\n";
+    node_.take_for_stranger(Duration::milliseconds(500));
+    server_.set(identity_.slots[0].get(), stored_value(*node_.key()));
+    server_.command({"HSET", "ttl", identity_.slots[0].get(), "500"});
+  }
+
+  std::string channel(std::uint64_t run) const {
+    return redis::wake_channel(identity_.key) + run_id_of(run);
+  }
+
+  void subscribe(std::uint64_t run) {
+    REQUIRE(pubsub_.command("SUBSCRIBE", channel(run)).empty());
+    node_.subscribe(run, [this, run](std::uint32_t turns, std::uint32_t slot) {
+      const std::string suffix = world_.plan.slots > 1 ? fmt::format(":{}", slot) : "";
+      notifications_.insert(fmt::format("{} {}{}", channel(run), turns, suffix));
+      return true;
+    });
+  }
+
+  void unsubscribe(std::uint64_t run) {
+    transcript += fmt::format("unsubscribe run={}\n", run);
+    pubsub_.command("UNSUBSCRIBE", channel(run));
+    node_.unsubscribe(run);
+  }
+
+  RedisServer& server_;
+  PubSubClient pubsub_;
+  std::mt19937_64 random_;
+  /// Use only what the model checker supports: no slots, wait queue, retention or other clients.
+  const bool basic_;
+  const std::uint32_t run_count_;
+  sim::World world_;
+  sim::Node& node_;
+  model::Server checker_;
+  redis::LockIdentity identity_;
+  /// Sent by the simulator in the current step. Their order across channels is unspecified.
+  std::multiset<std::string> notifications_;
+};
+
+TEST_CASE("the server models match the Lua scripts on random request sequences") {
+  const char* const single = std::getenv("RR_REDIS_MODEL_SEED");
+  const std::uint64_t first = single != nullptr ? std::stoull(single) : 1;
+  const std::uint64_t last = single != nullptr ? first : kSequences;
+  RedisServer server;
+  std::set<std::pair<RequestKind, Answer>> covered;
+  for (std::uint64_t seed = first; seed <= last; ++seed) {
+    Sequence sequence(server, seed);
+    INFO(sequence.transcript, "RR_REDIS_MODEL_SEED=", seed);
+    for (int i = 0; i < kSteps; ++i) sequence.step();
+    covered.merge(sequence.covered);
+  }
+  // Every possible result occurred: 4 for acquire, 3 each for heal, renew and release, 2 for queue.
+  if (single == nullptr) CHECK(covered.size() == 15);
+}
+
+}  // namespace
+}  // namespace redlock::test::redis_model
+
+TEST_SUITE_END();
