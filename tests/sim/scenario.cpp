@@ -174,7 +174,10 @@ TimePoint point(const Captured& c) {
 }
 
 const std::vector<Statement<bool>> kExpectations = {
-    ends("HOST ends with 0", core::Ending::command_exited),
+    {"HOST ends with 0",
+     [](World& w, const Captured& c) {
+       return ended_as(w, c, core::Ending::command_exited) && host(w, c).verdict->value == 0;
+     }},
     ends("HOST ends by the signal", core::Ending::command_killed),
     ends("HOST ends with held", core::Ending::held),
     ends("HOST ends with no quorum", core::Ending::unavailable),
