@@ -21,7 +21,6 @@
 #include "os/clock.h"
 #include "os/descriptors.h"
 #include "os/forbidden_calls.h"
-#include "os/own_memory.h"
 #include "os/procfs.h"
 #include "os/spawn.h"
 
@@ -173,7 +172,6 @@ pid_t GuardProcess::wait_for_order() {
 void GuardProcess::settle_to_wait() {
   show_name(spec_.arguments);
   os::close_own_descriptors_but(own_descriptors());
-  os::copy_shared_pages();
 }
 
 pid_t GuardProcess::start_command(pid_t group) {

@@ -15,7 +15,6 @@
 #include "os/clock.h"
 #include "os/cpu_quota.h"
 #include "os/entropy.h"
-#include "os/own_memory.h"
 
 namespace redlock::run {
 namespace {
@@ -237,10 +236,7 @@ void Runtime::turn() {
   if (!guard_ && run_.lease().may_be_next()) fork_guard_ahead();
   narrator_->tick(now_);
   service_manager_.tick(now_);
-  if (check_quota_at_ <= now_) {
-    check_quota();
-    os::unmap_code();
-  }
+  if (check_quota_at_ <= now_) check_quota();
 }
 
 /// A machine that is paused from outside may not see it on its own clock, but on the wall's, once

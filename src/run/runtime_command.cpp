@@ -12,7 +12,6 @@
 #include "os/child_limits.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
-#include "os/own_memory.h"
 #include "os/process_tree.h"
 #include "run/runtime.h"
 
@@ -77,7 +76,6 @@ void Runtime::fork_guard_ahead() {
   guard_limits_ = os::child_limits();
   make_guard();
   if (guard_ && !fork_guard()) dismiss_guard();
-  os::copy_shared_pages();
 }
 
 bool Runtime::fork_guard() {
