@@ -11,8 +11,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/assert.h"
-
 namespace redlock::job {
 namespace {
 
@@ -113,39 +111,16 @@ bool holds(char* const* environment, const std::string& wanted) {
 
 }  // namespace
 
-CommandImage write_image(std::span<char> memory, const std::vector<std::string>& arguments,
-                         const std::vector<std::string>& environment) {
-  auto* const pointers = reinterpret_cast<char**>(memory.data());
-  CommandImage image{.argv = pointers, .envp = pointers + arguments.size() + 1};
-  char* text = memory.data() + (arguments.size() + environment.size() + 2) * sizeof(char*);
-  const auto write = [&](const std::string& word) {
-    RR_ASSERT(word.size() < static_cast<std::size_t>(memory.data() + memory.size() - text));
-    char* const begin = text;
-    std::copy_n(word.c_str(), word.size() + 1, begin);
-    text += word.size() + 1;
-    return begin;
-  };
-  std::transform(arguments.begin(), arguments.end(), image.argv, write);
-  image.argv[arguments.size()] = nullptr;
-  for (std::size_t i = 0; i < environment.size(); ++i) {
-    image.envp[i] = write(environment[i]);
-    if (names_this_process(environment[i], kListenPid)) {
-      image.listen_pid = image.envp[i] + kListenPid.size();
-    }
+ExecArguments::ExecArguments(std::vector<std::string> arguments,
+                             std::vector<std::string> environment)
+    : arguments_(std::move(arguments)), environment_(std::move(environment)) {
+  for (std::string& argument : arguments_) argv_.push_back(argument.data());
+  argv_.push_back(nullptr);
+  for (std::string& entry : environment_) {
+    envp_.push_back(entry.data());
+    if (names_this_process(entry, kListenPid)) listen_pid_ = entry.data() + kListenPid.size();
   }
-  image.envp[environment.size()] = nullptr;
-  return image;
-}
-
-std::size_t image_room(const std::vector<std::string>& arguments,
-                       const std::vector<std::string>& environment) {
-  // Our variables: prefix and name have 1 KiB each at most, and the key is made of both.
-  constexpr std::size_t kOursMost = 8192;
-  std::size_t room = kOursMost + 2 * sizeof(char*);
-  for (const auto* const words : {&arguments, &environment}) {
-    for (const std::string& word : *words) room += sizeof(char*) + word.size() + 1;
-  }
-  return room;
+  envp_.push_back(nullptr);
 }
 
 std::vector<std::string> kept_environment(char* const* inherited,

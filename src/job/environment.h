@@ -1,9 +1,7 @@
 // Makes the environment of COMMAND, and hides the passwords in our own.
 #pragma once
 
-#include <cstddef>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -31,23 +29,26 @@ std::vector<std::string> kept_environment(char* const* inherited,
 /// The variables that tell COMMAND of its lock.
 std::vector<std::string> lock_environment(const config::LockFacts& facts);
 
-/// COMMAND as exec wants it.
-struct CommandImage {
-  /// Both end with nullptr.
-  char** argv = nullptr;
-  char** envp = nullptr;
-  /// Where in envp the value of LISTEN_PID begins if it names this process; nullptr otherwise.
-  char* listen_pid = nullptr;
+/// Owns COMMAND's arguments and environment in the form that exec takes.
+class ExecArguments {
+ public:
+  /// A LISTEN_PID in `environment` must have been padded by kept_environment().
+  ExecArguments(std::vector<std::string> arguments, std::vector<std::string> environment);
+  ExecArguments(const ExecArguments&) = delete;
+  ExecArguments& operator=(const ExecArguments&) = delete;
+
+  char* const* argv() const { return argv_.data(); }
+  char* const* envp() const { return envp_.data(); }
+  /// The value of LISTEN_PID within envp() if it names this process; otherwise nullptr.
+  char* listen_pid() const { return listen_pid_; }
+
+ private:
+  std::vector<std::string> arguments_;
+  std::vector<std::string> environment_;
+  std::vector<char*> argv_;
+  std::vector<char*> envp_;
+  char* listen_pid_ = nullptr;
 };
-
-/// Writes the image into `memory`, which is aligned for pointers and as large as image_room() says.
-CommandImage write_image(std::span<char> memory, const std::vector<std::string>& arguments,
-                         const std::vector<std::string>& environment);
-
-/// How many bytes that takes at most, when `environment` has the variables about the lock beside
-/// these.
-std::size_t image_room(const std::vector<std::string>& arguments,
-                       const std::vector<std::string>& environment);
 
 /// The environment from which COMMAND's is made.
 struct KeptEnvironment {

@@ -1,6 +1,5 @@
 #include "job/guard.h"
 
-#include <fcntl.h>
 #include <poll.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -31,75 +30,59 @@ constexpr Duration kCountEvery = Duration::seconds(1);
 
 }  // namespace
 
-std::unique_ptr<Guard> Guard::make(const GuardSpec& spec, std::size_t image_room) {
-  int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return nullptr;
-  GuardLink ours{UniqueFd(ends[0]), os::make_timer()};
-  GuardLink theirs{UniqueFd(ends[1]), {}};
-  if (!ours.stop_timer) return nullptr;
-  theirs.stop_timer.reset(::fcntl(ours.stop_timer.get(), F_DUPFD_CLOEXEC, 3));
-  if (!theirs.stop_timer) return nullptr;
-  const std::size_t size = sizeof(GuardPage) + image_room;
-  void* const memory =
-      ::mmap(nullptr, size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-  if (memory == MAP_FAILED) return nullptr;
-  return std::unique_ptr<Guard>(
-      new Guard({static_cast<char*>(memory), size}, std::move(ours), std::move(theirs), spec));
-}
-
-Guard::Guard(std::span<char> memory, GuardLink ours, GuardLink theirs, const GuardSpec& spec)
-    : memory_(memory),
-      page_(new(memory.data()) GuardPage{}),
-      link_(std::move(ours.socket)),
-      stop_timer_(std::move(ours.stop_timer)),
-      theirs_(std::move(theirs)),
-      spec_(spec),
-      look_at_start_at_(TimePoint::never()) {}
-
 Guard::~Guard() {
   link_.reset();
-  if (!ordered_ && pid_ > 0) ::kill(pid_, SIGKILL);
-  // It is about to exit, or dead; nothing holds it up any more.
-  if (pid_ > 0 && (finished_ || !ordered_)) reap();
-  ::munmap(memory_.data(), memory_.size());
+  // This does not block for long: a finished guard has exited or is about to.
+  if (finished_) reap();
+  if (page_ != nullptr) ::munmap(page_, sizeof(GuardPage));
 }
 
-bool Guard::fork() {
-  // If the guard dies, what it guarded becomes our children.
-  adopts_orphans_ = ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
-  // Without what fork(3) does for programs with threads.
-  pid_ = ::_Fork();
-  if (pid_ == 0) run_guard(spec_, std::move(theirs_), *page_);
-  theirs_ = {};
-  return pid_ > 0 && (!ordered_ || begin());
-}
-
-bool Guard::order(const std::vector<std::string>& arguments,
-                  const std::vector<std::string>& environment, const core::Deadlines& deadlines,
-                  TimePoint latest_start) {
-  ordered_ = true;
+int Guard::start(const ExecArguments& command, const core::Deadlines& deadlines,
+                 TimePoint latest_start) {
+  int ends[2];
+  if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return errno;
+  link_.reset(ends[0]);
+  UniqueFd guard_end(ends[1]);
+  stop_timer_ = os::make_timer();
+  if (!stop_timer_) return errno;
+  void* const memory =
+      ::mmap(nullptr, sizeof(GuardPage), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) return errno;
+  page_ = new (memory) GuardPage{};
   page_->stop_at = deadlines.stop.ns();
   page_->kill_at = deadlines.kill.ns();
   page_->latest_start = latest_start.ns();
-  page_->command = write_image(memory_.subspan(sizeof(GuardPage)), arguments, environment);
   os::set_timer(stop_timer_.get(), deadlines.stop);
-  if (pid_ <= 0) return true;
-  // It may have been stopped while it waited.
-  ::kill(pid_, SIGCONT);
-  return begin();
+  // If the guard dies, its children are reparented to the runner.
+  adopts_orphans_ = ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
+  // The runner is single-threaded, so the atfork handlers of fork(3) are unnecessary.
+  pid_ = ::_Fork();
+  if (pid_ < 0) return errno;
+  if (pid_ == 0) {
+    // With the runner's end open here, the guard would not see EOF when the runner dies.
+    link_.reset();
+    run_guard(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
+  }
+  guard_end.reset();
+  return allow_start();
 }
 
-/// False, with errno set, when there is no process for COMMAND's group.
-bool Guard::begin() {
-  // Made here, while the guard wakes up.
-  if (spec_.own_group) founder_ = std::max(os::found_group(), 0);
-  ordered_ = !spec_.own_group || founder_ > 0;
-  if (!ordered_) return false;
-  // What comes from here on comes to the guard as well, which compares it with what COMMAND gets.
+/// Sends the message that the guard waits for. Returns 0 or an errno.
+int Guard::allow_start() {
+  // Created in the runner, in parallel with the guard's initialization.
+  if (spec_.own_group) founder_ = os::found_group();
+  if (founder_ < 0) {
+    const int error = errno;
+    ::kill(pid_, SIGKILL);
+    finished_ = true;
+    return error;
+  }
+  // Must be sampled after the guard's fork and before COMMAND's, or a ^C could be lost or delivered
+  // twice. Later signals to the group also reach the guard, where os::spawn() accounts for them.
   page_->missed = os::pending_signals();
   say({.word = GuardWord::begin, .number = founder_});
   look_at_start_at_ = os::boot_now() + kLookAtStart;
-  return true;
+  return 0;
 }
 
 std::vector<pid_t> Guard::children() const {
@@ -133,8 +116,7 @@ std::vector<core::RunInput> Guard::read() {
 void Guard::note_death(std::vector<core::RunInput>& inputs) {
   // Reaped here, so that it is not counted among what COMMAND left behind.
   reap();
-  if (std::exchange(finished_, true) || !ordered_) return;
-  inputs.emplace_back(core::GuardDied{});
+  if (!std::exchange(finished_, true)) inputs.emplace_back(core::GuardDied{});
 }
 
 void Guard::reap() {

@@ -6,8 +6,6 @@
 
 #include <cstddef>
 #include <memory>
-#include <span>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -21,21 +19,14 @@ namespace redlock::job {
 /// One guard with one COMMAND.
 class Guard : private EnforcerListener {
  public:
-  /// COMMAND begins after both fork() and order(), each to be called once: in a hurry the order
-  /// first, since after a fork all memory that is written to is copied. Both return false, with
-  /// errno set, when the system has no process for it; the guard is of no use then. `spec` must
-  /// outlive the guard; `image_room` as for write_image(). nullptr, with errno set, where memory or
-  /// descriptors are missing.
-  static std::unique_ptr<Guard> make(const GuardSpec& spec, std::size_t image_room);
+  /// `spec` must outlive this object.
+  explicit Guard(const GuardSpec& spec) : spec_(spec) {}
   ~Guard() override;
 
-  bool fork();
-  /// What to start, unless `latest_start` has passed by then.
-  bool order(const std::vector<std::string>& arguments, const std::vector<std::string>& environment,
-             const core::Deadlines& deadlines, TimePoint latest_start);
-  bool has_order() const { return ordered_; }
-  /// It ended without ever having had an order.
-  bool is_lost() const { return !ordered_ && finished_; }
+  /// Forks the guard, which starts COMMAND unless `latest_start` has passed by then. Call it once,
+  /// before any other function. Returns 0, or an errno; the object can then only be destroyed.
+  [[nodiscard]] int start(const ExecArguments& command, const core::Deadlines& deadlines,
+                          TimePoint latest_start);
 
   pid_t pid() const { return pid_; }
   /// The children of this process that belong to it.
@@ -85,8 +76,7 @@ class Guard : private EnforcerListener {
   TimePoint wakeup() const;
 
  private:
-  Guard(std::span<char> memory, GuardLink ours, GuardLink theirs, const GuardSpec& spec);
-  bool begin();
+  int allow_start();
   void count_job(TimePoint now);
 
   void say(const GuardMessage& message);
@@ -101,19 +91,14 @@ class Guard : private EnforcerListener {
   void on_unkillable(const Pids& pids) override;
   void on_over() override { news_.emplace_back(core::JobOver{}); }
 
-  /// Shared with the guard: its page, and behind that what it starts.
-  const std::span<char> memory_;
-  GuardPage* const page_;
+  /// Shared with the guard.
+  GuardPage* page_ = nullptr;
   UniqueFd link_;
   UniqueFd stop_timer_;
-  /// The guard's ends, until it is there.
-  GuardLink theirs_;
-  /// 0 before it is forked.
   pid_t pid_ = 0;
   const GuardSpec& spec_;
   /// A child that has ended and lets COMMAND join its group; 0 when there is none.
   pid_t founder_ = 0;
-  bool ordered_ = false;
   /// Processes below the guard, and when they are counted again.
   std::size_t job_size_ = 0;
   TimePoint count_at_;
@@ -130,7 +115,7 @@ class Guard : private EnforcerListener {
   bool adopts_orphans_ = true;
   Pids survivors_;
   /// When to look whether COMMAND was stopped before it could begin.
-  TimePoint look_at_start_at_;
+  TimePoint look_at_start_at_ = TimePoint::never();
   /// The process that was about to become COMMAND was stopped, and we continued it.
   bool continued_at_start_ = false;
   /// Kills what the guard guarded, once the guard is dead.

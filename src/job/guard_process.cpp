@@ -50,16 +50,14 @@ class GuardProcess : private EnforcerListener {
         stop_timer_(std::move(link.stop_timer)),
         page_(page) {}
 
-  [[noreturn]] void run();
+  [[noreturn]] void run(const ExecArguments& command);
 
  private:
-  pid_t wait_for_order();
-  void settle_to_wait();
-  pid_t start_command(pid_t group);
+  pid_t wait_for_start();
+  pid_t start_command(const ExecArguments& command);
   bool open_descriptors();
   void leave_command();
   void settle_down();
-  std::span<int> own_descriptors();
   void serve(Enforcer& enforcer);
   void read_runner(Enforcer& enforcer, TimePoint now);
   void arm(TimePoint when);
@@ -86,9 +84,6 @@ class GuardProcess : private EnforcerListener {
   UniqueFd stop_timer_;
   GuardPage& page_;
   UniqueFd children_;
-  /// Why COMMAND cannot be started, as an errno; 0: it can.
-  int obstacle_ = 0;
-  std::array<int, 5 + os::Cgroup::kDescriptors> own_descriptors_{};
   /// For everything but the stop line, and for that, too, once stop_timer_ has fired.
   UniqueFd timer_;
   TimePoint armed_for_ = TimePoint::never();
@@ -98,14 +93,12 @@ class GuardProcess : private EnforcerListener {
   bool stop_timer_fired_ = false;
 };
 
-void GuardProcess::run() {
+void GuardProcess::run(const ExecArguments& command) {
   // Where this fails, it has failed for the runner, too: see Guard::adopts_orphans().
   static_cast<void>(::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0));
   // The guard of a joined run keeps this name: the outer run waits for all processes that have it.
   if (!spec_.joined) ::prctl(PR_SET_NAME, kGuardName);
-  // These come first, so that nothing can fail once COMMAND runs.
-  if (!open_descriptors()) obstacle_ = errno;
-  const pid_t main = start_command(wait_for_order());
+  const pid_t main = start_command(command);
   if (main > 0) {
     // Not on the stack, which may be small (ulimit -s), while the lists of processes are not.
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
@@ -137,52 +130,30 @@ bool GuardProcess::open_descriptors() {
   return children_ && timer_;
 }
 
-/// Mostly the order comes at once. A runner that stands in line gives it much later, or never.
-/// Returns COMMAND's process group.
-pid_t GuardProcess::wait_for_order() {
-  constexpr int kSoonMs = 10;
-  int patience = kSoonMs;
-  UniqueFd signals;
+/// Waits for Guard::allow_start() and returns COMMAND's process group. Exits if the runner has
+/// died.
+pid_t GuardProcess::wait_for_start() {
   for (;;) {
-    pollfd polled[] = {{link_.get(), POLLIN, 0}, {signals.get(), POLLIN, 0}};
-    if (::poll(polled, 2, patience) == 0) {
-      settle_to_wait();
-      signals = os::watch_blocked_signals();
-      patience = -1;
-      continue;
-    }
-    if (polled[0].revents == 0) {
-      // Sent to the whole group, while COMMAND was not there yet.
-      signalfd_siginfo info;
-      if (::read(signals.get(), &info, sizeof info) > 0 && info.ssi_signo < 64) {
-        page_.missed |= std::uint64_t{1} << info.ssi_signo;
-      }
-      continue;
-    }
     GuardMessage message;
     const ssize_t got = ::recv(link_.get(), &message, sizeof message, 0);
     if (got < 0 && errno == EINTR) continue;
-    // The runner has ended, and there is nothing to guard.
     if (got != sizeof message) ::_exit(0);
     if (message.word == GuardWord::begin) return message.number;
   }
 }
 
-/// The runner's connections must end with the runner.
-void GuardProcess::settle_to_wait() {
-  show_name(spec_.arguments);
-  os::close_own_descriptors_but(own_descriptors());
-}
-
-pid_t GuardProcess::start_command(pid_t group) {
-  if (obstacle_ != 0) {
-    say({.word = GuardWord::start_failed, .number = obstacle_});
+/// Reports the result to the runner. Returns COMMAND's pid, or 0 if it was not started.
+pid_t GuardProcess::start_command(const ExecArguments& command) {
+  // Opened first, so that nothing can fail once COMMAND is running.
+  if (!open_descriptors()) {
+    say({.word = GuardWord::start_failed, .number = errno});
     return 0;
   }
+  const pid_t group = wait_for_start();
   const os::SpawnResult result =
-      os::spawn({.argv = page_.command.argv,
-                 .envp = page_.command.envp,
-                 .listen_pid = page_.command.listen_pid,
+      os::spawn({.argv = command.argv(),
+                 .envp = command.envp(),
+                 .listen_pid = command.listen_pid(),
                  .signals = spec_.signals,
                  .group = group,
                  .missed = spec_.own_group ? nullptr : &page_.missed,
@@ -210,21 +181,17 @@ pid_t GuardProcess::start_command(pid_t group) {
   return 0;
 }
 
-std::span<int> GuardProcess::own_descriptors() {
-  own_descriptors_ = {link_.get(), stop_timer_.get(), children_.get(), timer_.get(),
-                      os::own_procfs()};
-  std::size_t count = 5;
-  if (spec_.cgroup != nullptr) {
-    for (const int fd : spec_.cgroup->descriptors()) own_descriptors_[count++] = fd;
-  }
-  return std::span(own_descriptors_).first(count);
-}
-
 /// COMMAND has its session, group and descriptors by now; the guard leaves them, so that no ^C, no
 /// hang-up and no kill of the group reaches it and no pipe waits for it.
 void GuardProcess::leave_command() {
   ::setsid();
-  os::close_all_but(own_descriptors());
+  std::size_t count = 5;
+  std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
+      link_.get(), stop_timer_.get(), children_.get(), timer_.get(), os::own_procfs()};
+  if (spec_.cgroup != nullptr) {
+    for (const int fd : spec_.cgroup->descriptors()) kept[count++] = fd;
+  }
+  os::close_all_but(std::span(kept).first(count));
   os::let_go_of_surroundings(true);
 }
 
@@ -368,9 +335,10 @@ void GuardProcess::on_ended(const os::ChildEnd& end) {
 
 }  // namespace
 
-void run_guard(const GuardSpec& spec, GuardLink link, GuardPage& page) {
+void run_guard(const GuardSpec& spec, const ExecArguments& command, GuardLink link,
+               GuardPage& page) {
   GuardProcess process(spec, std::move(link), page);
-  process.run();
+  process.run(command);
 }
 
 }  // namespace redlock::job

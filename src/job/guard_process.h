@@ -8,6 +8,7 @@
 #include "base/time.h"
 #include "base/unique_fd.h"
 #include "core/stop_schedule.h"
+#include "job/environment.h"
 #include "job/guard_protocol.h"
 #include "os/cgroup.h"
 #include "os/signals.h"
@@ -47,6 +48,7 @@ struct GuardLink {
 };
 
 /// The whole life of the guard, from just after its fork.
-[[noreturn]] void run_guard(const GuardSpec& spec, GuardLink link, GuardPage& page);
+[[noreturn]] void run_guard(const GuardSpec& spec, const ExecArguments& command, GuardLink link,
+                            GuardPage& page);
 
 }  // namespace redlock::job

@@ -11,7 +11,6 @@
 #include <type_traits>
 
 #include "core/supervision.h"
-#include "job/environment.h"
 
 namespace redlock::job {
 
@@ -29,8 +28,6 @@ struct GuardPage {
   /// Signals to the whole group that came before COMMAND was in it, one bit each.
   std::atomic<std::uint64_t> missed;
   std::atomic<bool> stop_told;
-  /// What the guard is to start. Written before GuardWord::begin; all of it lies behind this page.
-  CommandImage command;
 
   static_assert(std::atomic<std::int64_t>::is_always_lock_free);
 };

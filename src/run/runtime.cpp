@@ -206,8 +206,6 @@ core::Verdict Runtime::run() {
   wall_ahead_ = wall_ahead();
   feed(core::Begin{});
   feed_answers();
-  // While the servers answer.
-  environment_ = inherited_environment(config_.lock.outer_lease);
   while (!run_.done()) {
     loop_.wait_until(wakeup());
     turn();
@@ -233,7 +231,6 @@ void Runtime::turn() {
   feed(core::Tick{});
   feed_answers();
   for (const auto& node : nodes_) node->set_limits(node_limits());
-  if (!guard_ && run_.lease().may_be_next()) fork_guard_ahead();
   narrator_->tick(now_);
   service_manager_.tick(now_);
   if (check_quota_at_ <= now_) check_quota();

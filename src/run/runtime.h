@@ -4,8 +4,7 @@
 //    2. Runtime::add_node    prepares a connection to each server
 //    3. core::Lease          asks every server for the lock (Begin), or waits in line for it
 //    4. Runtime::spawn       once a quorum has granted it (Granted): makes COMMAND's environment
-//    5. Guard::fork          forks the guard, which lives beside us and enforces the deadlines; a
-//                            waiter whose turn is near does that ahead
+//    5. Guard::start         forks the guard, which enforces the deadlines
 //    6. os::spawn            the guard forks COMMAND and tells us (Started)
 //    7. core::Lease          renews the lease; Guard::publish moves the guard's deadlines
 //    8. core::Supervision    decides what becomes of signals, --max-run and a lost lease
@@ -87,16 +86,8 @@ class Runtime {
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
-  std::vector<std::string> inherited_environment(
-      const std::optional<config::LockFacts>& joined) const;
-  void make_guard();
-  bool fork_guard();
-  void fork_guard_ahead();
-  void dismiss_guard();
-  bool has_command() const { return guard_ && guard_->has_order(); }
-  void spawn(const core::Spawn& order);
-  bool order_command(const std::vector<std::string>& environment, const core::Deadlines& deadlines,
-                     TimePoint latest_start);
+  std::vector<std::string> command_environment(const core::Spawn& effect);
+  void spawn(const core::Spawn& effect);
   void settle_down();
   std::vector<pid_t> own_children() const;
   void note_foreign_children();
@@ -129,12 +120,8 @@ class Runtime {
   /// The last that was asked for.
   Token token_;
   core::Attempt token_of_;
-  /// What COMMAND gets of ours.
-  std::vector<std::string> environment_;
   const job::GuardSpec guard_spec_;
   std::unique_ptr<job::Guard> guard_;
-  /// What a guard that waits for its order was forked with.
-  std::string guard_limits_;
   /// We were stopped and go on.
   bool resumed_ = false;
   TimePoint check_quota_at_ = TimePoint::never();

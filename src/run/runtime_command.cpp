@@ -3,13 +3,11 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <iterator>
 #include <optional>
 #include <utility>
 
 #include "job/environment.h"
-#include "os/child_limits.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
 #include "os/process_tree.h"
@@ -22,71 +20,38 @@ constexpr Duration kCheckQuotaAfter = Duration::milliseconds(200);
 
 }  // namespace
 
-void Runtime::spawn(const core::Spawn& order) {
-  const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
-  std::optional<config::LockFacts> facts = config_.lock.outer_lease;
-  std::vector<std::string> environment = environment_;
-  if (order.attempt == core::Attempt()) {
-    facts.reset();
-    environment = inherited_environment({});
-  } else if (!facts) {
-    facts = {.name = config_.lock.name,
-             .key = identity_.key_of(order.attempt),
-             .token = token(order.attempt),
-             .fence = order.fence,
-             .ttl = config_.lock.timing.ttl,
-             .slot = slots > 1 ? core::slot_of(order.attempt, slots) + 1 : 0};
-  }
-  if (facts) std::ranges::move(job::lock_environment(*facts), std::back_inserter(environment));
-  const TimePoint latest_start = order.start_by - config_.lock.timing.renew_interval;
-  note_foreign_children();
-  if (!order_command(environment, order.deadlines, latest_start)) {
-    const int error = errno;
-    dismiss_guard();
-    feed(core::StartFailed{error});
-  }
-}
-
-/// This and fork_guard() return false, with errno set, when the system refuses; the guard is of no
-/// use then.
-bool Runtime::order_command(const std::vector<std::string>& environment,
-                            const core::Deadlines& deadlines, TimePoint latest_start) {
-  // COMMAND gets what the guard was forked with, and others may have changed that since (renice).
-  const bool waits = guard_ && !has_command() && guard_limits_ == os::child_limits();
-  if (!waits) make_guard();
-  return guard_ && guard_->order(config_.job.command, environment, deadlines, latest_start) &&
-         (waits || fork_guard());
-}
-
-std::vector<std::string> Runtime::inherited_environment(
-    const std::optional<config::LockFacts>& joined) const {
+std::vector<std::string> Runtime::command_environment(const core::Spawn& effect) {
   const auto manager = config_.job.notify == config::Notify::child ? job::ManagerVariables::kept
                                                                    : job::ManagerVariables::removed;
-  return job::kept_environment(surroundings_.environment, joined, manager);
+  const bool unlocked = effect.attempt == core::Attempt();
+  if (unlocked) return job::kept_environment(surroundings_.environment, {}, manager);
+  std::optional<config::LockFacts> facts = config_.lock.outer_lease;
+  auto environment = job::kept_environment(surroundings_.environment, facts, manager);
+  if (!facts) {
+    const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
+    facts = {.name = config_.lock.name,
+             .key = identity_.key_of(effect.attempt),
+             .token = token(effect.attempt),
+             .fence = effect.fence,
+             .ttl = config_.lock.timing.ttl,
+             .slot = slots > 1 ? core::slot_of(effect.attempt, slots) + 1 : 0};
+  }
+  std::ranges::move(job::lock_environment(*facts), std::back_inserter(environment));
+  return environment;
 }
 
-/// Leaves no guard, and errno set, when the system refuses.
-void Runtime::make_guard() {
-  dismiss_guard();
-  guard_ = job::Guard::make(guard_spec_, job::image_room(config_.job.command, environment_));
-}
-
-/// Forking takes as long as all else between our turn and COMMAND's start.
-void Runtime::fork_guard_ahead() {
-  guard_limits_ = os::child_limits();
-  make_guard();
-  if (guard_ && !fork_guard()) dismiss_guard();
-}
-
-bool Runtime::fork_guard() {
-  if (!guard_->fork()) return false;
-  loop_.watch(guard_->fd(), {.readable = true}, [this](os::Readiness) { guard_ready_ = true; });
-  return true;
-}
-
-void Runtime::dismiss_guard() {
+void Runtime::spawn(const core::Spawn& effect) {
+  const job::ExecArguments command(config_.job.command, command_environment(effect));
+  const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
+  note_foreign_children();
+  // A guard remains from the previous attempt if that was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.forget(guard_->fd());
-  guard_.reset();
+  guard_ = std::make_unique<job::Guard>(guard_spec_);
+  if (const int error = guard_->start(command, effect.deadlines, latest_start); error != 0) {
+    guard_.reset();
+    return feed(core::StartFailed{error});
+  }
+  loop_.watch(guard_->fd(), {.readable = true}, [this](os::Readiness) { guard_ready_ = true; });
 }
 
 /// COMMAND has what it inherits; from here nothing of it is kept alive by us.
@@ -106,8 +71,6 @@ void Runtime::feed_guard() {
     if (guard_->fd() < 0 && fd >= 0) loop_.forget(fd);
     inputs.insert(inputs.end(), std::make_move_iterator(said.begin()),
                   std::make_move_iterator(said.end()));
-    // Somebody killed it before it had anything to guard.
-    if (guard_->is_lost()) return dismiss_guard();
     if (guard_->left_behind()) narrator_->on_left_behind(guard_->survivors());
   }
   for (const core::RunInput& input : inputs) {
@@ -135,7 +98,7 @@ void Runtime::feed_guard() {
 /// which COMMAND may not have joined yet or may have left; a hang-up goes to the session's leader
 /// alone, a timer's to whoever set it.
 bool Runtime::command_has(const os::Signal& signal) const {
-  if (!signal.from_kernel || !has_command()) return false;
+  if (!signal.from_kernel || !guard_) return false;
   const pid_t command = guard_->command_at(signal.number);
   if (command == 0) return false;
   const bool leads = ::getsid(0) == ::getpid();
@@ -155,7 +118,7 @@ bool Runtime::command_has(const os::Signal& signal) const {
 
 void Runtime::feed_signals() {
   // Before COMMAND a signal that came with the last vote is not to be found out one turn later.
-  if (!std::exchange(signals_ready_, false) && has_command()) return;
+  if (!std::exchange(signals_ready_, false) && guard_) return;
   // Whoever sends without end is read on in the next turn: there is more than signals in one.
   constexpr int kSignals = 64;
   for (int left = kSignals; left > 0; --left) {

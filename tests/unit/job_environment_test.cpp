@@ -45,16 +45,6 @@ const Words kOurs = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
                      "REDLOCK_TOKEN=id.1@h:2:3", "REDLOCK_FENCE=18446744073709551615",
                      "REDLOCK_TTL_MS=30000"};
 
-/// As the guard gets it, in no more memory than it is given.
-struct Image : CommandImage {
-  Image(const Words& arguments, Words environment, const config::LockFacts& facts = kFacts)
-      : memory(image_room(arguments, environment)) {
-    for (const std::string& entry : lock_environment(facts)) environment.push_back(entry);
-    static_cast<CommandImage&>(*this) = write_image(memory, arguments, environment);
-  }
-  std::vector<char> memory;
-};
-
 Words inherited(const Words& given) {
   Block block(given);
   return kept_environment(block.pointers());
@@ -147,28 +137,23 @@ TEST_CASE("LISTEN_PID gets room for COMMAND's pid if it names this process") {
   REQUIRE(environment.size() == 3);
   CHECK(environment[1].size() == 11 + 12);
   CHECK(std::string(environment[1].c_str()) == mine);
-  const Image image({"true"}, environment);
-  REQUIRE(image.listen_pid == image.envp[1] + 11);
-  std::snprintf(image.listen_pid, 12, "%d", 2'147'483'647);
-  CHECK(std::string(image.envp[1]) == "LISTEN_PID=2147483647");
-  CHECK(std::string(image.envp[2]) == "B=2");
+  const ExecArguments command({"true"}, environment);
+  REQUIRE(command.listen_pid() == command.envp()[1] + 11);
+  std::snprintf(command.listen_pid(), 12, "%d", 2'147'483'647);
+  CHECK(std::string(command.envp()[1]) == "LISTEN_PID=2147483647");
+  CHECK(std::string(command.envp()[2]) == "B=2");
 }
 
-TEST_CASE("arguments and environment reach exec byte for byte, in the room that was asked for") {
+TEST_CASE("arguments and environment are passed to exec unchanged") {
   const Words arguments = {"sh", "", std::string(100'000, 'x'), "\xFF\n"};
   Words given = {"A=", "REDLOCK_TOKEN=outer", std::string(5000, 'B') + "=1"};
   given.resize(2000, "REDLOCK_NAME=n");
-  Block block(given);
-  const config::LockFacts longest{LockName(std::string(1024, 'n')), LockKey(std::string(2100, 'k')),
-                                  Token(std::string(400, 't')), FencingToken(1),
-                                  Duration::seconds(30)};
-  Words environment = kept_environment(block.pointers());
-  const Image image(arguments, environment, longest);
-  for (const std::string& entry : lock_environment(longest)) environment.push_back(entry);
-  CHECK(Words(image.argv, image.argv + arguments.size()) == arguments);
-  CHECK(image.argv[arguments.size()] == nullptr);
-  CHECK(Words(image.envp, image.envp + environment.size()) == environment);
-  CHECK(image.envp[environment.size()] == nullptr);
+  const Words environment = inherited(given);
+  const ExecArguments command(arguments, environment);
+  CHECK(Words(command.argv(), command.argv() + arguments.size()) == arguments);
+  CHECK(command.argv()[arguments.size()] == nullptr);
+  CHECK(Words(command.envp(), command.envp() + environment.size()) == environment);
+  CHECK(command.envp()[environment.size()] == nullptr);
 }
 
 TEST_CASE("a LISTEN_PID that is about somebody else is left alone") {
@@ -178,7 +163,7 @@ TEST_CASE("a LISTEN_PID that is about somebody else is left alone") {
     Block block({"LISTEN_PID=" + value, "XLISTEN_PID=" + std::to_string(::getpid())});
     const Words environment = kept_environment(block.pointers());
     CHECK(environment[0] == "LISTEN_PID=" + value);
-    CHECK(Image({"true"}, environment).listen_pid == nullptr);
+    CHECK(ExecArguments({"true"}, environment).listen_pid() == nullptr);
   }
 }
 

@@ -1,0 +1,82 @@
+// How signals and changes to a waiting process affect the COMMAND that it starts later.
+#include <doctest/doctest.h>
+#include <signal.h>
+#include <sys/resource.h>
+
+#include <string>
+
+#include "support/lock_run.h"
+#include "support/process.h"
+
+TEST_SUITE_BEGIN("waiter_process");
+
+namespace redlock::test {
+namespace {
+
+/// A holder that runs until the file `go` exists, and a queued waiter.
+struct HolderAndWaiter {
+  RedisServer server;
+  TempDir dir;
+  std::string go = dir.file("go");
+  std::string ran = dir.file("ran");
+  Run holder = probe_job(server, {}, {"touch", dir.file("in"), "await", go}).start();
+  Run waiter;
+
+  explicit HolderAndWaiter(const std::string& group = "own") : waiter(start_waiter(group)) {
+    REQUIRE(wait_until([this] { return server.exists("{lock:job}:waiters"); }));
+  }
+
+  Run start_waiter(const std::string& group) {
+    REQUIRE(wait_until([this] { return exists(dir.file("in")); }));
+    return probe_job(server, {"-w", "60s", "--pgrp", group}, {"report", ran, "exit", "3"}).start();
+  }
+  void check_handoff() {
+    touch(go);
+    CHECK_ENDING(holder.wait(), exit_with(0));
+    CHECK_ENDING(waiter.wait(), exit_with(3));
+    CHECK(exists(ran));
+    CHECK(only_records_left(server));
+  }
+};
+
+TEST_CASE("a waiter starts no process until it has the lock, with either --pgrp") {
+  for (const std::string group : {"own", "share"}) {
+    CAPTURE(group);
+    HolderAndWaiter jobs(group);
+    CHECK(children_of(jobs.waiter.pid()).empty());
+    CHECK(!exists(jobs.ran));
+    jobs.check_handoff();
+  }
+}
+
+TEST_CASE("a waiter that is terminated or killed never starts COMMAND") {
+  for (const int signal : {SIGTERM, SIGKILL}) {
+    CAPTURE(signal);
+    HolderAndWaiter jobs;
+    jobs.waiter.signal(signal);
+    CHECK_ENDING(jobs.waiter.wait(), killed_by(signal));
+    touch(jobs.go);
+    CHECK_ENDING(jobs.holder.wait(), exit_with(0));
+    CHECK(!exists(jobs.ran));
+  }
+}
+
+TEST_CASE("COMMAND inherits limits and priority that were changed during the wait") {
+  HolderAndWaiter jobs;
+  const rlimit files{77, 99};
+  REQUIRE(::prlimit(jobs.waiter.pid(), RLIMIT_NOFILE, &files, nullptr) == 0);
+  REQUIRE(::setpriority(PRIO_PROCESS, static_cast<id_t>(jobs.waiter.pid()), 7) == 0);
+  jobs.check_handoff();
+  CHECK(contains(read_file(jobs.ran), "nice 7\n"));
+  CHECK(contains(read_file(jobs.ran), "limit 7 77 99\n"));
+}
+
+TEST_CASE("SIGWINCH during the wait does not affect the run") {
+  HolderAndWaiter jobs("share");
+  jobs.waiter.signal(SIGWINCH);
+  pace(milliseconds(50));
+  jobs.check_handoff();
+}
+
+}  // namespace
+}  // namespace redlock::test
