@@ -13,23 +13,23 @@
 namespace redlock::job {
 namespace {
 
-/// What is left of the job may end, or leave the session, without a SIGCHLD to us: so it is counted
-/// again, soon at first, since most stragglers are gone within milliseconds.
-constexpr Duration kFirstRecount = Duration::milliseconds(1);
-constexpr Duration kRecountMost = Duration::milliseconds(500);
+/// Leftover processes can exit or leave the session without causing a SIGCHLD here, so they are
+/// polled. The interval starts short, because most exit within milliseconds.
+constexpr Duration kMinRecountInterval = Duration::milliseconds(1);
+constexpr Duration kMaxRecountInterval = Duration::milliseconds(500);
 
-/// Against a storm of forks on a busy host our fair share of CPU time is not enough; niceness does
-/// not raise it where each session has a share (autogroups). Optional: it needs a privilege.
-void precede() {
+/// A fair CPU share is not enough to stop a fork storm on a busy host, and with autogroups a lower
+/// nice value does not increase it. Best effort: this requires privileges.
+void raise_priority() {
   const sched_param lowest{.sched_priority = 1};
   if (::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &lowest) != 0) {
     static_cast<void>(::setpriority(PRIO_PROCESS, 0, -20));
   }
 }
 
-void take_precedence() {
-  static const bool may = os::survives(precede);
-  if (may) precede();
+void try_raise_priority() {
+  static const bool allowed = os::survives(raise_priority);
+  if (allowed) raise_priority();
 }
 
 }  // namespace
@@ -49,18 +49,18 @@ void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
 }
 
 void Enforcer::on_children(TimePoint now) {
-  // Only the last change can be seen, and a later one makes another SIGCHLD.
+  // Only the latest state change is visible; a later one raises another SIGCHLD.
   if (const std::optional<int> signal = tree_.main_stop_changed()) {
     *signal != 0 ? listener_.on_stopped(*signal) : listener_.on_continued();
   }
   count(now);
 }
 
-void Enforcer::stop(TimePoint now, const core::StopJob& order) {
-  perform(schedule_.step(now, order), now);
+void Enforcer::stop(TimePoint now, const core::StopJob& request) {
+  perform(schedule_.step(now, request), now);
 }
 
-void Enforcer::runner_gone(TimePoint now) {
+void Enforcer::on_runner_died(TimePoint now) {
   perform(schedule_.step(now, core::RunnerGone{}), now);
 }
 
@@ -68,14 +68,14 @@ void Enforcer::end_leftovers(TimePoint now) {
   perform(schedule_.step(now, core::EndLeftovers{}), now);
 }
 
-void Enforcer::forward(const core::Forward& order) {
-  switch (order.to) {
+void Enforcer::forward(const core::Forward& request) {
+  switch (request.to) {
     case core::Recipient::main:
-      return tree_.signal_main(order.signal);
+      return tree_.signal_main(request.signal);
     case core::Recipient::job:
-      return tree_.signal_job(order.signal);
+      return tree_.signal_job(request.signal);
     case core::Recipient::all:
-      return tree_.signal_all(order.signal);
+      return tree_.signal_all(request.signal);
   }
 }
 
@@ -83,7 +83,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
   for (const core::StopEffect effect : effects) {
     switch (effect) {
       case core::StopEffect::report_left:
-        listener_.on_left(living(true));
+        listener_.on_leftovers(living(true));
         break;
       case core::StopEffect::kill_job:
         tree_.signal_job(SIGKILL);
@@ -93,48 +93,49 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         tree_.signal_job(stop_signal_);
         break;
       case core::StopEffect::signal_tree:
-        take_precedence();
+        try_raise_priority();
         tree_.signal_all(stop_signal_);
         static_cast<void>(schedule_.step(
             now, core::Crowd{core::longer_to_kill(tree_.listed_count(), kill_margin_)}));
         break;
       case core::StopEffect::kill_tree:
-        take_precedence();
+        try_raise_priority();
         tree_.kill_all();
-        // This also reaches processes that we may not signal.
+        // This also kills processes that we have no permission to signal.
         if (cgroup_ != nullptr) cgroup_->kill();
         count(os::boot_now());
         break;
       case core::StopEffect::report_stop_line:
-        listener_.on_stop_line_crossed();
+        listener_.on_stop_deadline();
         break;
       case core::StopEffect::report_unkillable:
         listener_.on_unkillable(living(schedule_.ends_job_only()));
         break;
       case core::StopEffect::finish:
-        listener_.on_over();
+        listener_.on_finished();
         break;
     }
   }
 }
 
-void Enforcer::tell_end() {
-  if (tree_.main_end() && !std::exchange(told_end_, true)) listener_.on_ended(*tree_.main_end());
+void Enforcer::report_exit() {
+  if (tree_.main_end() && !std::exchange(exit_reported_, true))
+    listener_.on_ended(*tree_.main_end());
 }
 
 void Enforcer::count(TimePoint now) {
-  // Told before the census, which takes a while: the runner can wake up meanwhile.
+  // Report the exit before the slow tree scan, so that the runner wakes up in parallel.
   tree_.note_main_end();
-  tell_end();
+  report_exit();
   os::TreeCensus census = tree_.census();
-  // COMMAND may have ended in between, and its end must be known before the job's.
-  tell_end();
-  // The kernel empties the group a moment after the last process could be reaped.
+  // COMMAND may have exited meanwhile, which must be reported before the end of the job.
+  report_exit();
+  // The cgroup becomes empty slightly after its last process can be reaped.
   if (cgroup_ != nullptr && census.tree_empty) census.tree_empty = cgroup_->empty();
   recount_at_ = TimePoint::never();
   if (census.main_ended && !census.tree_empty) {
-    recount_pause_ = std::clamp(recount_pause_ * 2, kFirstRecount, kRecountMost);
-    recount_at_ = now + recount_pause_;
+    recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
+    recount_at_ = now + recount_interval_;
   }
   perform(schedule_.step(now, core::Census{.main_ended = census.main_ended,
                                            .job_empty = census.job_empty,

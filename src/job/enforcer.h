@@ -1,5 +1,5 @@
-// Carries out what the StopSchedule decides: signals, kills and counts the processes below this
-// one. Used by the guard, and by the runner when the guard is dead.
+// Executes a StopSchedule: signals, kills and counts the descendants of this process. Used by the
+// guard, and by the runner if the guard dies.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 
 namespace redlock::job {
 
-/// Is told what happens. Called from within Enforcer's functions; must not call back.
+/// Called synchronously by the Enforcer; must not re-enter it.
 class EnforcerListener {
  public:
   EnforcerListener() = default;
@@ -26,18 +26,18 @@ class EnforcerListener {
   };
 
   virtual void on_ended(const os::ChildEnd& /*end*/) {}
-  /// COMMAND ended, but these of its job live on.
-  virtual void on_left(const Pids& /*pids*/) {}
+  /// COMMAND has exited, but these processes of the job are still running.
+  virtual void on_leftovers(const Pids& /*pids*/) {}
   virtual void on_stopped(int /*signal*/) {}
   virtual void on_continued() {}
-  virtual void on_stop_line_crossed() {}
+  virtual void on_stop_deadline() {}
   virtual void on_unkillable(const Pids& pids) = 0;
-  virtual void on_over() = 0;
+  virtual void on_finished() = 0;
 };
 
 class Enforcer {
  public:
-  /// `cgroup`: COMMAND's, if it has one. The listener and the group must outlive it.
+  /// `cgroup` is COMMAND's, or nullptr. It and `listener` must outlive this object.
   Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSchedule schedule,
            EnforcerListener& listener, os::Cgroup* cgroup = nullptr,
            Duration kill_margin = Duration());
@@ -46,19 +46,19 @@ class Enforcer {
   void tick(TimePoint now, const core::Deadlines& deadlines);
   /// To be called after SIGCHLD.
   void on_children(TimePoint now);
-  void stop(TimePoint now, const core::StopJob& order);
-  void runner_gone(TimePoint now);
-  /// COMMAND is being asked to end: see os::ProcessTree::gather().
+  void stop(TimePoint now, const core::StopJob& request);
+  void on_runner_died(TimePoint now);
+  /// Call before forwarding a termination signal: see os::ProcessTree::gather().
   void gather() { tree_.gather(); }
   void end_leftovers(TimePoint now);
-  void forward(const core::Forward& order);
+  void forward(const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
-  bool over() const { return schedule_.state() == core::StopSchedule::State::over; }
+  bool finished() const { return schedule_.state() == core::StopSchedule::State::over; }
 
  private:
   void perform(const core::StopEffects& effects, TimePoint now);
-  void tell_end();
+  void report_exit();
   void count(TimePoint now);
   EnforcerListener::Pids living(bool job_only);
 
@@ -68,9 +68,9 @@ class Enforcer {
   EnforcerListener& listener_;
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;
-  bool told_end_ = false;
+  bool exit_reported_ = false;
   TimePoint recount_at_ = TimePoint::never();
-  Duration recount_pause_;
+  Duration recount_interval_;
 };
 
 }  // namespace redlock::job

@@ -1,4 +1,4 @@
-// Makes the environment of COMMAND, and hides the passwords in our own.
+// Builds COMMAND's environment and hides the passwords in the runner's.
 #pragma once
 
 #include <optional>
@@ -10,29 +10,27 @@
 
 namespace redlock::job {
 
-/// Appended to the name of each variable that is about an outer run's lock: once for the nearest
-/// outer run, twice for the next, and so on.
-inline constexpr std::string_view kOuterVariable = "_OUTER";
+/// Appended to the lock variables of an outer run, once per nesting level.
+inline constexpr std::string_view kOuterSuffix = "_OUTER";
 
-/// Who gets the service manager's variables.
+/// Whether COMMAND inherits the service manager's variables.
 enum class ManagerVariables { removed, kept };
 
-/// What COMMAND gets of the environment `inherited` (ends with nullptr), one NAME=VALUE each: all
-/// but our secrets, and but for the service manager's variables unless they are for COMMAND. A
-/// LISTEN_PID that names this process has room for 12 bytes as its value. Variables about an outer
-/// run's lock are kept, with kOuterVariable, unless they are about `joined`, whose lease this run
-/// has joined.
-std::vector<std::string> kept_environment(char* const* inherited,
-                                          const std::optional<config::LockFacts>& joined = {},
-                                          ManagerVariables manager = ManagerVariables::removed);
+/// The NAME=VALUE entries of `inherited` (null-terminated) that COMMAND inherits. Removes our
+/// passwords and pads the value of a LISTEN_PID that names this process to 12 bytes. The lock
+/// variables of outer runs get kOuterSuffix appended, unless the nearest describe `joined`, the
+/// lease that this run has joined; those are removed instead.
+std::vector<std::string> filter_environment(char* const* inherited,
+                                            const std::optional<config::LockFacts>& joined = {},
+                                            ManagerVariables manager = ManagerVariables::removed);
 
-/// The variables that tell COMMAND of its lock.
+/// The variables that describe the lock to COMMAND.
 std::vector<std::string> lock_environment(const config::LockFacts& facts);
 
 /// Owns COMMAND's arguments and environment in the form that exec takes.
 class ExecArguments {
  public:
-  /// A LISTEN_PID in `environment` must have been padded by kept_environment().
+  /// A LISTEN_PID in `environment` must have been padded by filter_environment().
   ExecArguments(std::vector<std::string> arguments, std::vector<std::string> environment);
   ExecArguments(const ExecArguments&) = delete;
   ExecArguments& operator=(const ExecArguments&) = delete;
@@ -50,15 +48,15 @@ class ExecArguments {
   char* listen_pid_ = nullptr;
 };
 
-/// The environment from which COMMAND's is made.
+/// The input of filter_environment().
 struct KeptEnvironment {
-  std::vector<char*> entries;  ///< ends with nullptr
-  /// Copies of the entries that are overwritten in our own environment.
+  std::vector<char*> entries;  ///< null-terminated
+  /// Owns the entries that COMMAND needs but that hide_passwords() has overwritten.
   std::vector<std::vector<char>> copies;
 };
 
-/// Overwrites, in place, every password in the arguments and the environment of this process, since
-/// ps and /proc show them to others. Returns the environment with those that COMMAND gets as well.
+/// Overwrites every password in the arguments and environment of this process, because ps and /proc
+/// expose them. The returned environment retains REDISCLI_AUTH for COMMAND.
 KeptEnvironment hide_passwords(int argc, char** argv, char** environment);
 
 }  // namespace redlock::job

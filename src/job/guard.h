@@ -1,5 +1,5 @@
-// The runner's end of the guard: forks it, hands it deadlines and orders, turns what it says into
-// inputs of the run, and takes over when it dies.
+// The runner's handle to the guard process: forks it, sends it deadlines and requests, converts its
+// messages to run inputs, and kills the job if it dies.
 #pragma once
 
 #include <sys/types.h>
@@ -16,7 +16,6 @@
 
 namespace redlock::job {
 
-/// One guard with one COMMAND.
 class Guard : private EnforcerListener {
  public:
   /// `spec` must outlive this object.
@@ -29,49 +28,47 @@ class Guard : private EnforcerListener {
                           TimePoint latest_start);
 
   pid_t pid() const { return pid_; }
-  /// The children of this process that belong to it.
+  /// The runner's child processes that this object reaps.
   std::vector<pid_t> children() const;
-  /// COMMAND, once it runs; 0 before.
-  pid_t command() const { return command_; }
-  /// COMMAND, or the process that is about to become it, if it was there when the kernel sent
-  /// `signal` to the whole group; otherwise 0. To be asked once about each such signal.
+  /// COMMAND's pid (possibly before its exec) if the process existed when the kernel sent `signal`
+  /// to the process group; otherwise 0. Call it once for each such signal.
   pid_t command_at(int signal);
 
-  /// To be watched for reading; -1 once the guard has ended.
+  /// Readable when read() has work; -1 once the guard has finished.
   int fd() const { return link_.get(); }
-  /// What the guard said since the last call, its death included.
+  /// The events since the last call, including the guard's death. Does not wait for new ones.
   std::vector<core::RunInput> read();
-  /// Whether it said since the last call that COMMAND ended and left processes behind.
-  bool left_behind() { return std::exchange(left_behind_, false); }
-  /// The processes that COMMAND left behind, or those that could not be killed.
+  /// Whether the guard has reported leftover processes since the last call.
+  bool take_leftover_report() { return std::exchange(leftovers_reported_, false); }
+  /// The leftover or unkillable processes that were last reported.
   std::vector<pid_t> survivors() const {
     return {survivors_.list.begin(),
             survivors_.list.begin() + static_cast<std::ptrdiff_t>(survivors_.count)};
   }
 
-  /// COMMAND was not started because its control group did not take it.
+  /// COMMAND was not started because it could not be moved to its cgroup.
   bool cgroup_refused() const { return cgroup_refused_; }
-  /// False on a system, such as qemu-user, where a process whose parent has ended is nobody's: what
-  /// COMMAND leaves in the background is not found then. Known after fork().
+  /// False without subreaper support (as under qemu-user): orphaned descendants of COMMAND cannot
+  /// be found then.
   bool adopts_orphans() const { return adopts_orphans_; }
 
-  /// How many processes COMMAND had when they were counted last.
+  /// The number of processes in the job at the last count.
   std::size_t job_size() const { return job_size_; }
-  /// New deadlines; the stop line comes earlier for a large job. Does nothing once the stop line
-  /// was crossed: a job that is being stopped is not spared.
-  void publish(const core::Publish& order, TimePoint now);
-  void stop(const core::StopJob& order);
-  void forward(const core::Forward& order);
-  void gather() { say({.word = GuardWord::gather}); }
-  void end_leftovers() { say({.word = GuardWord::end_leftovers}); }
+  /// Updates the deadlines; a large job gets an earlier stop deadline. Has no effect once the stop
+  /// deadline has passed, because a stop is never cancelled.
+  void publish(const core::Publish& request, TimePoint now);
+  void stop(const core::StopJob& request);
+  void forward(const core::Forward& request);
+  void gather() { send({.type = MessageType::gather}); }
+  void end_leftovers() { send({.type = MessageType::end_leftovers}); }
 
-  /// False once the guard begins to exit: from then on what it guarded may be our children.
+  /// False as soon as the guard starts to exit, after which its children may be the runner's.
   bool alive() const;
-  /// To be called when the guard is dead: begins to kill what it guarded, which is all our children
-  /// but `foreign_children`. Those must outlive this object.
+  /// After the guard's death, starts to kill the job: all children of the runner except
+  /// `foreign_children`, which must outlive this object.
   void take_over(TimePoint now, const os::ForeignChildren& foreign_children);
-  bool kills() const { return enforcer_ != nullptr; }
-  /// Does what is due, and returns what came of it.
+  bool has_taken_over() const { return enforcer_ != nullptr; }
+  /// Runs the timers that are due and returns the resulting events.
   std::vector<core::RunInput> tick(TimePoint now);
   TimePoint wakeup() const;
 
@@ -79,17 +76,17 @@ class Guard : private EnforcerListener {
   int allow_start();
   void count_job(TimePoint now);
 
-  void say(const GuardMessage& message);
-  void note(const GuardMessage& message, std::vector<core::RunInput>& inputs);
-  void send_what_was_missed();
-  void look_at_start(TimePoint now);
-  void note_death(std::vector<core::RunInput>& inputs);
-  void note_survivors(const GuardMessage& message);
+  void send(const GuardMessage& message);
+  void handle_message(const GuardMessage& message, std::vector<core::RunInput>& inputs);
+  void resend_missed_signals();
+  void check_exec(TimePoint now);
+  void handle_death(std::vector<core::RunInput>& inputs);
+  void record_survivors(const GuardMessage& message);
   void reap();
-  void reap_founder();
+  void reap_group_leader();
 
   void on_unkillable(const Pids& pids) override;
-  void on_over() override { news_.emplace_back(core::JobOver{}); }
+  void on_finished() override { events_.emplace_back(core::JobOver{}); }
 
   /// Shared with the guard.
   GuardPage* page_ = nullptr;
@@ -97,30 +94,28 @@ class Guard : private EnforcerListener {
   UniqueFd stop_timer_;
   pid_t pid_ = 0;
   const GuardSpec& spec_;
-  /// A child that has ended and lets COMMAND join its group; 0 when there is none.
-  pid_t founder_ = 0;
-  /// Processes below the guard, and when they are counted again.
+  /// A zombie child that keeps COMMAND's process group valid until COMMAND joins it, if positive.
+  pid_t group_leader_ = 0;
   std::size_t job_size_ = 0;
   TimePoint count_at_;
   /// The guard has sent its last message, or is dead.
   bool finished_ = false;
   pid_t command_ = 0;
-  /// Signals that command_at() was asked about, one bit each.
-  std::uint64_t asked_about_ = 0;
-  /// Those for which it answered that COMMAND had them, before COMMAND had begun.
-  std::uint64_t taken_for_had_ = 0;
+  /// Bit mask of the signals passed to command_at().
+  std::uint64_t seen_signals_ = 0;
+  /// The subset that command_at() considered delivered before COMMAND's start was reported.
+  std::uint64_t assumed_delivered_ = 0;
   bool reaped_ = false;
-  bool left_behind_ = false;
+  bool leftovers_reported_ = false;
   bool cgroup_refused_ = false;
   bool adopts_orphans_ = true;
   Pids survivors_;
-  /// When to look whether COMMAND was stopped before it could begin.
-  TimePoint look_at_start_at_ = TimePoint::never();
-  /// The process that was about to become COMMAND was stopped, and we continued it.
+  TimePoint check_exec_at_ = TimePoint::never();
+  /// check_exec() has sent SIGCONT.
   bool continued_at_start_ = false;
-  /// Kills what the guard guarded, once the guard is dead.
+  /// Set by take_over().
   std::unique_ptr<Enforcer> enforcer_;
-  std::vector<core::RunInput> news_;
+  std::vector<core::RunInput> events_;
 };
 
 }  // namespace redlock::job

@@ -1,6 +1,6 @@
-// The guard: a process of its own between the runner and COMMAND. It starts COMMAND, enforces the
-// deadlines in the shared page, and outlives the runner long enough to take COMMAND's whole tree
-// with it. It knows no Redis, writes to no stderr, and allocates nothing while it guards.
+// The guard is the runner's child and COMMAND's parent. It starts COMMAND, enforces the deadlines
+// in the shared page, and terminates COMMAND's process tree if the runner dies. It does not use
+// Redis or stderr, and does not allocate memory while COMMAND runs.
 #pragma once
 
 #include <span>
@@ -15,39 +15,37 @@
 
 namespace redlock::job {
 
-/// What the guard is called in lists of processes.
+/// The guard's process name.
 inline constexpr char kGuardName[] = "redlock-guard";
 
-/// How the guard starts COMMAND and how it stops it. The rest comes with the order to begin.
+/// How the guard starts and stops COMMAND.
 struct GuardSpec {
   os::InheritedSignals signals;
-  /// The run has joined an outer one's lease.
+  /// The run has joined the lease of an outer run.
   bool joined = false;
-  /// COMMAND gets a process group of its own, which it does not lead.
+  /// COMMAND runs in a separate process group, of which it is not the leader.
   bool own_group = false;
-  /// Our own arguments, which the guard overwrites: whoever kills everything with "redlock-run" in
-  /// its command line must spare the guard, which then ends COMMAND.
+  /// The memory of argv. The guard overwrites it, so that it survives `pkill -f redlock-run` and
+  /// can terminate COMMAND.
   std::span<char> arguments;
-  /// COMMAND's control group; nullptr: it stays in ours. The guard has a copy of its own.
+  /// COMMAND's cgroup, or nullptr to stay in the runner's. The guard uses its forked copy.
   os::Cgroup* cgroup = nullptr;
   int stop_signal = 0;
   Duration kill_after;
   Duration kill_margin;
-  /// How much earlier the stop line may come without a single failed renewal ending the job.
-  Duration spare;
+  /// How far the stop deadline can be advanced while the job still survives one failed renewal.
+  Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
 };
 
-/// What connects the guard with the runner.
 struct GuardLink {
   UniqueFd socket;
-  /// A CLOCK_BOOTTIME timer that is set to page.stop_at. The runner moves it along with the page,
-  /// so that the guard need not wake up while the lease is renewed. If the runner does not, it
-  /// fires at an earlier deadline, which is safe.
+  /// A CLOCK_BOOTTIME timer set to GuardPage::stop_at. The runner rearms it, so that renewals do
+  /// not wake the guard. If the runner fails to, it fires at an earlier deadline, which is safe.
   UniqueFd stop_timer;
 };
 
-/// The whole life of the guard, from just after its fork.
+/// The guard's main function; call it in the child after the fork.
 [[noreturn]] void run_guard(const GuardSpec& spec, const ExecArguments& command, GuardLink link,
                             GuardPage& page);
 

@@ -10,8 +10,7 @@ namespace {
 
 using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
 
-/// In our own group, if that is ours to divide.
-NewCgroup make_below_ours() {
+NewCgroup create_in_current_cgroup() {
   const std::optional<os::CgroupPlace> place = os::find_own_cgroup(os::CgroupTexts::of_self());
   if (!place) return Error{"no cgroup v2 is mounted that we are in"};
   if (!os::is_delegated(*place)) {
@@ -25,7 +24,7 @@ NewCgroup make_below_ours() {
 NewCgroup make_job_cgroup(const std::string& where, Log& log) {
   if (where == "off") return std::unique_ptr<os::Cgroup>();
   const bool automatic = where == "auto";
-  NewCgroup group = automatic ? make_below_ours() : os::Cgroup::create_in(where);
+  NewCgroup group = automatic ? create_in_current_cgroup() : os::Cgroup::create_in(where);
   if (group.ok()) {
     log.info("COMMAND runs in the control group '" + group.value()->path() + "'");
   } else if (automatic) {

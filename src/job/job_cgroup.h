@@ -1,4 +1,4 @@
-// What --cgroup asks for.
+// Implements --cgroup.
 #pragma once
 
 #include <memory>
@@ -10,8 +10,8 @@
 
 namespace redlock::job {
 
-/// The control group for COMMAND, made in the directory `where`, or why not. `off`: none. `auto`:
-/// made in our own group, or none where that is not allowed (-v says why).
+/// Creates COMMAND's cgroup in the directory `where`; returns nullptr for `off`. `auto` uses the
+/// current cgroup as the parent, and on failure logs the reason (-v) and returns nullptr.
 Result<std::unique_ptr<os::Cgroup>> make_job_cgroup(const std::string& where, Log& log);
 
 }  // namespace redlock::job

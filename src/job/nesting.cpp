@@ -16,22 +16,22 @@
 namespace redlock::job {
 namespace {
 
-std::optional<std::uint64_t> number_of(const char* text) {
+std::optional<std::uint64_t> parse_variable(const char* text) {
   return text == nullptr ? std::nullopt : whole_number<std::uint64_t>(text);
 }
 
-/// Whether the run that set our variables is alive, but not around us: at(1), batch systems and CI
-/// agents pass variables on. False where that cannot be seen, as in a container.
-bool lives_elsewhere(const redis::Holder& outer) {
+/// Whether the run that set the lock variables is alive but not an ancestor: at(1), batch systems
+/// and CI agents copy the environment. False if that cannot be determined, as in a container.
+bool is_unrelated_run(const redis::Holder& outer) {
   const auto pid = static_cast<pid_t>(outer.pid);
   char name[16] = "";
   os::process_name(pid, name);
   if (!std::string_view(name).starts_with("redlock-")) return false;
-  for (pid_t one = ::getpid(); one > 1;) {
-    if (one == pid) return false;
-    const os::ProcessStat stat = os::process_stat(one);
+  for (pid_t ancestor = ::getpid(); ancestor > 1;) {
+    if (ancestor == pid) return false;
+    const os::ProcessStat stat = os::process_stat(ancestor);
     if (stat.state == 0) return false;
-    one = stat.parent;
+    ancestor = stat.parent;
   }
   return true;
 }
@@ -41,29 +41,29 @@ bool lives_elsewhere(const redis::Holder& outer) {
 std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
                                                  config::GetEnv get_env) {
   std::vector<config::LockFacts> leases;
-  for (std::string outer;; outer += kOuterVariable) {
+  for (std::string outer;; outer += kOuterSuffix) {
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
     const auto& keys = config.lock.slot_keys;
     if (std::find(keys.begin(), keys.end(), LockKey(key)) == keys.end()) continue;
     const char* const token = value("REDLOCK_TOKEN");
-    const auto fence = number_of(value("REDLOCK_FENCE"));
-    const auto ttl = number_of(value("REDLOCK_TTL_MS"));
-    const auto least = static_cast<std::uint64_t>(core::kMinTtl.ms());
-    const auto most = static_cast<std::uint64_t>(core::kMaxTtl.ms());
-    // Other values were not set by a run of ours.
+    const auto fence = parse_variable(value("REDLOCK_FENCE"));
+    const auto ttl = parse_variable(value("REDLOCK_TTL_MS"));
+    const auto min_ttl_ms = static_cast<std::uint64_t>(core::kMinTtl.ms());
+    const auto max_ttl_ms = static_cast<std::uint64_t>(core::kMaxTtl.ms());
+    // Ignore values that redlock-run cannot have set.
     const auto holder = redis::parse_holder(token == nullptr ? "" : token);
     if (!holder || !fence || !ttl) continue;
-    if (*ttl < least || *ttl > most) continue;
-    if (lives_elsewhere(*holder)) continue;
+    if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
+    if (is_unrelated_run(*holder)) continue;
     leases.push_back(
         {.name = config.lock.name,
          .key = LockKey(key),
          .token = Token(token),
          .fence = FencingToken(*fence),
          .ttl = Duration::milliseconds(static_cast<std::int64_t>(*ttl)),
-         .slot = static_cast<std::uint32_t>(number_of(value("REDLOCK_SLOT")).value_or(0))});
+         .slot = static_cast<std::uint32_t>(parse_variable(value("REDLOCK_SLOT")).value_or(0))});
   }
 }
 
@@ -80,7 +80,7 @@ config::Config joining(config::Config config, const config::LockFacts& outer) {
     const bool fits = core::check(wanted) == core::TimingFault::none;
     if (config.job.kill_after_given && fits) config.lock.timing = wanted;
   }
-  // What becomes of the lock is the outer run's affair.
+  // Only the outer run retains or reacquires the lock.
   config.lock.min_hold = Duration();
   config.lock.once_per = Duration();
   if (config.lock.on_lost == config::OnLost::retake) config.lock.on_lost = config::OnLost::stop;

@@ -1,5 +1,4 @@
-// A run inside a job that already holds the same lock: it joins that lease, since otherwise it
-// would wait for its own end.
+// Nested runs: a run inside a job that holds the same lock joins that lease to avoid a deadlock.
 #pragma once
 
 #include <vector>
@@ -9,17 +8,17 @@
 
 namespace redlock::job {
 
-/// The leases that outer runs hold on the lock of `options`, the nearest first, by the variables
-/// that they gave to their COMMANDs. Each may have ended since, or be on other servers.
+/// The leases that outer runs hold on `lock` according to the environment, innermost first. Each
+/// may have ended since, or be on other servers.
 std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
                                                  config::GetEnv get_env);
 
 /// The process name (at most 15 bytes) of a run that joins a lease. The outer run keeps its lease
-/// as long as a process of that name lives below it.
+/// while it has a descendant with this name.
 inline constexpr char kJoinedName[] = "redlock-joined";
 
-/// `options` for a run that joins `outer`: it renews that lease with its ttl while COMMAND runs,
-/// stops COMMAND when it is lost, and never gives it back.
+/// The configuration of a run that joins `outer`: it renews the lease with the outer TTL, stops
+/// COMMAND if the lease is lost, and never releases it.
 config::Config joining(config::Config config, const config::LockFacts& outer);
 
 }  // namespace redlock::job

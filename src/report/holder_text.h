@@ -1,4 +1,4 @@
-// Who has the lock that we did not get.
+// Describes the holder of a lock.
 #pragma once
 
 #include <string>
@@ -9,10 +9,10 @@
 
 namespace redlock::report {
 
-/// What its servers last said of the holder of `key`, and how long the lock stays taken: "held by
-/// web-07 (pid 4242) for 12m, lease ends in 21.3s". Of several slots the one that is free first.
+/// The last known holder of `key` and the remaining time: "held by web-07 (pid 4242) for 12m, lease
+/// ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now);
-/// The same of what one server has said.
+/// The same for the reply of one server.
 std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now);
 
 }  // namespace redlock::report

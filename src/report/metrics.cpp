@@ -34,11 +34,10 @@ constexpr Metric kMetrics[] = {
      "What was left of the lease at its latest renewal when COMMAND ran last."},
 };
 
-/// By series, `name{labels}`.
+/// Keyed by series: `name{labels}`.
 using Values = std::map<std::string, std::string>;
 
-/// Whether a line of the file is about a metric of ours.
-bool is_ours(std::string_view line) {
+bool is_own_metric(std::string_view line) {
   for (const std::string_view start : {"# HELP ", "# TYPE "}) {
     if (line.starts_with(start)) line.remove_prefix(start.size());
   }
@@ -47,16 +46,16 @@ bool is_ours(std::string_view line) {
                      [name](const Metric& metric) { return metric.name == name; });
 }
 
-/// Of ours; lines of other programs go to `others`.
+/// Returns the values of kMetrics and appends the lines of other programs to `others`.
 Values parse(std::string_view text, std::string& others) {
   Values values;
   while (!text.empty()) {
     const std::string_view line = take_piece(text, "\n");
-    const std::size_t blank = line.rfind(' ');
-    if (!line.empty() && !is_ours(line)) {
+    const std::size_t space = line.rfind(' ');
+    if (!line.empty() && !is_own_metric(line)) {
       others.append(line) += '\n';
-    } else if (!line.starts_with('#') && blank != std::string_view::npos) {
-      values[std::string(line.substr(0, blank))] = line.substr(blank + 1);
+    } else if (!line.starts_with('#') && space != std::string_view::npos) {
+      values[std::string(line.substr(0, space))] = line.substr(space + 1);
     }
   }
   return values;
@@ -90,7 +89,7 @@ std::string metrics_text(const config::Config& config, const RunRecord& record,
   const auto runs_with = [&](const char* outcome) -> std::string& {
     return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", lock, outcome)];
   };
-  // Prometheus sees no increase in what begins with 1.
+  // Initialize all counters, because Prometheus detects no increase in a series that starts at 1.
   for (const char* const outcome : core::kOutcomes) {
     std::string& runs = runs_with(outcome);
     if (runs.empty()) runs = "0";
@@ -107,10 +106,11 @@ std::string metrics_text(const config::Config& config, const RunRecord& record,
     set("redlock_run_last_exit_status", std::to_string(end.code));
     set("redlock_run_last_renewals", std::to_string(record.renewals));
     values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", lock));
-    if (record.least_left) set("redlock_run_last_least_left_seconds", seconds(*record.least_left));
+    if (record.min_remaining)
+      set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
     const bool success = verdict.ending == core::Ending::command_exited && verdict.value == 0;
     if (success) set("redlock_run_last_success_timestamp_seconds", ended);
-    // One that never succeeds is to be noticed; a host that never got the lock has no say in that.
+    // The 0 lets alerts detect a job that never succeeds. Hosts that never ran it export nothing.
     values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", lock), "0");
   }
   for (const Metric& metric : kMetrics) {

@@ -1,4 +1,4 @@
-// How runs went, for the textfile collector of Prometheus' node_exporter.
+// Run metrics for the textfile collector of the Prometheus node_exporter.
 // https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
 #pragma once
 
@@ -8,8 +8,8 @@
 
 namespace redlock::report {
 
-/// `before`: what the file has said until now. Counters go on from there, what it says of other
-/// locks stays, and so does what is true of COMMAND's last run if this was none.
+/// Returns the file content `before`, updated for this run. Preserves the series of other locks
+/// and, if COMMAND did not run, the gauges of its last execution.
 std::string metrics_text(const config::Config& config, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessEnd& end,
                          const std::string& before);

@@ -1,5 +1,5 @@
-// Says on stderr what a user wants to know, and nothing else: silent when all is well, one line
-// when the lock was not obtained or was lost, naming the server, what happened and what to do.
+// Logs the events of a run to stderr. By default a successful run logs nothing, and a failure to
+// acquire or keep the lock logs one line with the server, the cause and the remedy.
 #pragma once
 
 #include <sys/types.h>
@@ -18,87 +18,86 @@
 
 namespace redlock::report {
 
-class Narrator {
+class RunLogger {
  public:
-  /// `config`, `run` and `log` must outlive it; `servers` names the nodes by index.
-  Narrator(const config::Config& config, const core::Run& run, std::vector<std::string> servers,
-           Reasons::Pending pending, Log& log);
+  /// `config`, `run` and `log` must outlive this object; `servers` holds the names by node index.
+  RunLogger(const config::Config& config, const core::Run& run, std::vector<std::string> servers,
+            FailureReasons::Pending pending, Log& log);
 
-  /// To be told before what it reports on is performed.
+  /// Call before `effect` is performed.
   void on_effect(const core::RunEffect& effect, TimePoint now);
-  /// To be told before the run is.
+  /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);
-  /// Processes of COMMAND's session outlive it, and the lock is kept for them.
-  void on_left_behind(const std::vector<pid_t>& pids);
+  /// COMMAND has exited, but these processes of its session are still running.
+  void on_leftovers(const std::vector<pid_t>& pids);
   void on_survivors(const std::vector<pid_t>& pids);
-  /// To be told before the run is that COMMAND could not be started.
-  void on_cgroup_refused(const std::string& cgroup) { refusing_cgroup_ = cgroup; }
-  /// So many processes COMMAND has: said once, where killing them may take longer than the lease
-  /// leaves.
+  /// Call before the run processes the corresponding StartFailed.
+  void on_cgroup_refused(const std::string& cgroup) { failed_cgroup_ = cgroup; }
+  /// Warns once if the TTL may be too short to kill this many processes.
   void on_job_size(std::size_t processes);
-  /// Our share of one CPU is limited, and calls for this kill margin at least.
+  /// Warns that a quota of `share` CPUs requires a kill margin of at least `margin`.
   void on_cpu_quota(double share, Duration margin);
-  /// What works less well because of a right that we lack; said once a run.
+  /// Warns about degraded operation, such as a missing permission; each text once per run.
   void on_notice(const std::string& text);
 
-  /// While waiting: the updating line in a terminal's foreground, a line now and then elsewhere.
+  /// Logs time-based messages: wait progress, unavailable servers and a slow release.
   void tick(TimePoint now);
   TimePoint wakeup() const;
 
  private:
-  void say_granted(const core::Granted& granted, TimePoint now);
-  void say_gave_up(core::Refusal why, TimePoint now);
+  void log_acquired(const core::Granted& granted, TimePoint now);
+  void log_gave_up(core::Refusal why, TimePoint now);
   void log_ignored_options();
   void log_unavailable(TimePoint now);
-  void say_unlocked();
-  void say_lost(core::Loss why, TimePoint now);
+  void log_unlocked();
+  void log_lost(core::Loss why, TimePoint now);
   std::string loss_text(core::Loss why, TimePoint now) const;
-  void say_loss(std::string text);
-  void say_released(const core::Released& released, TimePoint now);
-  void say_of_servers(TimePoint now, bool last);
-  void say_finished(const core::Verdict& verdict);
-  void say_request(const core::Send& send);
-  void say_answer(const core::NodeAnswer& answer);
-  void say_unheard(const core::NodeAnswer& answer);
+  void log_or_defer(std::string text);
+  void log_released(const core::Released& released, TimePoint now);
+  void log_server_warnings(TimePoint now, bool last);
+  void log_finished(const core::Verdict& verdict);
+  void log_request(const core::Send& send);
+  void log_reply(const core::NodeAnswer& answer);
+  void log_polling_fallback(const core::NodeAnswer& answer);
   std::uint32_t slots() const { return run_.lease().config().slots; }
-  std::string about_holder(TimePoint now) const;
-  std::string after_waiting(TimePoint now) const;
+  std::string describe_holder(TimePoint now) const;
+  std::string timeout_prefix(TimePoint now) const;
   Duration expires_within(TimePoint now) const;
   bool waiting() const;
-  bool watches_servers() const;
+  bool holds_lease() const;
 
   const config::Config& config_;
   const core::Run& run_;
   const std::vector<std::string> servers_;
-  const Reasons reasons_;
-  ServerWatch watch_;
+  const FailureReasons reasons_;
+  ServerWarnings server_warnings_;
   Log& log_;
   const bool on_terminal_;
-  TimePoint began_;
-  /// Before COMMAND: when the next timer is due, and when one last fired much too late.
+  TimePoint started_at_;
+  /// While acquiring: when the next timer is due, and when one last fired much too late.
   TimePoint due_at_ = TimePoint::never();
   TimePoint delayed_at_ = TimePoint::past();
   bool start_declined_ = false;
-  TimePoint next_wait_line_ = TimePoint::never();
+  TimePoint progress_at_ = TimePoint::never();
   /// When a release that has not succeeded yet is reported.
   TimePoint slow_release_at_ = TimePoint::never();
   bool releasing_ = false;
   TimePoint granted_at_;
   bool granted_ = false;
-  /// Of what was granted.
+  /// The key that was acquired.
   LockKey key_;
-  bool loss_said_ = false;
-  bool unheard_said_ = false;
-  bool size_said_ = false;
+  bool loss_logged_ = false;
+  bool polling_logged_ = false;
+  bool size_logged_ = false;
   std::set<std::string> notices_;
-  /// What the last release asked for.
-  Duration kept_for_;
-  /// To be said when COMMAND, which has the screen to itself, has given it back.
-  std::string said_later_;
-  /// Stopped with COMMAND, and not renewed since.
+  /// The retention time in the last release request.
+  Duration retention_;
+  /// Logged at the end of the run, because a full-screen COMMAND would erase it.
+  std::string deferred_error_;
+  /// The runner was suspended and has not renewed the lease since.
   bool suspended_ = false;
-  /// What did not take COMMAND in, if that is why it was not started.
-  std::string refusing_cgroup_;
+  /// The cgroup that COMMAND could not be moved to, if any.
+  std::string failed_cgroup_;
 };
 
 }  // namespace redlock::report

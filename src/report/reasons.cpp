@@ -19,8 +19,8 @@ std::string too_slow(const core::NodeReport& report) {
 
 }  // namespace
 
-/// What is the matter with one server, as far as it has been said; empty when nothing is.
-std::string Reasons::of_one(std::size_t server, bool held_too, TimePoint now) const {
+/// Empty if no problem is known for this server.
+std::string FailureReasons::of_server(std::size_t server, bool include_held, TimePoint now) const {
   const core::NodeReport& report = lease_.report(NodeIndex(server));
   if (report.twin) {
     return fmt::format("it is the same server as {}; list each server once",
@@ -31,9 +31,9 @@ std::string Reasons::of_one(std::size_t server, bool held_too, TimePoint now) co
     return too_slow(report);
   }
   if (report.answer == core::Answer::granted) return {};
-  if (report.answer == core::Answer::held) return held_too ? "held by another" : "";
+  if (report.answer == core::Answer::held) return include_held ? "held by another" : "";
   if (!report.reason.empty()) return without_full_stop(report.reason);
-  // An attempt that has only just begun says less than the one before it.
+  // If this attempt has only just started, the error of the previous one is more informative.
   const Duration waited = now - report.wanting_since;
   if (waited < timing.node_timeout && !report.previous_reason.empty()) {
     return without_full_stop(report.previous_reason);
@@ -47,30 +47,31 @@ std::string Reasons::of_one(std::size_t server, bool held_too, TimePoint now) co
   return fmt::format("no answer within {}", format_duration(std::max(waited, timing.node_timeout)));
 }
 
-std::string Reasons::of_servers(bool held_too, TimePoint now) const {
+std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   std::vector<std::string> all;
   std::vector<std::string> open;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    const std::string reason = of_one(i, held_too, now);
+    const std::string reason = of_server(i, include_held, now);
     if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
-    const bool owes = !lease_.report(NodeIndex(i)).wanting_since.is_never();
-    if (!reason.empty() || !owes) continue;
+    const bool awaits_reply = !lease_.report(NodeIndex(i)).wanting_since.is_never();
+    if (!reason.empty() || !awaits_reply) continue;
     const std::string pending = pending_(i);
     open.push_back(servers_[i] + ": " + (pending.empty() ? "no answer yet" : pending));
   }
-  // Those that were simply not waited for are no reason as long as there are enough others.
+  // List servers with pending requests only if the other failures do not explain the result.
   const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
-  if (held_too ? all.size() < enough : all.empty()) all.insert(all.end(), open.begin(), open.end());
+  if (include_held ? all.size() < enough : all.empty())
+    all.insert(all.end(), open.begin(), open.end());
   return fmt::format("{}", fmt::join(all, "; "));
 }
 
-std::string Reasons::of_refusal(bool held_too, TimePoint now) const {
-  std::string reasons = of_servers(held_too, now);
+std::string FailureReasons::of_refusal(bool include_held, TimePoint now) const {
+  std::string reasons = of_servers(include_held, now);
   if (!reasons.empty()) return reasons;
   return fmt::format("{}: answered too late to start COMMAND", fmt::join(servers_, ", "));
 }
 
-std::string Reasons::of_renewal(TimePoint now) const {
+std::string FailureReasons::of_renewal(TimePoint now) const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
@@ -93,7 +94,7 @@ std::string Reasons::of_renewal(TimePoint now) const {
                      : fmt::format("{}", fmt::join(all, "; "));
 }
 
-std::string Reasons::of_release() const {
+std::string FailureReasons::of_release() const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));

@@ -1,4 +1,4 @@
-// Why the lock was not granted, renewed or released: what each server said, or that it was silent.
+// Explains, per server, why the lock was not acquired, renewed or released.
 #pragma once
 
 #include <cstddef>
@@ -12,28 +12,28 @@
 
 namespace redlock::report {
 
-/// Texts for the middle of a line, "SERVER: what; SERVER: what".
-class Reasons {
+/// Formats message fragments of the form "SERVER: reason; SERVER: reason".
+class FailureReasons {
  public:
   /// redis::Node::pending() of the server with this index.
   using Pending = std::function<std::string(std::size_t server)>;
 
-  /// `lease` and `servers`, which names the nodes by index, must outlive it.
-  Reasons(const core::Lease& lease, const std::vector<std::string>& servers, Pending pending)
+  /// `servers` holds the names by node index. It and `lease` must outlive this object.
+  FailureReasons(const core::Lease& lease, const std::vector<std::string>& servers, Pending pending)
       : lease_(lease), servers_(servers), pending_(std::move(pending)) {}
 
-  /// Why those servers that did not grant did not; `held_too`: also those that another holds. Empty
-  /// when none has a reason.
-  std::string of_servers(bool held_too, TimePoint now) const;
+  /// Why servers did not grant the lock; may be empty. `include_held` includes servers on which
+  /// another client holds it.
+  std::string of_servers(bool include_held, TimePoint now) const;
   /// As of_servers(); never empty.
-  std::string of_refusal(bool held_too, TimePoint now) const;
-  /// Why the lease could not be renewed: those that owe an answer, or have no key of ours any more.
+  std::string of_refusal(bool include_held, TimePoint now) const;
+  /// The servers that have not confirmed the renewal or no longer have our key.
   std::string of_renewal(TimePoint now) const;
-  /// Those that did not answer the release, or could not do it.
+  /// The servers that have not confirmed the release.
   std::string of_release() const;
 
  private:
-  std::string of_one(std::size_t server, bool held_too, TimePoint now) const;
+  std::string of_server(std::size_t server, bool include_held, TimePoint now) const;
 
   const core::Lease& lease_;
   const std::vector<std::string>& servers_;

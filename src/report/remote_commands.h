@@ -1,5 +1,5 @@
-// Programs that ask somebody else to do the work and only wait for it: what they start is no
-// descendant of ours, so stopping them does not stop it.
+// Detects commands that delegate their work to a daemon or another host. That work is outside the
+// job's process tree, so stopping COMMAND does not stop it.
 #pragma once
 
 #include <string>
@@ -7,8 +7,7 @@
 
 namespace redlock::report {
 
-/// What to tell a user whose COMMAND begins with such a program, in the middle of a line; empty
-/// when it is none that is known.
-std::string advice_on_remote_work(const std::vector<std::string>& command);
+/// A warning if `command` runs a known program of this kind; otherwise empty.
+std::string remote_command_warning(const std::vector<std::string>& command);
 
 }  // namespace redlock::report

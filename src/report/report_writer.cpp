@@ -27,12 +27,12 @@
 namespace redlock::report {
 namespace {
 
-/// For all the others that end at the same time, and write to the same file.
-constexpr Duration kQueueLimit = Duration::seconds(20);
+/// How long to wait for other runs that are writing to the same file.
+constexpr Duration kFileLockTimeout = Duration::seconds(20);
 
-bool has_word(int fd, Duration patience) {
-  pollfd answer{fd, POLLIN, 0};
-  return ::poll(&answer, 1, static_cast<int>(patience.ms())) == 1;
+bool wait_readable(int fd, Duration timeout) {
+  pollfd polled{fd, POLLIN, 0};
+  return ::poll(&polled, 1, static_cast<int>(timeout.ms())) == 1;
 }
 
 bool write_all(int fd, std::string_view text) {
@@ -45,12 +45,12 @@ bool write_all(int fd, std::string_view text) {
   return true;
 }
 
-/// A link goes on leading to the file, which may have to be made first.
-std::string without_links(std::string path) {
+/// Resolves symbolic links, including dangling ones, so that the rename replaces their target.
+std::string resolve_symlinks(std::string path) {
   char real[PATH_MAX];
   if (::realpath(path.c_str(), real) != nullptr) return real;
-  constexpr int kLinksMost = 40;
-  for (int link = 0; link < kLinksMost; ++link) {
+  constexpr int kMaxSymlinks = 40;
+  for (int link = 0; link < kMaxSymlinks; ++link) {
     const std::string target = target_of_link(path);
     if (target.empty()) break;
     const std::string directory = path.substr(0, path.rfind('/') + 1);
@@ -59,14 +59,13 @@ std::string without_links(std::string path) {
   return path;
 }
 
-/// Of a file that others write to as well.
-constexpr std::size_t kSharedMost = 16'000'000;
+constexpr std::size_t kMaxSharedFileSize = 16'000'000;
 
-/// What the child tells before errno, or 0: others of us write to the file just now.
-constexpr int kWaits = -1;
+/// Sent by the child before its result (0 or an errno) if it has to wait for other writers.
+constexpr int kWaitingForLock = -1;
 
-void tell(int out, int word) {
-  static_cast<void>(::write(out, &word, sizeof word) == sizeof word);
+void send_status(int out, int status) {
+  static_cast<void>(::write(out, &status, sizeof status) == sizeof status);
 }
 
 struct FileLock {
@@ -74,44 +73,44 @@ struct FileLock {
   UniqueFd file;
 };
 
-/// Waits until nobody else is between reading and replacing the file; it is created for that. The
-/// lock is on the file itself, which may have been replaced meanwhile: so that not all of many
-/// begin anew each time, they stand in line for the directory.
+/// Locks the file for a read-modify-write, creating it if necessary. Locking is retried if the file
+/// was replaced meanwhile; the directory is locked first, so that not all writers retry each time.
 FileLock lock_file(const std::string& path, int out) {
   FileLock lock;
   const std::size_t slash = path.rfind('/');
   const std::string directory = slash == std::string::npos ? "." : path.substr(0, slash + 1);
   lock.directory.reset(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (lock.directory && ::flock(lock.directory.get(), LOCK_EX | LOCK_NB) != 0) {
-    tell(out, kWaits);
+    send_status(out, kWaitingForLock);
     static_cast<void>(::flock(lock.directory.get(), LOCK_EX));
   }
   for (;;) {
     lock.file.reset(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666));
     if (!lock.file || ::flock(lock.file.get(), LOCK_EX) != 0) return lock;
     struct stat locked{};
-    struct stat there{};
-    const bool known = ::fstat(lock.file.get(), &locked) == 0 && ::stat(path.c_str(), &there) == 0;
-    if (known && locked.st_ino == there.st_ino && locked.st_dev == there.st_dev) return lock;
+    struct stat existing{};
+    const bool known =
+        ::fstat(lock.file.get(), &locked) == 0 && ::stat(path.c_str(), &existing) == 0;
+    if (known && locked.st_ino == existing.st_ino && locked.st_dev == existing.st_dev) return lock;
   }
 }
 
-/// 0, or errno.
+/// Returns 0 or an errno.
 int replace(const std::string& path, Sharing sharing, const MakeText& make_text, int parent) {
-  // A shared file is made for other programs, whose users may be others: they can read it.
+  // A shared file must be readable by collectors that run as other users.
   if (sharing == Sharing::shared) ::umask(022);
   struct stat file{};
   const bool exists = ::stat(path.c_str(), &file) == 0;
   if (exists && !S_ISREG(file.st_mode)) {
-    const UniqueFd there(::open(path.c_str(), O_WRONLY | O_APPEND | O_CLOEXEC));
-    return there && write_all(there.get(), make_text("")) ? 0 : errno;
+    const UniqueFd existing(::open(path.c_str(), O_WRONLY | O_APPEND | O_CLOEXEC));
+    return existing && write_all(existing.get(), make_text("")) ? 0 : errno;
   }
-  const std::string target = without_links(path);
+  const std::string target = resolve_symlinks(path);
   const FileLock lock = sharing == Sharing::shared ? lock_file(target, parent) : FileLock();
   std::string before;
   if (sharing == Sharing::shared) {
-    // Others may have made it since we looked.
-    Result<std::string> read = read_small_file(target, kSharedMost);
+    // Another run may have created the file since the stat().
+    Result<std::string> read = read_small_file(target, kMaxSharedFileSize);
     if (read.ok()) {
       before = std::move(read).value();
     } else if (lock.file) {
@@ -121,21 +120,20 @@ int replace(const std::string& path, Sharing sharing, const MakeText& make_text,
     }
   }
   const std::string text = make_text(before);
-  // Short, for its name must not be longer than the file's may be.
-  const std::string fresh =
+  // Not derived from the target's name, because that could exceed NAME_MAX.
+  const std::string temporary =
       fmt::format("{}.redlock-run.{:08x}", target.substr(0, target.rfind('/') + 1),
                   os::random_bits() & 0xffffffff);
-  UniqueFd out(::open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
+  UniqueFd out(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
   if (!out) return errno;
-  // Whoever could read it still can.
   if (exists) static_cast<void>(::fchmod(out.get(), file.st_mode & 07777));
-  if (write_all(out.get(), text) && ::rename(fresh.c_str(), target.c_str()) == 0) return 0;
+  if (write_all(out.get(), text) && ::rename(temporary.c_str(), target.c_str()) == 0) return 0;
   const int error = errno;
-  ::unlink(fresh.c_str());
+  ::unlink(temporary.c_str());
   if (error != EBUSY) return error;
-  // A file that is mounted by itself, as into a container, cannot be replaced.
-  const UniqueFd there(::open(target.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC));
-  return there && write_all(there.get(), text) ? 0 : errno;
+  // A bind-mounted file, as in a container, cannot be replaced by a rename.
+  const UniqueFd existing(::open(target.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC));
+  return existing && write_all(existing.get(), text) ? 0 : errno;
 }
 
 }  // namespace
@@ -152,26 +150,26 @@ std::optional<Error> write_report(const std::string& path, Sharing sharing,
   const pid_t child = ::fork();
   if (child < 0) return failure(std::strerror(errno));
   if (child == 0) {
-    tell(out.get(), replace(path, sharing, make_text, out.get()));
+    send_status(out.get(), replace(path, sharing, make_text, out.get()));
     ::_exit(0);
   }
   out.reset();
   int error = 0;
-  const auto read_word = [&] { return ::read(in.get(), &error, sizeof error) == sizeof error; };
-  bool answered = has_word(in.get(), limit);
-  bool told = answered && read_word();
-  const bool waits = told && error == kWaits;
+  const auto read_status = [&] { return ::read(in.get(), &error, sizeof error) == sizeof error; };
+  bool readable = wait_readable(in.get(), limit);
+  bool received = readable && read_status();
+  const bool waits = received && error == kWaitingForLock;
   if (waits) {
-    answered = has_word(in.get(), std::max(limit, kQueueLimit));
-    told = answered && read_word();
+    readable = wait_readable(in.get(), std::max(limit, kFileLockTimeout));
+    received = readable && read_status();
   }
-  if (!answered) {
-    // It may hang in the kernel: nobody waits for it.
+  if (!readable) {
+    // Do not wait for the child, which may be in uninterruptible sleep.
     ::kill(child, SIGKILL);
     return failure(waits ? "too many others write to it" : "the file system does not answer");
   }
   ::waitpid(child, nullptr, 0);
-  if (!told) return failure("the process for it was killed");
+  if (!received) return failure("the process for it was killed");
   return error == 0 ? std::nullopt : std::optional(failure(std::strerror(error)));
 }
 

@@ -1,4 +1,4 @@
-// Writes a file that others read at any time, without ever waiting for a disk that hangs.
+// Writes report files atomically, without blocking on an unresponsive file system.
 #pragma once
 
 #include <functional>
@@ -10,16 +10,14 @@
 
 namespace redlock::report {
 
-/// What is to be in the file, by what was there before; that is empty if there was none.
+/// Returns the new content. `before` is the previous content of a shared file, otherwise empty.
 using MakeText = std::function<std::string(const std::string& before)>;
 
-/// Whether others of us write to the same file: then each goes on from what the one before has
-/// written.
+/// Updates of a `shared` file are serialized between runs, and each sees the previous content.
 enum class Sharing { alone, shared };
 
-/// Replaces `path` as a whole: readers see the old text or the new one. What is no regular file,
-/// such as a pipe, is written to. Done by a child that has `limit` for it, and some more where it
-/// stands in line behind others of us; returns what went wrong.
+/// Replaces `path` atomically, or appends to it if it is not a regular file. A child process does
+/// the work with the timeout `limit`, which is extended if it has to wait for other writers.
 std::optional<Error> write_report(const std::string& path, Sharing sharing,
                                   const MakeText& make_text, Duration limit);
 

@@ -12,7 +12,7 @@
 namespace redlock::report {
 namespace {
 
-const char* loss_word(core::Loss loss) {
+const char* loss_name(core::Loss loss) {
   switch (loss) {
     case core::Loss::expired:
       return "expired";
@@ -36,7 +36,7 @@ std::string json_of(const core::CommandStatus& status, Duration ran) {
 
 std::string json_of(const RunRecord::Server& server) {
   JsonObject one;
-  one.text("server", server.name).text("last_answer", word_for(server.answer));
+  one.text("server", server.name).text("last_answer", name_of(server.answer));
   if (!server.reason.empty()) one.text("reason", server.reason);
   return one.done();
 }
@@ -68,7 +68,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
     const std::uint32_t slots = run_.lease().config().slots;
     if (slots > 1) record_.slot = core::slot_of(granted->attempt, slots) + 1;
   } else if (const auto* extended = std::get_if<core::Extended>(&effect)) {
-    note_renewal(extended->valid_until, now);
+    record_renewal(extended->valid_until, now);
   } else if (const auto* retaken = std::get_if<core::Retaken>(&effect)) {
     record_.fence = retaken->fence;
     record_.loss = core::Loss::gone;
@@ -79,12 +79,12 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
   }
 }
 
-/// Several servers extend the lease one after the other: all in one round are one renewal.
-void Recorder::note_renewal(TimePoint valid_until, TimePoint now) {
+/// With several servers, one round of requests can extend the lease repeatedly; count it once.
+void Recorder::record_renewal(TimePoint valid_until, TimePoint now) {
   if (valid_until - valid_until_ < run_.lease().config().timing.renew_interval / 2) return;
   ++record_.renewals;
   const Duration left = valid_until_ - now;
-  record_.least_left = std::min(record_.least_left.value_or(left), left);
+  record_.min_remaining = std::min(record_.min_remaining.value_or(left), left);
   valid_until_ = valid_until;
 }
 
@@ -120,8 +120,8 @@ std::string result_text(const config::Config& options, const RunRecord& record,
   if (record.slot > 0) object.number("slot", record.slot);
   object.number("renewals", record.renewals)
       .number("least_left_ms",
-              record.least_left ? std::optional(record.least_left->ms()) : std::nullopt)
-      .json("lost", record.loss ? json_string(loss_word(*record.loss)) : "null")
+              record.min_remaining ? std::optional(record.min_remaining->ms()) : std::nullopt)
+      .json("lost", record.loss ? json_string(loss_name(*record.loss)) : "null")
       .json("servers", json_array(servers));
   return object.done() + '\n';
 }

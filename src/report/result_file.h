@@ -1,4 +1,4 @@
-// What there is to tell of a run when it is over, for files that programs read.
+// Records a run for the result file and the metrics file.
 #pragma once
 
 #include <cstdint>
@@ -18,19 +18,19 @@ struct RunRecord {
   /// Milliseconds since the epoch.
   std::int64_t began_ms = 0;
   std::int64_t ended_ms = 0;
-  /// Until the lock was granted, or nobody wanted it any more.
+  /// Until the lock was acquired or the run gave up.
   Duration waited;
-  /// From then to the end; zero without a lock.
+  /// From the acquisition to the end of the run; zero without a lock.
   Duration held;
-  /// How long COMMAND ran, and how it ended; nullopt if it did not.
+  /// COMMAND's run time and status; `command` is nullopt if it did not run.
   Duration ran;
   std::optional<core::CommandStatus> command = {};
-  /// Of the last lease; 0 without a lock.
+  /// The latest fencing token; 0 without a lock.
   FencingToken fence = {};
   std::uint32_t slot = 0;
   std::uint32_t renewals = 0;
-  /// What was left of the lease when the latest of all renewals came; nullopt if there was none.
-  std::optional<Duration> least_left = {};
+  /// The minimum remaining lease time at any renewal; nullopt without renewals.
+  std::optional<Duration> min_remaining = {};
   std::optional<core::Loss> loss = {};
   struct Server {
     std::string name;
@@ -42,17 +42,17 @@ struct RunRecord {
 
 class Recorder {
  public:
-  /// `run` must outlive it; `servers` names the nodes by index.
+  /// `run` must outlive this object; `servers` holds the names by node index.
   Recorder(const core::Run& run, std::vector<std::string> servers);
 
-  /// To be told before the run is.
+  /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);
   void on_effect(const core::RunEffect& effect, TimePoint now);
-  /// To be asked when the run is done.
+  /// Call when the run has finished.
   RunRecord record(TimePoint now) const;
 
  private:
-  void note_renewal(TimePoint valid_until, TimePoint now);
+  void record_renewal(TimePoint valid_until, TimePoint now);
 
   const core::Run& run_;
   const std::vector<std::string> servers_;
@@ -63,7 +63,7 @@ class Recorder {
   TimePoint valid_until_;
 };
 
-/// All of it as one JSON object.
+/// The content of the result file: one JSON object.
 std::string result_text(const config::Config& config, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessEnd& end);
 

@@ -20,26 +20,26 @@ std::string list_advice(std::size_t servers) {
                      servers - core::quorum_of(servers), servers - 1);
 }
 
-bool ServerWatch::is_due(const core::NodeReport& report, TimePoint now) const {
+bool ServerWarnings::is_overdue(const core::NodeReport& report, TimePoint now) const {
   return !report.twin && report.wanting_since + lease_.config().timing.node_timeout <= now;
 }
 
-bool ServerWatch::all_heard(TimePoint now) const {
+bool ServerWarnings::all_replied(TimePoint now) const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (!report.wanting_since.is_never() && !is_due(report, now)) return false;
+    if (!report.wanting_since.is_never() && !is_overdue(report, now)) return false;
   }
   return true;
 }
 
-std::string ServerWatch::missing(TimePoint now, bool last) const {
+std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const {
   std::vector<std::string> all;
   bool due = last;
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    const bool overdue = is_due(report, now);
+    const bool overdue = is_overdue(report, now);
     due = due || overdue;
-    // An error that is known already is not waited for: there is one line only.
+    // Include known errors before their timeout, because the warning is logged only once.
     const bool fails = !report.twin && !report.wanting_since.is_never() && !report.reason.empty();
     if (!overdue && !fails) continue;
     const std::string reason = without_full_stop(report.reason);
@@ -56,7 +56,7 @@ std::string ServerWatch::missing(TimePoint now, bool last) const {
                            format_duration(std::max(lease_.valid_until() - now, Duration()))));
 }
 
-std::string ServerWatch::twins() const {
+std::string ServerWarnings::duplicate_warning() const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const auto twin = lease_.report(NodeIndex(i)).twin;
     if (!twin) continue;
@@ -66,7 +66,7 @@ std::string ServerWatch::twins() const {
   return {};
 }
 
-std::string ServerWatch::hidden_uptimes() const {
+std::string ServerWarnings::uptime_warning() const {
   std::string list;
   for (std::size_t i = 0; i < names_.size(); ++i) {
     if (!lease_.report(NodeIndex(i)).uptime_hidden) continue;
@@ -79,23 +79,23 @@ std::string ServerWatch::hidden_uptimes() const {
       list);
 }
 
-std::vector<std::string> ServerWatch::due(TimePoint now, bool last) {
+std::vector<std::string> ServerWarnings::due(TimePoint now, bool last) {
   std::vector<std::string> lines;
-  const auto say_once = [&lines](bool& said, std::string text) {
-    if (said || text.empty()) return;
-    said = true;
+  const auto add_once = [&lines](bool& reported, std::string text) {
+    if (reported || text.empty()) return;
+    reported = true;
     lines.push_back(std::move(text));
   };
-  if (last || all_heard(now)) say_once(hidden_said_, hidden_uptimes());
+  if (last || all_replied(now)) add_once(uptime_reported_, uptime_warning());
   if (names_.size() == 1) return lines;
-  say_once(twins_said_, twins());
-  say_once(missing_said_, missing(now, last));
+  add_once(duplicate_reported_, duplicate_warning());
+  add_once(unavailable_reported_, unavailable_warning(now, last));
   return lines;
 }
 
-TimePoint ServerWatch::wakeup() const {
+TimePoint ServerWarnings::wakeup() const {
   TimePoint when = TimePoint::never();
-  if (missing_said_ || names_.size() == 1) return when;
+  if (unavailable_reported_ || names_.size() == 1) return when;
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
     if (report.twin) continue;

@@ -1,6 +1,5 @@
-// What is worth saying of the servers of a quorum while all is well on the whole: a list that
-// cannot bear what it seems to, servers that may not say how long they have been up, and, once a
-// run, those that do not answer.
+// Warnings about servers that do not prevent a run: an even count, duplicates, unknown uptimes and
+// unavailable servers.
 #pragma once
 
 #include <cstddef>
@@ -13,41 +12,40 @@
 
 namespace redlock::report {
 
-/// Why a list of so many servers is a poor one; empty when it is not.
+/// A warning if the number of servers is even; otherwise empty.
 std::string list_advice(std::size_t servers);
 
-/// For whoever has named no server: perhaps a setting was lost on the way, and every host runs the
-/// job.
+/// The default server may indicate a missing setting, in which case every host runs the job.
 inline constexpr const char* kNoServerNamed =
     "no server was named, so locks are on this host alone: name the one that all hosts share by "
     "-r, REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or say -r redis://127.0.0.1 if this host "
     "is enough";
 
-class ServerWatch {
+class ServerWarnings {
  public:
-  /// `lease` must outlive it; `names` are the servers' by index.
-  ServerWatch(const core::Lease& lease, std::vector<std::string> names)
+  /// `lease` must outlive this object; `names` holds the server names by node index.
+  ServerWarnings(const core::Lease& lease, std::vector<std::string> names)
       : lease_(lease), names_(std::move(names)) {}
 
-  /// The lines that have become due, each once a run. To be asked while the lease is held, and at
-  /// its release with `last`, when nothing is waited for any more.
+  /// The warnings that are due, each once per run. Call it while the lease is held, and with `last`
+  /// at the release to report known errors without waiting for the node timeout.
   std::vector<std::string> due(TimePoint now, bool last);
-  /// When due() may have something to say if nothing happens before.
+  /// When due() may next return a warning without any new event.
   TimePoint wakeup() const;
 
  private:
-  /// But for those that have been silent for too long.
-  bool all_heard(TimePoint now) const;
-  bool is_due(const core::NodeReport& report, TimePoint now) const;
-  std::string missing(TimePoint now, bool last) const;
-  std::string twins() const;
-  std::string hidden_uptimes() const;
+  /// Whether every server has replied or timed out.
+  bool all_replied(TimePoint now) const;
+  bool is_overdue(const core::NodeReport& report, TimePoint now) const;
+  std::string unavailable_warning(TimePoint now, bool last) const;
+  std::string duplicate_warning() const;
+  std::string uptime_warning() const;
 
   const core::Lease& lease_;
   const std::vector<std::string> names_;
-  bool missing_said_ = false;
-  bool twins_said_ = false;
-  bool hidden_said_ = false;
+  bool unavailable_reported_ = false;
+  bool duplicate_reported_ = false;
+  bool uptime_reported_ = false;
 };
 
 }  // namespace redlock::report

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::size_t kColumns = 80;
 
-/// Of valid UTF-8, as far as each character takes one column.
+/// Assumes valid UTF-8 and one column per code point.
 std::size_t width(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(
       text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; }));
@@ -68,7 +68,7 @@ bool shows_colours() {
 
 std::string paint(std::string text, Tone tone, bool coloured) {
   if (!coloured) return text;
-  // Those that can be read on dark and on light ground.
+  // These are legible on both dark and light backgrounds.
   static constexpr const char* kColours[] = {"\x1b[32m", "\x1b[33m", "\x1b[31m"};
   return kColours[static_cast<std::size_t>(tone)] + std::move(text) + "\x1b[0m";
 }

@@ -1,4 +1,4 @@
-// Text for people on stdout: columns, lines that fit, colours on a terminal only.
+// Human-readable output on stdout: tables, line wrapping and colours.
 #pragma once
 
 #include <cstddef>
@@ -8,18 +8,16 @@
 
 namespace redlock::report {
 
-/// Rows of cells, the first row being the heading, each column as wide as its widest cell and two
-/// blanks apart; every line begins with `indent` blanks.
+/// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
 std::string align(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
 
-/// `text` in lines of at most 80 columns, if its words allow that; the first begins with `first`,
-/// the others with as many blanks.
+/// Wraps `text` at 80 columns without splitting words. `first` prefixes the first line, and the
+/// others are indented to match.
 std::string wrap(std::string_view first, std::string_view text);
 
 enum class Tone { good, doubtful, bad };
 
-/// Whether stdout shows colours: a terminal that is not dumb, and no NO_COLOR
-/// (https://no-color.org).
+/// True if stdout is a terminal other than `dumb` and NO_COLOR (https://no-color.org) is not set.
 bool shows_colours();
 /// `text` in the colour for `tone`, if `coloured`.
 std::string paint(std::string text, Tone tone, bool coloured);

@@ -19,7 +19,7 @@
 
 namespace redlock::report {
 
-const char* word_for(core::RequestKind kind) {
+const char* name_of(core::RequestKind kind) {
   switch (kind) {
     case core::RequestKind::acquire:
       return "acquire";
@@ -36,7 +36,7 @@ const char* word_for(core::RequestKind kind) {
   return "";
 }
 
-const char* word_for(core::Answer answer) {
+const char* name_of(core::Answer answer) {
   switch (answer) {
     case core::Answer::granted:
       return "granted";
@@ -65,11 +65,11 @@ const char* word_for(core::Answer answer) {
 
 namespace {
 
-bool is_stuck(pid_t pid) {
+bool is_uninterruptible(pid_t pid) {
   return os::process_stat(pid).state == 'D';
 }
 
-bool is_forbidden(pid_t pid) {
+bool lacks_kill_permission(pid_t pid) {
   return pid > 1 && ::kill(pid, 0) != 0 && errno == EPERM;
 }
 
@@ -81,13 +81,13 @@ std::string list_processes(const std::vector<pid_t>& pids) {
     char name[16];
     os::process_name(pid, name);
     text += fmt::format("{}{} ({}{}{})", text.empty() ? "pid " : ", ", pid, name,
-                        is_stuck(pid) ? ", uninterruptible" : "",
-                        is_forbidden(pid) ? ", no permission to kill" : "");
+                        is_uninterruptible(pid) ? ", uninterruptible" : "",
+                        lacks_kill_permission(pid) ? ", no permission to kill" : "");
   }
   return text;
 }
 
-const char* fate_of_leftovers(core::Leftover policy) {
+const char* leftover_action_text(core::Leftover policy) {
   switch (policy) {
     case core::Leftover::wait:
       return "the lock is kept until they end";
@@ -100,12 +100,12 @@ const char* fate_of_leftovers(core::Leftover policy) {
   return "";
 }
 
-std::string advice_on(const std::vector<pid_t>& pids) {
+std::string unkillable_hint(const std::vector<pid_t>& pids) {
   std::string end = "make sure that they have ended by then";
-  if (std::any_of(pids.begin(), pids.end(), is_forbidden)) {
+  if (std::any_of(pids.begin(), pids.end(), lacks_kill_permission)) {
     return end + "; --cgroup also kills processes of other users";
   }
-  if (std::any_of(pids.begin(), pids.end(), is_stuck)) {
+  if (std::any_of(pids.begin(), pids.end(), is_uninterruptible)) {
     return end + "; they wait in the kernel, for a disk or a network file system";
   }
   return end;
@@ -164,7 +164,7 @@ std::string exec_reason(int error, const std::string& command) {
   return std::string(::strerror(error)) + (line ? "; for a shell command use -c" : "");
 }
 
-/// Whether a shell would find a program of that name.
+/// Whether `name` is an executable file, searching PATH as a shell does.
 bool is_program(const std::string& name) {
   const auto runs = [](const std::string& path) {
     struct stat file{};
@@ -192,10 +192,10 @@ std::string advice_on_name(const LockName& name) {
     return fmt::format("the lock is named '{}': is -r missing before it?", name.get());
   }
   const std::string program = name.get().substr(name.get().rfind('/') + 1);
-  for (const char* const starter :
+  for (const char* const launcher :
        {"sh", "bash", "dash", "zsh", "ksh", "ash", "fish", "env", "sudo", "nice", "timeout",
         "python", "python3", "perl", "ruby", "php", "node"}) {
-    if (program != starter) continue;
+    if (program != launcher) continue;
     return fmt::format("the lock is named '{}': is NAME missing before the command?", name.get());
   }
   return {};

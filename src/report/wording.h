@@ -1,4 +1,4 @@
-// The words for single things that lines are made of.
+// Formats values for messages and reports.
 #pragma once
 
 #include <sys/types.h>
@@ -13,35 +13,35 @@
 
 namespace redlock::report {
 
-const char* word_for(core::RequestKind kind);
-const char* word_for(core::Answer answer);
+const char* name_of(core::RequestKind kind);
+const char* name_of(core::Answer answer);
 
 /// `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
 std::string list_processes(const std::vector<pid_t>& pids);
 
-/// What to do about processes that SIGKILL did not end.
-std::string advice_on(const std::vector<pid_t>& pids);
+/// The remedy for processes that survived SIGKILL.
+std::string unkillable_hint(const std::vector<pid_t>& pids);
 
 /// `a, b, c`.
 std::string list_of(const std::vector<std::string>& parts);
 
-/// A server's words, to go on behind them.
+/// Removes a trailing period, so that a server's error text can be embedded in a message.
 std::string without_full_stop(std::string text);
 
-/// That `command` could not be executed, and why, `error` being the errno of exec. If `name` is a
-/// program, that one was perhaps meant, and NAME forgotten.
+/// The message for an exec that failed with the errno `error`. If `name` is itself a program, it
+/// suggests that NAME was omitted.
 std::string cannot_run(const std::string& command, int error, const LockName& name);
 
-/// A question for whoever has forgotten NAME before `sh -c '...'`, or -r before a URL; empty if
-/// `name` is neither a program that starts others nor a URL.
+/// A warning if `name` is an interpreter or wrapper (NAME was probably omitted) or a URL (-r was);
+/// otherwise empty.
 std::string advice_on_name(const LockName& name);
 
-/// Seconds since the epoch as date and time of this host.
+/// Formats seconds since the epoch in the local time zone.
 std::string local_time(std::int64_t since);
-/// The same as programs read it, `2026-12-17T02:30:01Z`.
+/// Formats seconds since the epoch as `2026-12-17T02:30:01Z`.
 std::string utc_time(std::int64_t since);
 
-/// What becomes of processes that COMMAND left behind.
-const char* fate_of_leftovers(core::Leftover policy);
+/// Describes what `policy` does with leftover processes.
+const char* leftover_action_text(core::Leftover policy);
 
 }  // namespace redlock::report

@@ -32,7 +32,7 @@ bool shares_group(config::Group choice, const os::Terminal& terminal) {
   return false;
 }
 
-/// Whether COMMAND ran and had no chance to leave the terminal as it wanted to.
+/// Whether COMMAND may have been unable to restore the terminal before it ended.
 bool was_killed(const core::Verdict& verdict) {
   switch (verdict.ending) {
     case core::Ending::command_killed:
@@ -54,9 +54,9 @@ bool was_killed(const core::Verdict& verdict) {
   return false;
 }
 
-/// With less of one CPU than this, beside a COMMAND that wants all of it, the guard may be late by
-/// more than the default margin bears: as if its work took so long and were stretched by the share.
-constexpr double kLittleCpu = 0.2;
+/// At or below this CPU quota, a busy COMMAND can delay the guard beyond the default kill margin.
+/// The required margin is estimated as kKillWorkMs divided by the quota.
+constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
 core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
@@ -79,7 +79,7 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
   };
 }
 
-Duration wall_ahead() {
+Duration wall_clock_offset() {
   return Duration::milliseconds(os::wall_ms()) - (os::boot_now() - TimePoint::from_ns(0));
 }
 
@@ -91,36 +91,37 @@ std::string host_name() {
 
 }  // namespace
 
-Runtime::Runtime(const config::Config& config, const Surroundings& surroundings, Log& log)
+Runtime::Runtime(const config::Config& config, const Surroundings& context, Log& log)
     : config_(config),
-      surroundings_(surroundings),
+      context_(context),
       log_(log),
       terminal_(os::is_ignored(SIGINT)),
       shares_terminal_(shares_group(config.job.group, terminal_)),
-      lookups_(loop_, config.servers.password, surroundings.signals),
+      lookups_(loop_, config.servers.password, context.signals),
       lookup_cache_(loop_, lookups_, config.lock.timing.connect_timeout),
       random_(os::random_bits),
       run_(config_of(config, shares_terminal_), random_),
       service_manager_(config, run_,
                        [](const char* name) -> const char* { return std::getenv(name); }),
       host_(host_name()),
-      guard_spec_{.signals = surroundings.signals,
-                  .joined = config.lock.outer_lease.has_value(),
-                  .own_group = !shares_terminal_,
-                  .arguments = surroundings.arguments,
-                  .cgroup = surroundings.cgroup,
-                  .stop_signal = config.job.stop_signal,
-                  .kill_after = config.lock.timing.kill_after,
-                  .kill_margin = config.lock.timing.kill_margin,
-                  .spare = config.lock.timing.ttl - core::least_ttl(config.lock.timing),
-                  .leftover = config.job.leftover} {
+      guard_spec_{
+          .signals = context.signals,
+          .joined = config.lock.outer_lease.has_value(),
+          .own_group = !shares_terminal_,
+          .arguments = context.arguments,
+          .cgroup = context.cgroup,
+          .stop_signal = config.job.stop_signal,
+          .kill_after = config.lock.timing.kill_after,
+          .kill_margin = config.lock.timing.kill_margin,
+          .max_kill_lead_time = config.lock.timing.ttl - core::least_ttl(config.lock.timing),
+          .leftover = config.job.leftover} {
   identity_.key = config.lock.key;
   identity_.slots = config.lock.slot_keys;
   if (config.lock.outer_lease) identity_.outer_fence = config.lock.outer_lease->fence;
   identity_.run_id = run_.lease().config().id;
   identity_.ttl = config.lock.timing.ttl;
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
-  identity_.wall_ms = [this](core::Attempt attempt) { return begun_ms(attempt); };
+  identity_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
   identity_.min_uptime = config.lock.min_uptime;
   identity_.asks_for_memory = log.shows(LogLevel::info);
   identity_.several = config.servers.urls.size() > 1;
@@ -136,7 +137,7 @@ Runtime::Runtime(const config::Config& config, const Surroundings& surroundings,
     recorder_ = std::make_unique<report::Recorder>(run_, names);
   }
   const auto pending = [this](std::size_t node) { return nodes_[node]->pending(); };
-  narrator_ = std::make_unique<report::Narrator>(config, run_, std::move(names), pending, log_);
+  logger_ = std::make_unique<report::RunLogger>(config, run_, std::move(names), pending, log_);
   loop_.watch(inbox_.fd(), {.readable = true}, [this](os::Readiness) { signals_ready_ = true; });
 }
 
@@ -148,52 +149,53 @@ redis::NodeLimits Runtime::node_limits() const {
 }
 
 void Runtime::add_node(NodeIndex node, const redis::Url& server) {
-  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = surroundings_.tls};
+  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
   const redis::Node::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
-            answers_.emplace_back(core::NodeAnswer{node, request, std::move(outcome)});
+            node_events_.emplace_back(core::NodeAnswer{node, request, std::move(outcome)});
           },
       .link =
           [this, node](redis::Node::Link link) {
             const bool up = link != redis::Node::Link::down;
-            const bool doubtful = link == redis::Node::Link::doubtful || (up && is_doubtful(node));
-            answers_.emplace_back(core::NodeLink{node, up, doubtful});
+            const bool doubtful =
+                link == redis::Node::Link::doubtful || (up && may_be_duplicate(node));
+            node_events_.emplace_back(core::NodeLink{node, up, doubtful});
           },
       .call =
           [this, node](const redis::Node::Call& call) {
-            answers_.emplace_back(core::Called{node, call.turns, call.slot});
+            node_events_.emplace_back(core::Called{node, call.turns, call.slot});
           },
-      .notice = [this](const std::string& text) { narrator_->on_notice(text); },
+      .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
   nodes_.push_back(std::make_unique<redis::Node>(server, config_.servers.sentinel, node_limits(),
                                                  outside, identity_, sinks));
 }
 
-std::int64_t Runtime::begun_ms(core::Attempt attempt) {
+std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
   const auto known = std::find_if(attempts_.rbegin(), attempts_.rend(),
-                                  [attempt](const auto& one) { return one.first == attempt; });
+                                  [attempt](const auto& entry) { return entry.first == attempt; });
   if (known != attempts_.rend()) return known->second;
-  // A server that was out of reach for long may still be owed the release of an early one.
-  constexpr std::size_t kRemembered = 100'000;
-  if (attempts_.size() == kRemembered) attempts_.pop_front();
+  // An old attempt may still have to be released on a server that was unreachable for a long time.
+  constexpr std::size_t kMaxCachedAttempts = 100'000;
+  if (attempts_.size() == kMaxCachedAttempts) attempts_.pop_front();
   attempts_.emplace_back(attempt, os::wall_ms());
   return attempts_.back().second;
 }
 
 Token Runtime::token(core::Attempt attempt) {
   if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
-  if (attempt != token_of_) {
-    token_of_ = attempt;
-    token_ =
-        redis::make_token(identity_.run_id, attempt,
-                          {.host = host_, .pid = ::getpid(), .since = begun_ms(attempt) / 1000});
+  if (attempt != token_attempt_) {
+    token_attempt_ = attempt;
+    token_ = redis::make_token(
+        identity_.run_id, attempt,
+        {.host = host_, .pid = ::getpid(), .since = attempt_start_ms(attempt) / 1000});
   }
   return token_;
 }
 
-/// Whether it has perhaps reached the same server as another one.
-bool Runtime::is_doubtful(NodeIndex node) const {
+/// Whether this node may be connected to the same server as another node.
+bool Runtime::may_be_duplicate(NodeIndex node) const {
   const std::optional<redis::Peer>& peer = nodes_.at(node.get())->peer();
   return peer && std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
            return other != nodes_[node.get()] && other->peer() &&
@@ -203,12 +205,12 @@ bool Runtime::is_doubtful(NodeIndex node) const {
 
 core::Verdict Runtime::run() {
   now_ = os::boot_now();
-  wall_ahead_ = wall_ahead();
+  wall_clock_offset_ = wall_clock_offset();
   feed(core::Begin{});
-  feed_answers();
+  feed_node_events();
   while (!run_.done()) {
     loop_.wait_until(wakeup());
-    turn();
+    process_events();
   }
   if (was_killed(verdict_)) terminal_.give_back();
   return verdict_;
@@ -218,95 +220,96 @@ std::optional<report::RunRecord> Runtime::record() const {
   return recorder_ ? std::optional(recorder_->record(os::boot_now())) : std::nullopt;
 }
 
-void Runtime::turn() {
+void Runtime::process_events() {
   now_ = os::boot_now();
-  feed_links();
-  // What is left of a lease is known only after this.
-  notice_slip();
+  feed_connection_events();
+  // Must precede the Tick, because a clock jump changes the remaining lease time.
+  detect_clock_jump();
   feed(core::Tick{});
   feed_guard();
   if (std::exchange(resumed_, false)) feed(core::Resumed{});
   feed_signals();
-  feed_answers();
+  feed_node_events();
   feed(core::Tick{});
-  feed_answers();
+  feed_node_events();
   for (const auto& node : nodes_) node->set_limits(node_limits());
-  narrator_->tick(now_);
+  logger_->tick(now_);
   service_manager_.tick(now_);
   if (check_quota_at_ <= now_) check_quota();
 }
 
-/// A machine that is paused from outside may not see it on its own clock, but on the wall's, once
-/// that is set right.
-void Runtime::notice_slip() {
-  const Duration ahead = wall_ahead();
-  const Duration missed = ahead - std::exchange(wall_ahead_, ahead);
+/// A pause of a virtual machine may be missing from CLOCK_BOOTTIME, but appears as a jump of the
+/// wall clock when that is corrected.
+void Runtime::detect_clock_jump() {
+  const Duration offset = wall_clock_offset();
+  const Duration missed = offset - std::exchange(wall_clock_offset_, offset);
   if (missed > config_.lock.timing.drift()) feed(core::TimeSlipped{missed});
 }
 
 TimePoint Runtime::wakeup() const {
   if (resumed_ || guard_ready_) return now_;
   TimePoint when =
-      std::min({run_.wakeup(), narrator_->wakeup(), service_manager_.wakeup(), check_quota_at_});
+      std::min({run_.wakeup(), logger_->wakeup(), service_manager_.wakeup(), check_quota_at_});
   if (guard_) when = std::min(when, guard_->wakeup());
   return when;
 }
 
 void Runtime::feed(const core::RunInput& input) {
   if (run_.done()) return;
-  narrator_->on_input(input, now_);
+  logger_->on_input(input, now_);
   service_manager_.on_input(input, now_);
   if (recorder_) recorder_->on_input(input, now_);
   for (const core::RunEffect& effect : run_.step(now_, input)) {
-    narrator_->on_effect(effect, now_);
+    logger_->on_effect(effect, now_);
     service_manager_.on_effect(effect, now_);
     if (recorder_) recorder_->on_effect(effect, now_);
     perform(effect);
   }
 }
 
-/// Before the time: what has left for a server must be known to whoever gives up now.
-void Runtime::feed_links() {
-  for (std::size_t i = 0; i < answers_.size();) {
-    const core::RunInput input = answers_[i];
+/// Handle connection events before timeouts, so that an aborted attempt knows which requests were
+/// sent.
+void Runtime::feed_connection_events() {
+  for (std::size_t i = 0; i < node_events_.size();) {
+    const core::RunInput input = node_events_[i];
     if (!std::holds_alternative<core::NodeLink>(input)) {
       ++i;
       continue;
     }
-    answers_.erase(answers_.begin() + static_cast<std::ptrdiff_t>(i));
+    node_events_.erase(node_events_.begin() + static_cast<std::ptrdiff_t>(i));
     feed(input);
   }
 }
 
-void Runtime::feed_answers() {
-  // Sending may answer at once, and an answer may send.
-  while (!answers_.empty()) {
-    const core::RunInput answer = std::move(answers_.front());
-    answers_.pop_front();
-    feed(answer);
+void Runtime::feed_node_events() {
+  // The queue can grow: a reply may trigger a request that completes synchronously.
+  while (!node_events_.empty()) {
+    const core::RunInput event = std::move(node_events_.front());
+    node_events_.pop_front();
+    feed(event);
   }
 }
 
-/// Not before COMMAND starts, nor while it does: a short one shall not pay for it.
+/// Deferred until after COMMAND's startup, so that it does not slow short jobs.
 void Runtime::check_quota() {
   check_quota_at_ = TimePoint::never();
   if (!log_.shows(LogLevel::warning)) return;
   const std::optional<double> share = os::cpu_quota(os::CgroupTexts::of_self());
-  if (!share || *share > kLittleCpu) return;
+  if (!share || *share > kLowCpuQuota) return;
   const Duration margin =
       Duration::milliseconds(std::llround(static_cast<double>(kKillWorkMs) / *share));
-  if (config_.lock.timing.kill_margin < margin) narrator_->on_cpu_quota(*share, margin);
+  if (config_.lock.timing.kill_margin < margin) logger_->on_cpu_quota(*share, margin);
 }
 
 void Runtime::perform(const core::RunEffect& effect) {
   if (const auto* send = std::get_if<core::Send>(&effect)) {
     nodes_.at(send->node.get())->send(send->request);
-  } else if (const auto* order = std::get_if<core::Spawn>(&effect)) {
-    spawn(*order);
+  } else if (const auto* request = std::get_if<core::Spawn>(&effect)) {
+    spawn(*request);
   } else if (const auto* publish = std::get_if<core::Publish>(&effect)) {
     if (guard_) guard_->publish(*publish, now_);
-    if (guard_) narrator_->on_job_size(guard_->job_size());
-    note_foreign_children();
+    if (guard_) logger_->on_job_size(guard_->job_size());
+    record_foreign_children();
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
     if (guard_) guard_->stop(*stop);
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {

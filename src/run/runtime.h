@@ -1,20 +1,16 @@
-// Drives one run. What happens, in order:
+// The event loop of one run:
 //
-//    1. main.cpp             reads the options and blocks all signals
-//    2. Runtime::add_node    prepares a connection to each server
-//    3. core::Lease          asks every server for the lock (Begin), or waits in line for it
-//    4. Runtime::spawn       once a quorum has granted it (Granted): makes COMMAND's environment
-//    5. Guard::start         forks the guard, which enforces the deadlines
-//    6. os::spawn            the guard forks COMMAND and tells us (Started)
-//    7. core::Lease          renews the lease; Guard::publish moves the guard's deadlines
-//    8. core::Supervision    decides what becomes of signals, --max-run and a lost lease
-//    9. Enforcer             in the guard: signals and kills everything that COMMAND started
-//   10. core::Lease          releases the lock when nothing of COMMAND is left (JobOver, GiveBack)
-//   11. process_end          makes the exit status of how it ended (Finish)
+//   1. Runtime::add_node   prepares a connection to each server
+//   2. core::Lease         acquires the lock, waiting in the queue if necessary
+//   3. Runtime::spawn      forks the guard, which starts COMMAND
+//   4. core::Lease         renews the lease; Guard::publish extends the guard's deadlines
+//   5. core::Supervision   handles signals, --max-run and the loss of the lease
+//   6. job::Enforcer       signals and kills the job, in the guard
+//   7. core::Lease         releases the lock when the job has finished
 //
-// The runtime itself decides nothing: it reads the clock once a turn, feeds what happened to the
-// core, and performs what the core decided. The order within a turn is connections, time, guard,
-// signals, servers: a deadline that has passed counts before news that would move it.
+// The runtime makes no decisions. Each iteration reads the clock, feeds events to the core and
+// performs the resulting effects. The order is connections, timers, guard, signals, replies, so an
+// expired deadline takes precedence over a reply that would extend it.
 #pragma once
 
 #include <cstdint>
@@ -44,57 +40,57 @@
 
 namespace redlock::run {
 
-/// What this process was given or has made for COMMAND.
+/// Process-wide state that main() has inherited or created. Owns nothing.
 struct Surroundings {
   os::InheritedSignals signals;
-  /// What COMMAND's environment is made of; ends with nullptr.
+  /// The basis of COMMAND's environment; null-terminated.
   char* const* environment = nullptr;
   /// COMMAND's, or nullptr.
   os::Cgroup* cgroup = nullptr;
-  /// For servers that are spoken to by TLS, else nullptr.
+  /// nullptr if no server uses TLS.
   redis::Tls* tls = nullptr;
-  /// Where our own arguments stand, as ps shows them.
+  /// The memory of argv, which ps displays.
   std::span<char> arguments;
 };
 
 class Runtime {
  public:
-  /// All that is referred to must outlive the runtime.
-  Runtime(const config::Config& config, const Surroundings& surroundings, Log& log);
+  /// `config`, `log` and everything that `context` points to must outlive the runtime.
+  Runtime(const config::Config& config, const Surroundings& context, Log& log);
   ~Runtime();
 
-  /// To be called once. Returns when everything is over and given back.
+  /// Call once. Returns when the job and the release have finished.
   core::Verdict run();
-  /// What is to be written down of it; nullopt unless `options` name a file for that.
+  /// nullopt unless a result file or metrics file is configured.
   std::optional<report::RunRecord> record() const;
 
  private:
-  /// When an attempt was begun, by the wall clock in ms: the same for every server.
-  std::int64_t begun_ms(core::Attempt attempt);
+  /// The start of an attempt in ms since the epoch; cached, so that all servers get the same value.
+  std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_node(NodeIndex node, const redis::Url& server);
   redis::NodeLimits node_limits() const;
-  bool is_doubtful(NodeIndex node) const;
-  void turn();
-  void notice_slip();
+  bool may_be_duplicate(NodeIndex node) const;
+  void process_events();
+  void detect_clock_jump();
   void feed(const core::RunInput& input);
-  void feed_links();
-  void feed_answers();
+  void feed_connection_events();
+  void feed_node_events();
   void feed_guard();
   void feed_signals();
-  bool command_has(const os::Signal& signal) const;
+  bool command_received(const os::Signal& signal) const;
   TimePoint wakeup() const;
   void perform(const core::RunEffect& effect);
   void suspend_self(int signal);
   std::vector<std::string> command_environment(const core::Spawn& effect);
   void spawn(const core::Spawn& effect);
-  void settle_down();
+  void release_inherited_resources();
   std::vector<pid_t> own_children() const;
-  void note_foreign_children();
+  void record_foreign_children();
   void check_quota();
 
   const config::Config& config_;
-  const Surroundings surroundings_;
+  const Surroundings context_;
   Log& log_;
   os::ForeignChildren foreign_children_;
   os::Terminal terminal_;
@@ -106,23 +102,23 @@ class Runtime {
   core::Random random_;
   core::Run run_;
   redis::LockIdentity identity_;
-  std::deque<core::RunInput> answers_;
+  std::deque<core::RunInput> node_events_;
   std::vector<std::unique_ptr<redis::Node>> nodes_;
-  std::unique_ptr<report::Narrator> narrator_;
+  std::unique_ptr<report::RunLogger> logger_;
   std::unique_ptr<report::Recorder> recorder_;
   ServiceManager service_manager_;
 
   TimePoint now_;
-  /// By how much the wall clock was ahead of ours in the last turn.
-  Duration wall_ahead_;
+  /// Wall clock minus CLOCK_BOOTTIME in the previous iteration.
+  Duration wall_clock_offset_;
   std::deque<std::pair<core::Attempt, std::int64_t>> attempts_;
   const std::string host_;
-  /// The last that was asked for.
+  /// Caches the last result of token().
   Token token_;
-  core::Attempt token_of_;
+  core::Attempt token_attempt_;
   const job::GuardSpec guard_spec_;
   std::unique_ptr<job::Guard> guard_;
-  /// We were stopped and go on.
+  /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;
   TimePoint check_quota_at_ = TimePoint::never();
   bool signals_ready_ = false;

@@ -1,4 +1,4 @@
-// The runtime's side that faces COMMAND: starting it, the guard's news, signals, suspending.
+// The job side of the runtime: starting COMMAND, guard events, signals and suspension.
 #include <signal.h>
 #include <unistd.h>
 
@@ -24,9 +24,9 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
   const auto manager = config_.job.notify == config::Notify::child ? job::ManagerVariables::kept
                                                                    : job::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
-  if (unlocked) return job::kept_environment(surroundings_.environment, {}, manager);
+  if (unlocked) return job::filter_environment(context_.environment, {}, manager);
   std::optional<config::LockFacts> facts = config_.lock.outer_lease;
-  auto environment = job::kept_environment(surroundings_.environment, facts, manager);
+  auto environment = job::filter_environment(context_.environment, facts, manager);
   if (!facts) {
     const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
     facts = {.name = config_.lock.name,
@@ -43,7 +43,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 void Runtime::spawn(const core::Spawn& effect) {
   const job::ExecArguments command(config_.job.command, command_environment(effect));
   const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
-  note_foreign_children();
+  record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.forget(guard_->fd());
   guard_ = std::make_unique<job::Guard>(guard_spec_);
@@ -54,54 +54,54 @@ void Runtime::spawn(const core::Spawn& effect) {
   loop_.watch(guard_->fd(), {.readable = true}, [this](os::Readiness) { guard_ready_ = true; });
 }
 
-/// COMMAND has what it inherits; from here nothing of it is kept alive by us.
-void Runtime::settle_down() {
+/// Once COMMAND has inherited the descriptors and working directory, the runner must not hold them.
+void Runtime::release_inherited_resources() {
   os::close_inherited_descriptors();
   os::let_go_of_surroundings(false);
 }
 
 void Runtime::feed_guard() {
   if (!guard_) return;
-  // While we kill in the guard's place, whom we asked for addresses is spared.
-  if (guard_->kills()) foreign_children_.add(lookups_.children());
+  // When the runner kills the job, it must exclude its own lookup processes.
+  if (guard_->has_taken_over()) foreign_children_.add(lookups_.children());
   std::vector<core::RunInput> inputs = guard_->tick(now_);
   if (std::exchange(guard_ready_, false)) {
     const int fd = guard_->fd();
-    std::vector<core::RunInput> said = guard_->read();
+    std::vector<core::RunInput> events = guard_->read();
     if (guard_->fd() < 0 && fd >= 0) loop_.forget(fd);
-    inputs.insert(inputs.end(), std::make_move_iterator(said.begin()),
-                  std::make_move_iterator(said.end()));
-    if (guard_->left_behind()) narrator_->on_left_behind(guard_->survivors());
+    inputs.insert(inputs.end(), std::make_move_iterator(events.begin()),
+                  std::make_move_iterator(events.end()));
+    if (guard_->take_leftover_report()) logger_->on_leftovers(guard_->survivors());
   }
   for (const core::RunInput& input : inputs) {
     if (std::holds_alternative<core::Unkillable>(input)) {
-      narrator_->on_survivors(guard_->survivors());
+      logger_->on_survivors(guard_->survivors());
     }
     if (std::holds_alternative<core::StartFailed>(input) && guard_->cgroup_refused()) {
-      narrator_->on_cgroup_refused(surroundings_.cgroup->path());
+      logger_->on_cgroup_refused(context_.cgroup->path());
     }
     feed(input);
     if (std::holds_alternative<core::Started>(input)) {
       if (!guard_->adopts_orphans()) {
-        narrator_->on_notice(
+        logger_->on_notice(
             "processes that COMMAND leaves in the background may outlive the lock: this system "
             "does not show who "
             "started them, as under qemu-user");
       }
-      settle_down();
+      release_inherited_resources();
       check_quota_at_ = now_ + kCheckQuotaAfter;
     }
   }
 }
 
-/// Whether the kernel gave a signal to COMMAND as well: a key's goes to the whole foreground group,
-/// which COMMAND may not have joined yet or may have left; a hang-up goes to the session's leader
-/// alone, a timer's to whoever set it.
-bool Runtime::command_has(const os::Signal& signal) const {
+/// Whether the kernel also delivered the signal to COMMAND. Keyboard signals go to the foreground
+/// process group, which COMMAND may not have joined yet or may have left. A hangup goes only to the
+/// session leader, and a timer signal only to the timer's owner.
+bool Runtime::command_received(const os::Signal& signal) const {
   if (!signal.from_kernel || !guard_) return false;
   const pid_t command = guard_->command_at(signal.number);
   if (command == 0) return false;
-  const bool leads = ::getsid(0) == ::getpid();
+  const bool is_session_leader = ::getsid(0) == ::getpid();
   switch (signal.number) {
     case SIGINT:
     case SIGQUIT:
@@ -110,35 +110,35 @@ bool Runtime::command_has(const os::Signal& signal) const {
       return ::getpgid(command) == ::getpgrp();
     case SIGHUP:
     case SIGCONT:
-      return !leads && ::getpgid(command) == ::getpgrp();
+      return !is_session_leader && ::getpgid(command) == ::getpgrp();
     default:
       return false;
   }
 }
 
 void Runtime::feed_signals() {
-  // Before COMMAND a signal that came with the last vote is not to be found out one turn later.
+  // Always poll before COMMAND starts, so that a signal that arrives with the grant is seen first.
   if (!std::exchange(signals_ready_, false) && guard_) return;
-  // Whoever sends without end is read on in the next turn: there is more than signals in one.
-  constexpr int kSignals = 64;
-  for (int left = kSignals; left > 0; --left) {
+  // Bounded, so that a flood of signals cannot starve other events.
+  constexpr int kMaxSignals = 64;
+  for (int left = kMaxSignals; left > 0; --left) {
     const std::optional<os::Signal> signal = inbox_.next();
     if (!signal) return;
     if (signal->number == SIGCHLD) {
-      // The guard's, perhaps, whose socket does not tell while COMMAND hangs in its exec.
+      // The guard may have died; its socket reports no EOF while COMMAND is blocked in exec.
       guard_ready_ = guard_ != nullptr;
-      // A stranger's children may have become ours with its end.
+      // If a foreign child has exited, its children may have been reparented to the runner.
       if (foreign_children_.possible()) foreign_children_.reap(own_children());
-      note_foreign_children();
+      record_foreign_children();
       continue;
     }
-    // By a write of ours to somebody who is gone.
+    // Caused by the runner's own write to a closed pipe or socket.
     if (signal->number == SIGPIPE && signal->sender == ::getpid()) continue;
     const bool from_tree =
         signal->sender > 0 && guard_ && os::descends_from(signal->sender, guard_->pid());
     feed(core::SignalArrived{.number = signal->number,
                              .from_kernel = signal->from_kernel,
-                             .command_has_it = command_has(*signal),
+                             .command_has_it = command_received(*signal),
                              .from_tree = from_tree});
   }
 }
@@ -146,7 +146,7 @@ void Runtime::feed_signals() {
 void Runtime::suspend_self(int signal) {
   terminal_.before_stop(guard_ ? guard_->pid() : 0);
   os::stop_by(signal);
-  // Time has passed: what is left of this turn must know.
+  // The rest of this iteration must not use the time from before the suspension.
   now_ = os::boot_now();
   resumed_ = true;
   terminal_.after_stop();
@@ -160,9 +160,8 @@ std::vector<pid_t> Runtime::own_children() const {
   return children;
 }
 
-/// Orphans that we were given while the guard lived are not COMMAND's: those are given to the
-/// guard.
-void Runtime::note_foreign_children() {
+/// Orphans adopted while the guard is alive are foreign, because the guard adopts those of the job.
+void Runtime::record_foreign_children() {
   if (!foreign_children_.possible()) return;
   foreign_children_.note(own_children(), [this] { return !guard_ || guard_->alive(); });
 }

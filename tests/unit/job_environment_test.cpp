@@ -18,7 +18,7 @@ namespace {
 
 using namespace std::string_literals;
 
-/// `words` as the kernel hands them over: writable, ended by nullptr.
+/// A writable, null-terminated array of strings, like argv and environ.
 class Block {
  public:
   explicit Block(Words words) : words_(std::move(words)) {
@@ -30,7 +30,7 @@ class Block {
 
   char** pointers() { return pointers_.data(); }
   int count() const { return static_cast<int>(words_.size()); }
-  /// Whole buffers, what stands after a zero byte included.
+  /// The complete buffers, including bytes after a NUL.
   const Words& words() const { return words_; }
 
  private:
@@ -41,13 +41,13 @@ class Block {
 const config::LockFacts kFacts{LockName("night ly"), LockKey("lock:night ly"), Token("id.1@h:2:3"),
                                FencingToken(18'446'744'073'709'551'615U), Duration::seconds(30)};
 
-const Words kOurs = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
-                     "REDLOCK_TOKEN=id.1@h:2:3", "REDLOCK_FENCE=18446744073709551615",
-                     "REDLOCK_TTL_MS=30000"};
+const Words kExpectedLockVariables = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
+                                      "REDLOCK_TOKEN=id.1@h:2:3",
+                                      "REDLOCK_FENCE=18446744073709551615", "REDLOCK_TTL_MS=30000"};
 
 Words inherited(const Words& given) {
   Block block(given);
-  return kept_environment(block.pointers());
+  return filter_environment(block.pointers());
 }
 
 std::string servers_for_command(const std::string& urls) {
@@ -64,39 +64,39 @@ std::string hidden_argument(const std::string& argument) {
   return arguments.words()[1];
 }
 
-TEST_CASE("COMMAND keeps every other variable, byte for byte and in its order") {
+TEST_CASE("COMMAND inherits unrelated variables unchanged and in order") {
   const Words given = {
       "PATH=/bin",          "EMPTY=",          "A=b=c",           "NOEQUALS", "", "REDISCLI_AUTH=s",
       "REDLOCK_RUN_TTL=1m", "X=redis://u:p@h", "NOTIFY_SOCKETS=1"};
   CHECK(inherited(given) == given);
 }
 
-TEST_CASE("COMMAND is told of its lock, and of its slot if there are several") {
-  CHECK(lock_environment(kFacts) == kOurs);
-  config::LockFacts one_of_some = kFacts;
-  one_of_some.slot = 3;
-  CHECK(lock_environment(one_of_some).back() == "REDLOCK_SLOT=3");
+TEST_CASE("the lock variables include the slot only if there are several") {
+  CHECK(lock_environment(kFacts) == kExpectedLockVariables);
+  config::LockFacts with_slot = kFacts;
+  with_slot.slot = 3;
+  CHECK(lock_environment(with_slot).back() == "REDLOCK_SLOT=3");
 }
 
-TEST_CASE("secrets and notifications are taken out") {
+TEST_CASE("passwords and service manager variables are removed") {
   CHECK(inherited({"REDLOCK_RUN_PASSWORD=s", "NOTIFY_SOCKET=/run/x", "WATCHDOG_USEC=1",
                    "WATCHDOG_PID=2", "HOME=/"}) == Words{"HOME=/"});
 }
 
-TEST_CASE("sockets are COMMAND's by its pid alone, for the other number of the process is ours") {
+TEST_CASE("LISTEN_PIDFDID is removed only if LISTEN_PID names this process") {
   const std::string ours = "LISTEN_PID=" + std::to_string(::getpid());
   CHECK(inherited({"LISTEN_PIDFDID=9", ours, "LISTEN_FDS=1"}).size() == 2);
   const Words others{"LISTEN_PIDFDID=9", "LISTEN_PID=1", "LISTEN_FDS=1"};
   CHECK(inherited(others) == others);
 }
 
-TEST_CASE("what is said of the lock of an outer run goes one further out") {
+TEST_CASE("the lock variables of outer runs get another _OUTER suffix") {
   CHECK(inherited({"REDLOCK_KEY=b", "REDLOCK_SLOT=2", "REDLOCK_KEY_OUTER=a", "REDLOCK_KEYS=x"}) ==
         Words{"REDLOCK_KEY_OUTER=b", "REDLOCK_SLOT_OUTER=2", "REDLOCK_KEY_OUTER_OUTER=a",
               "REDLOCK_KEYS=x"});
 }
 
-TEST_CASE("every password in REDLOCK_RUN_REDIS is cut out, and nothing else") {
+TEST_CASE("only the passwords are removed from REDLOCK_RUN_REDIS") {
   const std::pair<const char*, const char*> rows[] = {
       {"", ""},
       {"redis://h:6379", "redis://h:6379"},
@@ -124,16 +124,16 @@ TEST_CASE("every password in REDLOCK_RUN_REDIS is cut out, and nothing else") {
   }
 }
 
-TEST_CASE("an '@' or ':' in the path of a socket is none of a password") {
+TEST_CASE("'@' and ':' in a socket path do not delimit a password") {
   CHECK(servers_for_command("unix:///run/a:b@c.sock") == "unix:///run/a:b@c.sock");
   CHECK(servers_for_command("unix://u:pw@/run/x@y.sock") == "unix://u@/run/x@y.sock");
   CHECK(hidden_argument("unix:///run/a:b@c.sock") == "unix:///run/a:b@c.sock");
 }
 
-TEST_CASE("LISTEN_PID gets room for COMMAND's pid if it names this process") {
+TEST_CASE("a LISTEN_PID that names this process is padded for COMMAND's pid") {
   const std::string mine = "LISTEN_PID=" + std::to_string(::getpid());
   Block block({"A=1", mine, "B=2"});
-  const Words environment = kept_environment(block.pointers());
+  const Words environment = filter_environment(block.pointers());
   REQUIRE(environment.size() == 3);
   CHECK(environment[1].size() == 11 + 12);
   CHECK(std::string(environment[1].c_str()) == mine);
@@ -156,18 +156,18 @@ TEST_CASE("arguments and environment are passed to exec unchanged") {
   CHECK(command.envp()[environment.size()] == nullptr);
 }
 
-TEST_CASE("a LISTEN_PID that is about somebody else is left alone") {
+TEST_CASE("a LISTEN_PID that names another process is unchanged") {
   for (const std::string& value : {"1"s, ""s, std::to_string(::getpid()) + "0", "x"s,
                                    "00"s.append(std::to_string(::getpid()))}) {
     CAPTURE(value);
     Block block({"LISTEN_PID=" + value, "XLISTEN_PID=" + std::to_string(::getpid())});
-    const Words environment = kept_environment(block.pointers());
+    const Words environment = filter_environment(block.pointers());
     CHECK(environment[0] == "LISTEN_PID=" + value);
     CHECK(ExecArguments({"true"}, environment).listen_pid() == nullptr);
   }
 }
 
-TEST_CASE("passwords in arguments are overwritten in place, at their length") {
+TEST_CASE("passwords in arguments are masked in place") {
   CHECK(hidden_argument("redis://user:secret@h:1/2") == "redis://user:******@h:1/2");
   CHECK(hidden_argument("-rredis://:secret@h") == "-rredis://:******@h");
   CHECK(hidden_argument("--redis=redis://u:a@b:c@h") == "--redis=redis://u:*****@h");
@@ -180,8 +180,7 @@ TEST_CASE("passwords in arguments are overwritten in place, at their length") {
   }
 }
 
-TEST_CASE(
-    "passwords in the environment are overwritten in place, whole, and one is COMMAND's too") {
+TEST_CASE("passwords in the environment are overwritten, but COMMAND inherits REDISCLI_AUTH") {
   Block arguments({"redlock-run"});
   Block environment({"REDLOCK_RUN_PASSWORD=secret", "REDLOCK_RUN_REDIS=redis://u:pw@h redis://h2",
                      "REDISCLI_AUTH=theirs", "X=redis://u:pw@h", "PATH=/bin"});
@@ -191,19 +190,20 @@ TEST_CASE(
                                      "REDLOCK_RUN_REDIS=redis://u:**@h redis://h2",
                                      "REDISCLI_AUTH="s + std::string(6, '\0'), "X=redis://u:pw@h",
                                      "PATH=/bin"});
-  CHECK(kept_environment(for_command.entries.data()) ==
+  CHECK(filter_environment(for_command.entries.data()) ==
         Words{"REDLOCK_RUN_REDIS=redis://u@h redis://h2", "REDISCLI_AUTH=theirs",
               "X=redis://u:pw@h", "PATH=/bin"});
 }
 
-TEST_CASE("what was hidden is cut out for COMMAND just the same") {
+TEST_CASE("masked passwords are still removed from COMMAND's environment") {
   Block arguments({});
   Block environment({"REDLOCK_RUN_REDIS=redis://u:pw@h", "REDLOCK_RUN_PASSWORD=x", "A=1"});
   hide_passwords(arguments.count(), arguments.pointers(), environment.pointers());
-  CHECK(kept_environment(environment.pointers()) == Words{"REDLOCK_RUN_REDIS=redis://u@h", "A=1"});
+  CHECK(filter_environment(environment.pointers()) ==
+        Words{"REDLOCK_RUN_REDIS=redis://u@h", "A=1"});
 }
 
-TEST_CASE("the program's own name is not searched for passwords, and none is needed") {
+TEST_CASE("argv[0] is not masked and may be absent") {
   Block arguments({"redis://u:pw@h"});
   Block environment({});
   hide_passwords(arguments.count(), arguments.pointers(), environment.pointers());

@@ -1,4 +1,4 @@
-// Which lease a run inside a job joins, and with what timing.
+// Which lease a nested run joins, and with what timing.
 #include "job/nesting.h"
 
 #include <doctest/doctest.h>
@@ -16,15 +16,15 @@ namespace {
 
 const std::string kToken = std::string(32, 'a') + ".1@host:7:1700000000";
 
-/// A lock whose COMMAND got these variables, with `outer` behind their names.
-void held(const std::string& key, const std::string& outer = "") {
+/// Sets the lock variables of an outer run, with the suffix `outer`.
+void set_outer_lock(const std::string& key, const std::string& outer = "") {
   cli::variables["REDLOCK_KEY" + outer] = key;
   cli::variables["REDLOCK_TOKEN" + outer] = kToken;
   cli::variables["REDLOCK_FENCE" + outer] = "12";
   cli::variables["REDLOCK_TTL_MS" + outer] = "60000";
 }
 
-config::Config options_for(const std::string& key) {
+config::Config config_for(const std::string& key) {
   config::Config config;
   config.lock.key = LockKey(key);
   config.lock.slot_keys = {config.lock.key};
@@ -32,24 +32,24 @@ config::Config options_for(const std::string& key) {
   return config;
 }
 
-TEST_CASE("the lock of any run around this one is found, however many are in between") {
+TEST_CASE("an outer lease is found at any nesting level") {
   cli::variables.clear();
-  CHECK(find_outer_leases(options_for("lock:a"), cli::look_up).empty());
-  held("lock:c");
-  held("lock:b", "_OUTER");
-  held("lock:a", "_OUTER_OUTER");
+  CHECK(find_outer_leases(config_for("lock:a"), cli::look_up).empty());
+  set_outer_lock("lock:c");
+  set_outer_lock("lock:b", "_OUTER");
+  set_outer_lock("lock:a", "_OUTER_OUTER");
   for (const char* key : {"lock:a", "lock:b", "lock:c"}) {
-    const auto outer = find_outer_leases(options_for(key), cli::look_up);
+    const auto outer = find_outer_leases(config_for(key), cli::look_up);
     REQUIRE(outer.size() == 1);
     CHECK(outer[0].key.get() == key);
     CHECK(outer[0].token.get() == kToken);
     CHECK(outer[0].fence == FencingToken(12));
     CHECK(outer[0].ttl == Duration::seconds(60));
   }
-  CHECK(find_outer_leases(options_for("lock:d"), cli::look_up).empty());
+  CHECK(find_outer_leases(config_for("lock:d"), cli::look_up).empty());
 }
 
-TEST_CASE("variables that no run of ours has set name no lease") {
+TEST_CASE("invalid or missing lock variables yield no outer lease") {
   const std::pair<const char*, const char*> rows[] = {
       {"REDLOCK_TOKEN", "x"},    {"REDLOCK_TOKEN", ""},     {"REDLOCK_FENCE", "-1"},
       {"REDLOCK_TTL_MS", "499"}, {"REDLOCK_TTL_MS", "1e4"}, {"REDLOCK_TTL_MS", "99999999999999"},
@@ -57,19 +57,19 @@ TEST_CASE("variables that no run of ours has set name no lease") {
   for (const auto& [name, value] : rows) {
     CAPTURE(std::string(name) + "=" + value);
     cli::variables.clear();
-    held("lock:a");
-    REQUIRE(!find_outer_leases(options_for("lock:a"), cli::look_up).empty());
+    set_outer_lock("lock:a");
+    REQUIRE(!find_outer_leases(config_for("lock:a"), cli::look_up).empty());
     cli::variables[name] = value;
-    CHECK(find_outer_leases(options_for("lock:a"), cli::look_up).empty());
+    CHECK(find_outer_leases(config_for("lock:a"), cli::look_up).empty());
     cli::variables.erase(name);
-    CHECK(find_outer_leases(options_for("lock:a"), cli::look_up).empty());
+    CHECK(find_outer_leases(config_for("lock:a"), cli::look_up).empty());
   }
 }
 
-TEST_CASE("whoever joins renews with the ttl of the lease, and keeps its own grace if that fits") {
+TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it fits") {
   cli::variables.clear();
-  held("lock:a");
-  config::Config config = options_for("lock:a");
+  set_outer_lock("lock:a");
+  config::Config config = config_for("lock:a");
   config.lock.min_hold = Duration::seconds(9);
   config.job.kill_after_given = true;
   config.lock.timing.kill_after = Duration::seconds(2);

@@ -5,14 +5,14 @@
 
 #include "report/remote_commands.h"
 
-TEST_SUITE_BEGIN("messages.remote_commands");
+TEST_SUITE_BEGIN("report.remote_commands");
 
 namespace redlock::report {
 namespace {
 
 using Words = std::vector<std::string>;
 
-TEST_CASE("a COMMAND that only asks somebody else for the work is known, and what to do instead") {
+TEST_CASE("a COMMAND that delegates its work gets a warning with a remedy") {
   for (const Words& command : {
            Words{"docker", "run", "--rm", "image", "report"},
            Words{"/usr/bin/docker", "compose", "run", "report"},
@@ -22,15 +22,15 @@ TEST_CASE("a COMMAND that only asks somebody else for the work is known, and wha
            Words{"kubectl", "exec", "pod", "--", "report"},
        }) {
     CAPTURE(command);
-    CHECK(advice_on_remote_work(command).find("inside the container") != std::string::npos);
+    CHECK(remote_command_warning(command).find("inside the container") != std::string::npos);
   }
-  CHECK(advice_on_remote_work({"ssh", "db", "dump"}).find("on that host") != std::string::npos);
-  CHECK(advice_on_remote_work({"systemd-run", "--wait", "dump"}).find("--scope") !=
+  CHECK(remote_command_warning({"ssh", "db", "dump"}).find("on that host") != std::string::npos);
+  CHECK(remote_command_warning({"systemd-run", "--wait", "dump"}).find("--scope") !=
         std::string::npos);
-  CHECK(advice_on_remote_work({"at", "now"}).starts_with("'at' "));
+  CHECK(remote_command_warning({"at", "now"}).starts_with("'at' "));
 }
 
-TEST_CASE("nothing is said of a COMMAND that works itself") {
+TEST_CASE("other commands get no warning") {
   for (const Words& command : {
            Words{"report"},
            Words{"docker", "build", "."},
@@ -42,7 +42,7 @@ TEST_CASE("nothing is said of a COMMAND that works itself") {
            Words{"env"},
        }) {
     CAPTURE(command);
-    CHECK(advice_on_remote_work(command) == "");
+    CHECK(remote_command_warning(command) == "");
   }
 }
 

@@ -3,14 +3,14 @@
 #include "support/lease_driver.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("messages.server_watch");
+TEST_SUITE_BEGIN("report.server_watch");
 
 namespace redlock::test {
 namespace {
 
 using core::Answer;
 using report::list_advice;
-using report::ServerWatch;
+using report::ServerWarnings;
 using Lines = std::vector<std::string>;
 
 Lines names(std::size_t count) {
@@ -19,7 +19,7 @@ Lines names(std::size_t count) {
   return all;
 }
 
-TEST_CASE("an even number of servers is advised against, an odd one is not") {
+TEST_CASE("only an even number of servers causes a warning") {
   for (const std::size_t odd : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
     CHECK(list_advice(odd).empty());
   }
@@ -28,43 +28,43 @@ TEST_CASE("an even number of servers is advised against, an odd one is not") {
   CHECK(contains(list_advice(6), "6 servers tolerate the loss of 2, and so do 5"));
 }
 
-TEST_CASE("as long as all answer in time there is nothing to say") {
+TEST_CASE("there is no warning while all servers reply in time") {
   LeaseDriver d(lease_config(3));
-  ServerWatch watch(d.lease, names(3));
+  ServerWarnings warnings(d.lease, names(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
-  CHECK(watch.due(d.now, false).empty());
-  CHECK(watch.wakeup().is_never());
+  CHECK(warnings.due(d.now, false).empty());
+  CHECK(warnings.wakeup().is_never());
   d.wake();
   for (std::size_t i = 0; i < 3; ++i) {
     d.now = d.now + ms(40);
     d.grant(i);
   }
-  CHECK(watch.due(d.now, true).empty());
+  CHECK(warnings.due(d.now, true).empty());
 }
 
-TEST_CASE("a missing minority is said once a run, with the reason, after the node timeout") {
+TEST_CASE("an unavailable minority is reported once, with reasons, after the node timeout") {
   LeaseDriver d(lease_config(5));
-  ServerWatch watch(d.lease, names(5));
+  ServerWarnings warnings(d.lease, names(5));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.say(3, Answer::unknown);
-  CHECK(watch.due(d.now, false).empty());
-  CHECK(watch.wakeup() == kStart + ms(150));
-  const Lines lines = watch.due(kStart + ms(150), false);
+  CHECK(warnings.due(d.now, false).empty());
+  CHECK(warnings.wakeup() == kStart + ms(150));
+  const Lines lines = warnings.due(kStart + ms(150), false);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "2 of 5 servers are missing"));
   CHECK(contains(lines[0], "server3: test"));
   CHECK(contains(lines[0], "server4: no answer"));
   CHECK(contains(lines[0], "the others keep the lease"));
-  CHECK(watch.due(kStart + ms(900), false).empty());
-  CHECK(watch.due(kStart + ms(900), true).empty());
-  CHECK(watch.wakeup().is_never());
+  CHECK(warnings.due(kStart + ms(900), false).empty());
+  CHECK(warnings.due(kStart + ms(900), true).empty());
+  CHECK(warnings.wakeup().is_never());
 }
 
-TEST_CASE("when one is due, another whose error is known stands in the same line") {
+TEST_CASE("the warning includes failed servers that have not timed out yet") {
   LeaseDriver d(lease_config(5));
-  ServerWatch watch(d.lease, names(5));
+  ServerWarnings warnings(d.lease, names(5));
   d.begin();
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);
   d.now = d.now + ms(100);
@@ -78,27 +78,27 @@ TEST_CASE("when one is due, another whose error is known stands in the same line
     if (d.asked(3)) d.say(3, Answer::unknown);
   }
   d.say(4, Answer::unknown);
-  const Lines lines = watch.due(first + ms(150), false);
+  const Lines lines = warnings.due(first + ms(150), false);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "2 of 5 servers are missing: server3: test; server4: test"));
 }
 
-TEST_CASE("an error that is known at the end of a short run is said, mere silence is not") {
+TEST_CASE("the end of a short run reports known errors but not pending requests") {
   LeaseDriver d(lease_config(3));
-  ServerWatch watch(d.lease, names(3));
+  ServerWarnings warnings(d.lease, names(3));
   d.begin();
   d.grant(0);
   d.grant(1);
-  CHECK(watch.due(d.now, true).empty());
+  CHECK(warnings.due(d.now, true).empty());
   d.say(2, Answer::unknown);
-  const Lines lines = watch.due(d.now, true);
+  const Lines lines = warnings.due(d.now, true);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "1 of 3 servers is missing"));
 }
 
-TEST_CASE("a release that is not answered yet makes nobody a missing server") {
+TEST_CASE("a pending release does not mark a server as unavailable") {
   LeaseDriver d(lease_config(3));
-  ServerWatch watch(d.lease, names(3));
+  ServerWarnings warnings(d.lease, names(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.now = d.now + ms(500);
@@ -106,34 +106,34 @@ TEST_CASE("a release that is not answered yet makes nobody a missing server") {
   d.say(0, Answer::granted);
   d.say(1, Answer::granted);
   d.after(ms(200));
-  CHECK(watch.due(d.now, true).empty());
+  CHECK(warnings.due(d.now, true).empty());
 }
 
-TEST_CASE("when the majority is missing the line says how long the lease lasts") {
+TEST_CASE("if the majority is unavailable, the warning includes the remaining lease time") {
   LeaseDriver d(lease_config(3));
-  ServerWatch watch(d.lease, names(3));
+  ServerWarnings warnings(d.lease, names(3));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.wake();
   d.grant(0);
-  const Lines lines = watch.due(d.now + ms(150), false);
+  const Lines lines = warnings.due(d.now + ms(150), false);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "the lease ends in 1.8s unless they come back"));
 }
 
-TEST_CASE("of one server nothing is said: a loss has its own line") {
+TEST_CASE("a single server causes no warning, because a lost lease is reported separately") {
   LeaseDriver d(lease_config());
-  ServerWatch watch(d.lease, names(1));
+  ServerWarnings warnings(d.lease, names(1));
   d.begin();
   d.grant(0);
   d.wake();
-  CHECK(watch.due(d.now + ms(5000), true).empty());
-  CHECK(watch.wakeup().is_never());
+  CHECK(warnings.due(d.now + ms(5000), true).empty());
+  CHECK(warnings.wakeup().is_never());
 }
 
-TEST_CASE("a twin found late and hidden uptimes are said once") {
+TEST_CASE("a duplicate server that is detected late and unknown uptimes are reported once") {
   LeaseDriver d(lease_config(3));
-  ServerWatch watch(d.lease, names(3));
+  ServerWarnings warnings(d.lease, names(3));
   d.begin();
   core::Outcome outcome;
   outcome.answer = Answer::granted;
@@ -146,12 +146,12 @@ TEST_CASE("a twin found late and hidden uptimes are said once") {
   outcome.server = "one";
   outcome.uptime_hidden = false;
   d.reply(2, outcome);
-  const Lines lines = watch.due(d.now, false);
+  const Lines lines = warnings.due(d.now, false);
   REQUIRE(lines.size() == 2);
   CHECK(contains(lines[0], "INFO is refused by server1"));
   CHECK(contains(lines[0], "+info"));
   CHECK(contains(lines[1], "server0 and server2 are the same server"));
-  CHECK(watch.due(d.now, true).empty());
+  CHECK(warnings.due(d.now, true).empty());
 }
 
 }  // namespace

@@ -6,14 +6,14 @@
 
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("messages.wording");
+TEST_SUITE_BEGIN("report.wording");
 
 namespace redlock::report {
 namespace {
 
 using test::contains;
 
-TEST_CASE("the name of a program that starts others is asked about, and no other") {
+TEST_CASE("only a NAME that is an interpreter, a wrapper or a URL causes a warning") {
   for (const char* const name : {"sh", "/bin/sh", "python3", "sudo"}) {
     CHECK(contains(advice_on_name(LockName(name)), "is NAME missing"));
   }
@@ -23,7 +23,7 @@ TEST_CASE("the name of a program that starts others is asked about, and no other
   }
 }
 
-TEST_CASE("a command that cannot be run may be the argument of a program that stands for NAME") {
+TEST_CASE("an exec error suggests that NAME is missing if NAME is a program") {
   const std::string forgotten = cannot_run("/data", EACCES, LockName("/bin/ls"));
   CHECK(contains(forgotten, "cannot run '/data': Permission denied; is NAME missing?"));
   CHECK(contains(cannot_run("-a", ENOENT, LockName("ls")), "is NAME missing?"));

@@ -31,9 +31,9 @@ const char* get_env(const char* name) {
   return found == environment.end() ? nullptr : found->second.c_str();
 }
 
-/// A run of which the service manager is told; nothing of it runs.
-struct Told {
-  explicit Told(const Config& options, const std::map<std::string, std::string>& more = {})
+/// A ServiceManager with a stub socket and a simulated clock.
+struct NotifyFixture {
+  explicit NotifyFixture(const Config& options, const std::map<std::string, std::string>& more = {})
       : run({.lease = lease_config(1), .supervision = {}}, draw) {
     environment = more;
     environment["NOTIFY_SOCKET"] = stub.address();
@@ -42,7 +42,7 @@ struct Told {
 
   void input(const core::RunInput& what) { manager->on_input(what, now); }
   void effect(const core::RunEffect& what) { manager->on_effect(what, now); }
-  /// Lets time pass up to `end`, as the loop does: waking up when it is asked to.
+  /// Advances the clock to `end` like the event loop; returns the number of wakeups.
   std::size_t wake_until(TimePoint end) {
     std::size_t wakes = 0;
     for (; manager->wakeup() <= end; ++wakes) {
@@ -52,8 +52,8 @@ struct Told {
     now = end;
     return wakes;
   }
-  /// What has come since the last call.
-  std::string said() {
+  /// The notifications since the last call.
+  std::string sent() {
     std::string all;
     for (; read < stub.notices().size(); ++read) all += stub.notices()[read].text + "|";
     return all;
@@ -75,125 +75,126 @@ Config options(Duration wait = Duration()) {
   return options;
 }
 
-TEST_CASE("who waits says so at once, and asks for twice the time until it asks again") {
-  Told told(options(Duration::infinite()));
-  told.input(core::Begin{});
-  CHECK(told.wake_until(told.now) == 1);
-  const std::string first = told.said();
+TEST_CASE("a waiter reports its status immediately and extends the timeout periodically") {
+  NotifyFixture fixture(options(Duration::infinite()));
+  fixture.input(core::Begin{});
+  CHECK(fixture.wake_until(fixture.now) == 1);
+  const std::string first = fixture.sent();
   CHECK(contains(first, "STATUS=waiting for the lock "));
   CHECK(contains(first, "EXTEND_TIMEOUT_USEC=20000000"));
   CHECK(!contains(first, "READY"));
-  CHECK(told.wake_until(told.now + Duration::seconds(9)) == 0);
-  CHECK(told.wake_until(told.now + Duration::seconds(21)) == 3);
-  told.said();
-  told.input(core::Started{});
-  CHECK(contains(told.said(), "READY=1\nSTATUS="));
-  CHECK(told.manager->wakeup().is_never());
+  CHECK(fixture.wake_until(fixture.now + Duration::seconds(9)) == 0);
+  CHECK(fixture.wake_until(fixture.now + Duration::seconds(21)) == 3);
+  fixture.sent();
+  fixture.input(core::Started{});
+  CHECK(contains(fixture.sent(), "READY=1\nSTATUS="));
+  CHECK(fixture.manager->wakeup().is_never());
 }
 
-TEST_CASE("who does not wait asks for no time, and who gives up is never ready") {
-  Told told(options());
-  told.input(core::Begin{});
-  CHECK(told.manager->wakeup().is_never());
-  told.effect(core::GaveUp{core::Refusal::held});
-  const std::string said = told.said();
-  CHECK(contains(said, "STATUS="));
-  CHECK(!contains(said, "READY"));
-  CHECK(!contains(said, "STOPPING"));
+TEST_CASE("a run that gives up without waiting sends no timeout extension and no READY") {
+  NotifyFixture fixture(options());
+  fixture.input(core::Begin{});
+  CHECK(fixture.manager->wakeup().is_never());
+  fixture.effect(core::GaveUp{core::Refusal::held});
+  const std::string sent = fixture.sent();
+  CHECK(contains(sent, "STATUS="));
+  CHECK(!contains(sent, "READY"));
+  CHECK(!contains(sent, "STOPPING"));
 }
 
-TEST_CASE("a mere part of a service says nothing for it, unless it is told to") {
+TEST_CASE("a subprocess of a service notifies only with an explicit --notify") {
   for (const bool main : {true, false}) {
     for (const bool given : {true, false}) {
-      Config some = options();
-      some.job.notify_given = given;
-      Told told(some, {{"SYSTEMD_EXEC_PID", main ? std::to_string(::getpid()) : "1"}});
-      told.input(core::Begin{});
-      told.input(core::Started{});
-      CHECK(contains(told.said(), "READY=1") == (main || given));
+      Config settings = options();
+      settings.job.notify_given = given;
+      NotifyFixture fixture(settings,
+                            {{"SYSTEMD_EXEC_PID", main ? std::to_string(::getpid()) : "1"}});
+      fixture.input(core::Begin{});
+      fixture.input(core::Started{});
+      CHECK(contains(fixture.sent(), "READY=1") == (main || given));
     }
   }
 }
 
-TEST_CASE("no name breaks out of its line") {
-  Told told(options());
-  told.input(core::Begin{});
-  told.input(core::Started{});
-  const std::string said = told.said();
-  CHECK(std::count(said.begin(), said.end(), '\n') == 1);
+TEST_CASE("a newline in the lock name cannot inject a notification") {
+  NotifyFixture fixture(options());
+  fixture.input(core::Begin{});
+  fixture.input(core::Started{});
+  const std::string sent = fixture.sent();
+  CHECK(std::count(sent.begin(), sent.end(), '\n') == 1);
 }
 
-TEST_CASE("STOPPING is said once, with time, for what is final, and not for a signal passed on") {
+TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forwarded signal") {
   const std::vector<core::RunInput> inputs{core::StopLineCrossed{}, core::GuardDied{},
                                            core::CommandEnded{}};
   for (std::size_t i = 0; i < inputs.size() + 2; ++i) {
     CAPTURE(i);
-    Told told(options());
-    told.input(core::Begin{});
-    told.input(core::Started{});
-    told.effect(core::Forward{.signal = SIGTERM, .to = core::Recipient::job});
-    told.effect(core::StopJob{.kill = told.now, .signal = false});
-    CHECK(!contains(told.said(), "STOPPING"));
-    if (i < inputs.size()) told.input(inputs[i]);
-    if (i == inputs.size()) told.effect(core::Lost{core::Loss::gone});
-    if (i > inputs.size()) told.effect(core::StopJob{.kill = told.now, .signal = true});
-    // What ends at once behind COMMAND is not worth it.
-    if (i == 2) CHECK(told.said() == "");
-    told.wake_until(told.now + Duration::seconds(1));
-    const std::string said = told.said();
-    CHECK(contains(said, "STOPPING=1\n"));
-    CHECK(contains(said, "EXTEND_TIMEOUT_USEC="));
-    told.input(core::CommandEnded{});
-    CHECK(!contains(told.said(), "STOPPING"));
-    // What has left processes behind may take long: more time, again and again.
-    told.wake_until(told.now + Duration::seconds(25));
-    CHECK(contains(told.said(), "EXTEND_TIMEOUT_USEC="));
+    NotifyFixture fixture(options());
+    fixture.input(core::Begin{});
+    fixture.input(core::Started{});
+    fixture.effect(core::Forward{.signal = SIGTERM, .to = core::Recipient::job});
+    fixture.effect(core::StopJob{.kill = fixture.now, .signal = false});
+    CHECK(!contains(fixture.sent(), "STOPPING"));
+    if (i < inputs.size()) fixture.input(inputs[i]);
+    if (i == inputs.size()) fixture.effect(core::Lost{core::Loss::gone});
+    if (i > inputs.size()) fixture.effect(core::StopJob{.kill = fixture.now, .signal = true});
+    // After COMMAND's exit, STOPPING is delayed.
+    if (i == 2) CHECK(fixture.sent() == "");
+    fixture.wake_until(fixture.now + Duration::seconds(1));
+    const std::string sent = fixture.sent();
+    CHECK(contains(sent, "STOPPING=1\n"));
+    CHECK(contains(sent, "EXTEND_TIMEOUT_USEC="));
+    fixture.input(core::CommandEnded{});
+    CHECK(!contains(fixture.sent(), "STOPPING"));
+    // Leftover processes may run for a long time, so the timeout is extended repeatedly.
+    fixture.wake_until(fixture.now + Duration::seconds(25));
+    CHECK(contains(fixture.sent(), "EXTEND_TIMEOUT_USEC="));
   }
 }
 
-TEST_CASE("the watchdog is answered in less than its time, by what wakes us anyway if it can be") {
+TEST_CASE("watchdog notifications are sent in time and share existing wakeups") {
   const std::string self = std::to_string(::getpid());
   for (const std::string& pid : {std::string(), self}) {
     std::map<std::string, std::string> set{{"WATCHDOG_USEC", "30000000"}};
     if (!pid.empty()) set["WATCHDOG_PID"] = pid;
-    Told told(options(), set);
-    told.input(core::Begin{});
-    told.input(core::Started{});
-    told.said();
-    // Left alone it wakes up for it every half of the time.
-    CHECK(told.wake_until(told.now + Duration::seconds(150)) == 10);
-    told.said();
-    // Woken for a renewal every ten seconds it never asks to be woken up.
+    NotifyFixture fixture(options(), set);
+    fixture.input(core::Begin{});
+    fixture.input(core::Started{});
+    fixture.sent();
+    // Without other events, it wakes up twice per watchdog timeout.
+    CHECK(fixture.wake_until(fixture.now + Duration::seconds(150)) == 10);
+    fixture.sent();
+    // With a renewal every ten seconds, it needs no wakeups of its own.
     for (int i = 0; i < 12; ++i) {
-      CHECK(told.wake_until(told.now + Duration::seconds(10)) == 0);
-      told.manager->tick(told.now);
-      CHECK(told.said() == "WATCHDOG=1|");
+      CHECK(fixture.wake_until(fixture.now + Duration::seconds(10)) == 0);
+      fixture.manager->tick(fixture.now);
+      CHECK(fixture.sent() == "WATCHDOG=1|");
     }
   }
 }
 
-TEST_CASE("a watchdog that is somebody else's, or nonsense, is not answered") {
+TEST_CASE("a watchdog that is invalid or for another process is ignored") {
   for (const auto& [usec, pid] : std::vector<std::pair<std::string, std::string>>{
            {"30000000", "1"}, {"0", ""}, {"-5", ""}, {"soon", ""}, {"", ""}}) {
     std::map<std::string, std::string> set{{"WATCHDOG_USEC", usec}};
     if (!pid.empty()) set["WATCHDOG_PID"] = pid;
-    Told told(options(), set);
-    told.input(core::Begin{});
-    told.input(core::Started{});
-    CHECK(told.manager->wakeup().is_never());
+    NotifyFixture fixture(options(), set);
+    fixture.input(core::Begin{});
+    fixture.input(core::Started{});
+    CHECK(fixture.manager->wakeup().is_never());
   }
 }
 
-TEST_CASE("with child and off nothing is said") {
+TEST_CASE("--notify child and off send no notifications") {
   for (const Notify notify : {Notify::child, Notify::off}) {
     Config quiet = options(Duration::infinite());
     quiet.job.notify = notify;
-    Told told(quiet, {{"WATCHDOG_USEC", "1000"}});
-    told.input(core::Begin{});
-    told.input(core::Started{});
-    told.input(core::CommandEnded{});
-    CHECK(told.manager->wakeup().is_never());
-    CHECK(told.said().empty());
+    NotifyFixture fixture(quiet, {{"WATCHDOG_USEC", "1000"}});
+    fixture.input(core::Begin{});
+    fixture.input(core::Started{});
+    fixture.input(core::CommandEnded{});
+    CHECK(fixture.manager->wakeup().is_never());
+    CHECK(fixture.sent().empty());
   }
 }
 
