@@ -189,7 +189,7 @@ void Guard::handle_message(const GuardMessage& message, std::vector<core::RunInp
     case MessageType::end_leftovers:
     case MessageType::stop:
     case MessageType::wake:
-      RR_ASSERT(false);
+      RR_UNREACHABLE();
   }
 }
 

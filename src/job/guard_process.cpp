@@ -176,8 +176,7 @@ pid_t GuardProcess::start_command(const ExecArguments& command) {
       send({.type = MessageType::start_failed, .number = result.error});
       return 0;
   }
-  RR_ASSERT(false);
-  return 0;
+  RR_UNREACHABLE();
 }
 
 /// Leaves the session and closes the descriptors that COMMAND has inherited, so that the guard

@@ -38,14 +38,14 @@ bool is_unrelated_run(const redis::Holder& outer) {
 
 }  // namespace
 
-std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
+std::vector<config::LockFacts> find_outer_leases(const config::LockConfig& lock,
                                                  config::GetEnv get_env) {
   std::vector<config::LockFacts> leases;
   for (std::string outer;; outer += kOuterSuffix) {
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
     if (key == nullptr) return leases;
-    const auto& keys = config.lock.slot_keys;
+    const auto& keys = lock.slot_keys;
     if (std::find(keys.begin(), keys.end(), LockKey(key)) == keys.end()) continue;
     const char* const token = value("REDLOCK_TOKEN");
     const auto fence = parse_variable(value("REDLOCK_FENCE"));
@@ -58,7 +58,7 @@ std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
     if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
     if (is_unrelated_run(*holder)) continue;
     leases.push_back(
-        {.name = config.lock.name,
+        {.name = lock.name,
          .key = LockKey(key),
          .token = Token(token),
          .fence = FencingToken(*fence),

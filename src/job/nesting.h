@@ -10,7 +10,7 @@ namespace redlock::job {
 
 /// The leases that outer runs hold on `lock` according to the environment, innermost first. Each
 /// may have ended since, or be on other servers.
-std::vector<config::LockFacts> find_outer_leases(const config::Config& config,
+std::vector<config::LockFacts> find_outer_leases(const config::LockConfig& lock,
                                                  config::GetEnv get_env);
 
 /// The process name (at most 15 bytes) of a run that joins a lease. The outer run keeps its lease

@@ -76,13 +76,12 @@ std::string seconds(Duration span) {
 
 }  // namespace
 
-std::string metrics_text(const config::Config& config, const RunRecord& record,
+std::string metrics_text(const LockName& name, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessEnd& end,
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);
-  const std::string lock =
-      "name=\"" + escaped_label(printable(config.lock.name.get(), 1024)) + "\"";
+  const std::string lock = "name=\"" + escaped_label(printable(name.get(), 1024)) + "\"";
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, lock)] = std::move(value);
   };

@@ -10,7 +10,7 @@ namespace redlock::report {
 
 /// Returns the file content `before`, updated for this run. Preserves the series of other locks
 /// and, if COMMAND did not run, the gauges of its last execution.
-std::string metrics_text(const config::Config& config, const RunRecord& record,
+std::string metrics_text(const LockName& name, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessEnd& end,
                          const std::string& before);
 

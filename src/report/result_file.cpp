@@ -21,8 +21,7 @@ const char* loss_name(core::Loss loss) {
     case core::Loss::gone:
       return "gone";
   }
-  RR_ASSERT(false);
-  return "";
+  RR_UNREACHABLE();
 }
 
 std::string json_of(const core::CommandStatus& status, Duration ran) {
@@ -100,15 +99,15 @@ RunRecord Recorder::record(TimePoint now) const {
   return record;
 }
 
-std::string result_text(const config::Config& options, const RunRecord& record,
+std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessEnd& end) {
   std::vector<std::string> servers;
   servers.reserve(record.servers.size());
   for (const RunRecord::Server& server : record.servers) servers.push_back(json_of(server));
   const auto fence = static_cast<std::int64_t>(record.fence.get());
   JsonObject object;
-  object.text("name", options.lock.name.get())
-      .text("key", options.lock.key.get())
+  object.text("name", lock.name.get())
+      .text("key", lock.key.get())
       .text("outcome", core::outcome_of(verdict))
       .number("exit_status", end.code)
       .text("began", utc_time(record.began_ms / 1000))

@@ -64,7 +64,7 @@ class Recorder {
 };
 
 /// The content of the result file: one JSON object.
-std::string result_text(const config::Config& config, const RunRecord& record,
+std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessEnd& end);
 
 }  // namespace redlock::report

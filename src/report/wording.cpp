@@ -1,21 +1,8 @@
 #include "report/wording.h"
 
-#include <fmt/format.h>
-#include <signal.h>
-#include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <algorithm>
-#include <cerrno>
-#include <cstdlib>
 #include <ctime>
-#include <string_view>
 
 #include "base/assert.h"
-#include "base/text.h"
-#include "os/procfs.h"
-#include "redis/url.h"
 
 namespace redlock::report {
 
@@ -32,8 +19,7 @@ const char* name_of(core::RequestKind kind) {
     case core::RequestKind::queue:
       return "queue";
   }
-  RR_ASSERT(false);
-  return "";
+  RR_UNREACHABLE();
 }
 
 const char* name_of(core::Answer answer) {
@@ -59,56 +45,7 @@ const char* name_of(core::Answer answer) {
     case core::Answer::unknown:
       return "unknown";
   }
-  RR_ASSERT(false);
-  return "";
-}
-
-namespace {
-
-bool is_uninterruptible(pid_t pid) {
-  return os::process_stat(pid).state == 'D';
-}
-
-bool lacks_kill_permission(pid_t pid) {
-  return pid > 1 && ::kill(pid, 0) != 0 && errno == EPERM;
-}
-
-}  // namespace
-
-std::string list_processes(const std::vector<pid_t>& pids) {
-  std::string text;
-  for (const pid_t pid : pids) {
-    char name[16];
-    os::process_name(pid, name);
-    text += fmt::format("{}{} ({}{}{})", text.empty() ? "pid " : ", ", pid, name,
-                        is_uninterruptible(pid) ? ", uninterruptible" : "",
-                        lacks_kill_permission(pid) ? ", no permission to kill" : "");
-  }
-  return text;
-}
-
-const char* leftover_action_text(core::Leftover policy) {
-  switch (policy) {
-    case core::Leftover::wait:
-      return "the lock is kept until they end";
-    case core::Leftover::kill:
-      return "stopping them (--leftover kill)";
-    case core::Leftover::release:
-      return "the lock is released all the same (--leftover release)";
-  }
-  RR_ASSERT(false);
-  return "";
-}
-
-std::string unkillable_hint(const std::vector<pid_t>& pids) {
-  std::string end = "make sure that they have ended by then";
-  if (std::any_of(pids.begin(), pids.end(), lacks_kill_permission)) {
-    return end + "; --cgroup also kills processes of other users";
-  }
-  if (std::any_of(pids.begin(), pids.end(), is_uninterruptible)) {
-    return end + "; they wait in the kernel, for a disk or a network file system";
-  }
-  return end;
+  RR_UNREACHABLE();
 }
 
 std::string local_time(std::int64_t since) {
@@ -142,63 +79,6 @@ std::string list_of(const std::vector<std::string>& parts) {
 std::string without_full_stop(std::string text) {
   if (text.ends_with('.')) text.pop_back();
   return text;
-}
-
-namespace {
-
-std::string exec_reason(int error, const std::string& command) {
-  if (error == ENOENT && command.find('/') == std::string::npos) {
-    if (command.front() == '-') {
-      return "not found in PATH; options go before NAME";
-    }
-    const char* const path = std::getenv("PATH");
-    const std::string where = fmt::format("not found in PATH ({})", path == nullptr ? "" : path);
-    return command.find(' ') == std::string::npos ? where : where + "; for a shell command use -c";
-  }
-  if (error == ENOENT && command.find('/') != std::string::npos &&
-      ::access(command.c_str(), F_OK) == 0) {
-    return "the interpreter that its first line names was not found; does it have Windows line "
-           "ends?";
-  }
-  const bool line = error == ENOENT && command.find(' ') != std::string::npos;
-  return std::string(::strerror(error)) + (line ? "; for a shell command use -c" : "");
-}
-
-/// Whether `name` is an executable file, searching PATH as a shell does.
-bool is_program(const std::string& name) {
-  const auto runs = [](const std::string& path) {
-    struct stat file{};
-    return ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) &&
-           ::access(path.c_str(), X_OK) == 0;
-  };
-  if (name.find('/') != std::string::npos) return runs(name);
-  const char* const path = std::getenv("PATH");
-  std::string_view rest = path == nullptr ? "" : path;
-  while (!rest.empty()) {
-    if (runs(std::string(take_piece(rest, ":")) + '/' + name)) return true;
-  }
-  return false;
-}
-
-}  // namespace
-
-std::string cannot_run(const std::string& command, int error, const LockName& name) {
-  const std::string text = fmt::format("cannot run '{}': {}", command, exec_reason(error, command));
-  return is_program(name.get()) ? text + "; is NAME missing?" : text;
-}
-
-std::string advice_on_name(const LockName& name) {
-  if (redis::is_url(name.get())) {
-    return fmt::format("the lock is named '{}': is -r missing before it?", name.get());
-  }
-  const std::string program = name.get().substr(name.get().rfind('/') + 1);
-  for (const char* const launcher :
-       {"sh", "bash", "dash", "zsh", "ksh", "ash", "fish", "env", "sudo", "nice", "timeout",
-        "python", "python3", "perl", "ruby", "php", "node"}) {
-    if (program != launcher) continue;
-    return fmt::format("the lock is named '{}': is NAME missing before the command?", name.get());
-  }
-  return {};
 }
 
 }  // namespace redlock::report

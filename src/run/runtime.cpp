@@ -9,6 +9,7 @@
 #include <cmath>
 #include <cstdlib>
 #include <optional>
+#include <variant>
 
 #include "base/assert.h"
 #include "base/printable.h"
@@ -19,6 +20,13 @@
 namespace redlock::run {
 namespace {
 
+template <class... Handlers>
+struct EffectHandlers : Handlers... {
+  using Handlers::operator()...;
+};
+template <class... Handlers>
+EffectHandlers(Handlers...) -> EffectHandlers<Handlers...>;
+
 bool shares_group(config::Group choice, const os::Terminal& terminal) {
   switch (choice) {
     case config::Group::automatic:
@@ -28,8 +36,7 @@ bool shares_group(config::Group choice, const os::Terminal& terminal) {
     case config::Group::own:
       return false;
   }
-  RR_ASSERT(false);
-  return false;
+  RR_UNREACHABLE();
 }
 
 /// Whether COMMAND may have been unable to restore the terminal before it ended.
@@ -50,8 +57,7 @@ bool was_killed(const core::Verdict& verdict) {
     case core::Ending::not_started:
       return false;
   }
-  RR_ASSERT(false);
-  return false;
+  RR_UNREACHABLE();
 }
 
 /// At or below this CPU quota, a busy COMMAND can delay the guard beyond the default kill margin.
@@ -302,32 +308,48 @@ void Runtime::check_quota() {
 }
 
 void Runtime::perform(const core::RunEffect& effect) {
-  if (const auto* send = std::get_if<core::Send>(&effect)) {
-    nodes_.at(send->node.get())->send(send->request);
-  } else if (const auto* request = std::get_if<core::Spawn>(&effect)) {
-    spawn(*request);
-  } else if (const auto* publish = std::get_if<core::Publish>(&effect)) {
-    if (guard_) guard_->publish(*publish, now_);
-    if (guard_) logger_->on_job_size(guard_->job_size());
-    record_foreign_children();
-  } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
-    if (guard_) guard_->stop(*stop);
-  } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
-    if (guard_) guard_->forward(*forward);
-  } else if (std::holds_alternative<core::Gather>(effect)) {
-    if (guard_) guard_->gather();
-  } else if (std::holds_alternative<core::EndLeftovers>(effect)) {
-    if (guard_) guard_->end_leftovers();
-  } else if (std::holds_alternative<core::KillGuard>(effect)) {
-    if (guard_) ::kill(guard_->pid(), SIGKILL);
-  } else if (std::holds_alternative<core::KillTree>(effect)) {
-    foreign_children_.add(lookups_.children());
-    guard_->take_over(now_, foreign_children_);
-  } else if (const auto* suspend = std::get_if<core::SuspendSelf>(&effect)) {
-    suspend_self(suspend->signal);
-  } else if (const auto* finish = std::get_if<core::Finish>(&effect)) {
-    verdict_ = finish->verdict;
-  }
+  // No catch-all handler, so that a new effect is a compile error.
+  const EffectHandlers handlers{
+      [this](const core::Send& send) { nodes_.at(send.node.get())->send(send.request); },
+      [this](const core::Spawn& request) { spawn(request); },
+      [this](const core::Publish& request) {
+        if (guard_) {
+          guard_->publish(request, now_);
+          logger_->on_job_size(guard_->job_size());
+        }
+        record_foreign_children();
+      },
+      [this](const core::StopJob& request) {
+        if (guard_) guard_->stop(request);
+      },
+      [this](const core::Forward& request) {
+        if (guard_) guard_->forward(request);
+      },
+      [this](const core::Gather&) {
+        if (guard_) guard_->gather();
+      },
+      [this](const core::EndLeftovers&) {
+        if (guard_) guard_->end_leftovers();
+      },
+      [this](const core::KillGuard&) {
+        if (guard_) ::kill(guard_->pid(), SIGKILL);
+      },
+      [this](const core::KillTree&) {
+        foreign_children_.add(lookups_.children());
+        guard_->take_over(now_, foreign_children_);
+      },
+      [this](const core::SuspendSelf& request) { suspend_self(request.signal); },
+      [this](const core::Finish& finish) { verdict_ = finish.verdict; },
+      // Informational: these are only for the observers in feed().
+      [](const core::Granted&) {},
+      [](const core::Extended&) {},
+      [](const core::Lost&) {},
+      [](const core::Retaken&) {},
+      [](const core::GaveUp&) {},
+      [](const core::Released&) {},
+      [](const core::StoodBack&) {},
+  };
+  std::visit(handlers, effect);
 }
 
 }  // namespace redlock::run

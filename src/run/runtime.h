@@ -34,8 +34,8 @@
 #include "redis/forked_lookups.h"
 #include "redis/lock_text.h"
 #include "redis/node.h"
-#include "report/narrator.h"
 #include "report/result_file.h"
+#include "report/run_logger.h"
 #include "run/service_manager.h"
 
 namespace redlock::run {

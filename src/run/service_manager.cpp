@@ -33,9 +33,9 @@ bool applies_to_self(const char* pid) {
 }
 
 /// By default only the process that systemd started sends notifications.
-const char* socket_of(const config::Config& config, config::GetEnv get_env) {
-  const bool enabled = config.job.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
-  return config.job.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
+const char* socket_of(const config::JobConfig& job, config::GetEnv get_env) {
+  const bool enabled = job.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
+  return job.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
 }
 
 /// Zero if no watchdog is enabled for this process.
@@ -55,7 +55,7 @@ Duration watchdog_of(config::GetEnv get_env) {
 ServiceManager::ServiceManager(const config::Config& config, const core::Run& run,
                                config::GetEnv get_env)
     : run_(run),
-      socket_(socket_of(config, get_env)),
+      socket_(socket_of(config.job, get_env)),
       name_(printable(config.lock.name.get())),
       stop_time_(config.lock.timing.kill_after + config.lock.timing.kill_margin),
       waits_(config.lock.wait > Duration()),

@@ -13,7 +13,7 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "report/reasons.h"
+#include "report/failure_reasons.h"
 #include "report/server_watch.h"
 
 namespace redlock::report {
@@ -45,26 +45,37 @@ class RunLogger {
   TimePoint wakeup() const;
 
  private:
+  /// A timer that fires this late shows that this host is the cause of a timeout.
+  static constexpr Duration kHostDelay = Duration::milliseconds(500);
+
+  void log_request(const core::Send& send);
+  void log_reply(const core::NodeAnswer& answer);
+  std::uint32_t slots() const { return run_.lease().config().slots; }
+  bool waiting() const;
+  bool holds_lease() const;
+
+  // run_logger_acquire.cpp
+  std::string describe_holder(TimePoint now) const;
+  std::string timeout_prefix(TimePoint now) const;
+  void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
   void log_gave_up(core::Refusal why, TimePoint now);
-  void log_ignored_options();
   void log_unavailable(TimePoint now);
   void log_unlocked();
+  void log_polling_fallback(const core::NodeAnswer& answer);
+  void schedule_progress(TimePoint now);
+  void log_progress(TimePoint now);
+
+  // run_logger_lease.cpp
+  Duration expires_within(TimePoint now) const;
   void log_lost(core::Loss why, TimePoint now);
   std::string loss_text(core::Loss why, TimePoint now) const;
   void log_or_defer(std::string text);
   void log_released(const core::Released& released, TimePoint now);
   void log_server_warnings(TimePoint now, bool last);
+
+  // run_logger_job.cpp
   void log_finished(const core::Verdict& verdict);
-  void log_request(const core::Send& send);
-  void log_reply(const core::NodeAnswer& answer);
-  void log_polling_fallback(const core::NodeAnswer& answer);
-  std::uint32_t slots() const { return run_.lease().config().slots; }
-  std::string describe_holder(TimePoint now) const;
-  std::string timeout_prefix(TimePoint now) const;
-  Duration expires_within(TimePoint now) const;
-  bool waiting() const;
-  bool holds_lease() const;
 
   const config::Config& config_;
   const core::Run& run_;

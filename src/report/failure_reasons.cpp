@@ -1,4 +1,4 @@
-#include "report/reasons.h"
+#include "report/failure_reasons.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,4 +1,4 @@
-#include "report/wording.h"
+#include "report/command_text.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("report.wording");
+TEST_SUITE_BEGIN("report.command_text");
 
 namespace redlock::report {
 namespace {

@@ -1,0 +1,31 @@
+// Describes problems with COMMAND and its processes.
+#pragma once
+
+#include <sys/types.h>
+
+#include <string>
+#include <vector>
+
+#include "base/strong.h"
+#include "core/stop_schedule.h"
+
+namespace redlock::report {
+
+/// `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
+std::string list_processes(const std::vector<pid_t>& pids);
+
+/// Describes what `policy` does with leftover processes.
+const char* leftover_action_text(core::Leftover policy);
+
+/// The remedy for processes that survived SIGKILL.
+std::string unkillable_hint(const std::vector<pid_t>& pids);
+
+/// The message for an exec that failed with the errno `error`. If `name` is itself a program, it
+/// suggests that NAME was omitted.
+std::string cannot_run(const std::string& command, int error, const LockName& name);
+
+/// A warning if `name` is an interpreter or wrapper (NAME was probably omitted) or a URL (-r was);
+/// otherwise empty.
+std::string advice_on_name(const LockName& name);
+
+}  // namespace redlock::report

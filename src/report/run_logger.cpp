@@ -1,0 +1,189 @@
+#include "report/run_logger.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/duration.h"
+#include "os/signal_name.h"
+#include "report/remote_commands.h"
+#include "report/wording.h"
+
+namespace redlock::report {
+namespace {
+
+constexpr Duration kSlowRelease = Duration::seconds(5);
+
+/// Whether stderr is a terminal that supports a status line.
+bool supports_status_line() {
+  const char* const type = std::getenv("TERM");
+  const bool dumb = type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
+  return !dumb && ::isatty(STDERR_FILENO) == 1;
+}
+
+}  // namespace
+
+RunLogger::RunLogger(const config::Config& config, const core::Run& run,
+                     std::vector<std::string> servers, FailureReasons::Pending pending, Log& log)
+    : config_(config),
+      run_(run),
+      servers_(std::move(servers)),
+      reasons_(run.lease(), servers_, std::move(pending)),
+      server_warnings_(run.lease(), servers_),
+      log_(log),
+      on_terminal_(config.lock.wait > Duration() && !config.output.json && supports_status_line()) {
+}
+
+void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
+  if (const auto* granted = std::get_if<core::Granted>(&effect)) {
+    granted_ = true;
+    granted_at_ = now;
+    if (config_.lock.outer_lease) log_ignored_options();
+    key_ = config_.lock.slot_keys[core::slot_of(granted->attempt, slots())];
+    log_.show_status({});
+    if (log_.shows(LogLevel::info)) log_acquired(*granted, now);
+  } else if (std::holds_alternative<core::Extended>(effect)) {
+    suspended_ = false;
+  } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
+    log_.show_status({});
+    log_gave_up(gave_up->why, now);
+  } else if (const auto* spawn = std::get_if<core::Spawn>(&effect)) {
+    if (spawn->attempt == core::Attempt()) log_unlocked();
+  } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
+    log_lost(lost->why, now);
+  } else if (const auto* retaken = std::get_if<core::Retaken>(&effect)) {
+    log_.error(
+        fmt::format("the key '{}' was deleted, or the server restarted without it; taken again, "
+                    "with fencing token {} (--on-lost retake)",
+                    key_.get(), retaken->fence.get()));
+  } else if (const auto* released = std::get_if<core::Released>(&effect)) {
+    log_released(*released, now);
+  } else if (const auto* finish = std::get_if<core::Finish>(&effect)) {
+    log_finished(finish->verdict);
+  } else if (const auto* send = std::get_if<core::Send>(&effect)) {
+    if (send->request.kind == core::RequestKind::release) retention_ = send->request.keep;
+    if (send->request.end && !std::exchange(releasing_, true)) {
+      slow_release_at_ = now + kSlowRelease;
+    }
+    if (log_.shows(LogLevel::debug)) log_request(*send);
+  } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
+    if (stop->signal) {
+      log_.warning(fmt::format("COMMAND ran for {} (--max-run): stopping it with {}",
+                               format_duration(config_.job.max_run),
+                               os::signal_name(config_.job.stop_signal)));
+    }
+  } else if (std::holds_alternative<core::KillGuard>(effect)) {
+    if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
+    log_.error(
+        fmt::format("lease given up: '{}' cannot be started, the system hangs on it; is the file "
+                    "system that it is on out of reach?",
+                    config_.job.command.front()));
+  } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
+    const TimePoint until = run_.lease().valid_until();
+    suspended_ = true;
+    if (!waiting() && until > now) {
+      log_.warning(fmt::format("suspended; the lease ends in {}, and COMMAND before it",
+                               format_duration(until - now)));
+    }
+  } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
+    log_.info(fmt::format("passing {} on to COMMAND", os::signal_name(forward->signal)));
+  }
+}
+
+void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
+  if (std::holds_alternative<core::Begin>(input)) {
+    started_at_ = now;
+    const std::string warning = list_advice(servers_.size());
+    if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
+    if (config_.servers.is_default && !config_.lock.outer_lease) {
+      // Unattended runs log this even with -q.
+      const bool interactive = ::isatty(STDERR_FILENO) == 1;
+      log_.write(interactive ? LogLevel::warning : LogLevel::error, kNoServerNamed);
+    }
+    if (config_.lock.wait > Duration()) schedule_progress(now);
+  } else if (std::holds_alternative<core::Tick>(input)) {
+    if (due_at_ + kHostDelay < now) delayed_at_ = now;
+  } else if (const auto* answer = std::get_if<core::NodeAnswer>(&input)) {
+    if (log_.shows(LogLevel::debug)) log_reply(*answer);
+    if (waiting()) log_polling_fallback(*answer);
+  } else if (const auto* call = std::get_if<core::Called>(&input)) {
+    log_.debug(fmt::format("{}: {}", servers_[call->node.get()],
+                           call->turns > 0 ? "somebody else's turn" : "our turn"));
+  } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
+    const core::CommandStatus& status = ended->status;
+    if (status.dumped_core) {
+      log_.warning(
+          fmt::format("COMMAND died of {} and dumped core", os::signal_name(status.value)));
+    } else if (log_.shows(LogLevel::info)) {
+      log_.info(status.signalled ? fmt::format("COMMAND died of {}", os::signal_name(status.value))
+                                 : fmt::format("COMMAND exited with {}", status.value));
+    }
+  } else if (const auto* slip = std::get_if<core::TimeSlipped>(&input)) {
+    log_.info(fmt::format("the wall clock jumped ahead by {}: asking the servers about the lease",
+                          format_duration(slip->missed)));
+  } else if (std::holds_alternative<core::Started>(input)) {
+    log_.info("COMMAND started");
+    const bool warns = granted_ && !config_.lock.outer_lease && log_.shows(LogLevel::warning);
+    const std::string warning = warns ? remote_command_warning(config_.job.command) : "";
+    if (!warning.empty()) log_.warning(warning);
+  } else if (std::holds_alternative<core::StopLineCrossed>(input)) {
+    if (!loss_logged_) log_lost(core::Loss::expired, now);
+  } else if (std::holds_alternative<core::GuardDied>(input)) {
+    if (std::exchange(loss_logged_, true)) return;
+    log_or_defer(
+        "lease given up: the guard process was killed, so COMMAND is killed with everything it "
+        "started");
+  } else if (std::holds_alternative<core::StartDeclined>(input)) {
+    loss_logged_ = false;
+    start_declined_ = true;
+    log_.info("too slow to start COMMAND on this lease: trying again");
+  }
+}
+
+bool RunLogger::waiting() const {
+  return run_.supervision().state() == core::Supervision::State::waiting;
+}
+
+bool RunLogger::holds_lease() const {
+  return run_.lease().state() == core::Lease::State::held;
+}
+
+void RunLogger::on_notice(const std::string& text) {
+  if (notices_.insert(text).second) log_.warning(text);
+}
+
+void RunLogger::log_request(const core::Send& send) {
+  log_.debug(fmt::format("{}: {} #{}", servers_[send.node.get()], name_of(send.request.kind),
+                         send.request.id.get()));
+}
+
+void RunLogger::log_reply(const core::NodeAnswer& answer) {
+  log_.debug(fmt::format("{}: #{} {}{}{}", servers_[answer.node.get()], answer.request.get(),
+                         name_of(answer.outcome.answer), answer.outcome.reason.empty() ? "" : ": ",
+                         answer.outcome.reason));
+}
+
+void RunLogger::tick(TimePoint now) {
+  due_at_ = waiting() ? std::max(run_.wakeup(), now) : TimePoint::never();
+  if (holds_lease() && !loss_logged_) log_server_warnings(now, false);
+  if (slow_release_at_ <= now && !run_.done()) {
+    slow_release_at_ = TimePoint::never();
+    log_.warning(
+        fmt::format("COMMAND has ended; retrying the release ({}); send INT "
+                    "or TERM twice to exit now",
+                    reasons_.of_release()));
+  }
+  if (progress_at_ <= now) log_progress(now);
+}
+
+TimePoint RunLogger::wakeup() const {
+  return std::min({progress_at_, slow_release_at_,
+                   holds_lease() ? server_warnings_.wakeup() : TimePoint::never()});
+}
+
+}  // namespace redlock::report

@@ -1,0 +1,174 @@
+// Messages about waiting for the lock and acquiring it.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <unistd.h>
+
+#include <optional>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/duration.h"
+#include "report/holder_text.h"
+#include "report/run_logger.h"
+
+namespace redlock::report {
+namespace {
+
+constexpr Duration kWaitLogInterval = Duration::seconds(30);
+constexpr Duration kStatusInterval = Duration::seconds(1);
+
+bool in_foreground() {
+  return ::tcgetpgrp(STDERR_FILENO) == ::getpgrp();
+}
+
+}  // namespace
+
+std::string RunLogger::describe_holder(TimePoint now) const {
+  if (slots() == 1) return holder_text(run_.lease(), config_.lock.key, now);
+  // The reply does not identify the slot, so lock:job#1 becomes lock:job#*.
+  std::string key = config_.lock.slot_keys.front().get();
+  key.back() = '*';
+  return holder_text(run_.lease(), LockKey(key), now);
+}
+
+std::string RunLogger::timeout_prefix(TimePoint now) const {
+  const Duration waited = now - started_at_;
+  if (config_.lock.wait > Duration())
+    return fmt::format("gave up after {}: ", format_duration(waited));
+  if (waited < config_.lock.timing.connect_timeout) return {};
+  return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
+}
+
+void RunLogger::log_ignored_options() {
+  for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
+    // A preset usually applies to the outer run too.
+    log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
+               fmt::format("--{} has no effect in a nested run; give it to the outer redlock-run, "
+                           "which holds the lock",
+                           option.name));
+  }
+}
+
+void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
+  const double ms = static_cast<double>((now - started_at_).ns()) / 1e6;
+  if (config_.lock.outer_lease) {
+    log_.info(fmt::format("joined the lease of the run around this one in {:.1f}ms", ms));
+    return;
+  }
+  const std::string slot =
+      slots() > 1
+          ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
+          : "";
+  log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
+}
+
+void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
+  switch (why) {
+    case core::Refusal::held:
+    case core::Refusal::contended: {
+      const std::string text = timeout_prefix(now) + describe_holder(now);
+      // A key without a TTL blocks the job indefinitely.
+      const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+      if (holder && holder->remaining.is_infinite()) {
+        log_.error(text);
+      } else {
+        log_.warning(text);
+      }
+      break;
+    }
+    case core::Refusal::split:
+      log_.error(
+          fmt::format("{}split vote: nobody got {} of the {} servers, so COMMAND may not have run "
+                      "on any host ({}); last seen: {}; see --status and --check",
+                      timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
+                      reasons_.of_refusal(true, now), describe_holder(now)));
+      break;
+    case core::Refusal::unavailable:
+      log_unavailable(now);
+      break;
+    case core::Refusal::denied:
+      log_.error(fmt::format(
+          "access refused: {}; check user, password, certificates and ACL, or see --check",
+          reasons_.of_servers(false, now)));
+      break;
+    case core::Refusal::misconfigured:
+      if (config_.lock.outer_lease) {
+        log_.info("REDLOCK_TOKEN in the environment is of a lease that has ended: starting anew");
+        break;
+      }
+      log_.error(fmt::format("not a server for locks: {}", reasons_.of_servers(false, now)));
+      break;
+  }
+}
+
+void RunLogger::log_unavailable(TimePoint now) {
+  const bool host_is_late =
+      now - delayed_at_ < kHostDelay || (start_declined_ && reasons_.of_servers(true, now).empty());
+  std::string text;
+  if (host_is_late) {
+    text = fmt::format(
+        "cannot get the lock: {}: answered too late: this host was suspended or is overloaded; try "
+        "again, or raise --ttl",
+        fmt::join(servers_, ", "));
+  } else if (servers_.size() == 1) {
+    text = fmt::format(
+        "cannot get the lock: {}; see --check, or name another server with -r or REDLOCK_RUN_REDIS",
+        reasons_.of_refusal(false, now));
+  } else {
+    text = fmt::format("no quorum: {} of {} servers have to grant the lock, but {}; see --check",
+                       core::quorum_of(servers_.size()), servers_.size(),
+                       reasons_.of_refusal(true, now));
+  }
+  if (servers_.size() == 1 && run_.lease().may_have_key(NodeIndex(0)) &&
+      !config_.lock.outer_lease) {
+    text +=
+        fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
+                    format_duration(expires_within(now)));
+  }
+  log_.error(timeout_prefix(now) + text);
+}
+
+void RunLogger::log_unlocked() {
+  log_.error(
+      "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
+}
+
+/// Not a warning: without notifications the wait is slower but still correct.
+void RunLogger::log_polling_fallback(const core::NodeAnswer& answer) {
+  const core::Outcome& outcome = answer.outcome;
+  const bool held = outcome.answer == core::Answer::held || outcome.answer == core::Answer::gone;
+  if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
+  log_.info(fmt::format(
+      "{} cannot notify us when the lock is free: {}; polling instead (the waiting line needs "
+      "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
+      servers_[answer.node.get()], outcome.reason));
+}
+
+void RunLogger::schedule_progress(TimePoint now) {
+  progress_at_ = now + (on_terminal_ ? kStatusInterval : kWaitLogInterval);
+}
+
+void RunLogger::log_progress(TimePoint now) {
+  if (!waiting()) {
+    progress_at_ = TimePoint::never();
+    return;
+  }
+  schedule_progress(now);
+  if (!log_.shows(LogLevel::warning)) return;
+  const std::string limit = config_.lock.wait.is_infinite()
+                                ? std::string()
+                                : fmt::format(" of {}", format_duration(config_.lock.wait));
+  const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+  std::string why =
+      holder && holder->may_be_held(now) ? describe_holder(now) : reasons_.of_servers(true, now);
+  if (why.empty()) why = describe_holder(now);
+  const std::string text =
+      fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);
+  if (!on_terminal_) {
+    log_.warning(text);
+  } else if (in_foreground()) {
+    log_.show_status(text);
+  }
+}
+
+}  // namespace redlock::report

@@ -1,0 +1,65 @@
+// Messages about COMMAND and its processes.
+#include <fmt/format.h>
+#include <string.h>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "os/clock.h"
+#include "os/signal_name.h"
+#include "report/command_text.h"
+#include "report/run_logger.h"
+
+namespace redlock::report {
+
+void RunLogger::log_finished(const core::Verdict& verdict) {
+  log_.show_status({});
+  if (!deferred_error_.empty()) log_.error(deferred_error_);
+  const std::string& command = config_.job.command.front();
+  if (verdict.ending == core::Ending::not_executable) {
+    log_.error(cannot_run(command, verdict.value, config_.lock.name));
+  } else if (verdict.ending == core::Ending::not_started) {
+    const std::string where =
+        failed_cgroup_.empty() ? "" : fmt::format(" in the control group '{}'", failed_cgroup_);
+    log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
+  } else if (verdict.ending == core::Ending::interrupted) {
+    log_.info(fmt::format("{} before COMMAND was started", os::signal_name(verdict.value)));
+  }
+}
+
+void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
+  log_.warning(fmt::format("COMMAND has ended, but processes of its session still run: {}; {}",
+                           list_processes(pids), leftover_action_text(config_.job.leftover)));
+}
+
+void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
+  loss_logged_ = true;  // supersedes later messages about the lease
+  const std::string processes = pids.empty() ? "all that COMMAND started" : list_processes(pids);
+  log_.error(fmt::format(
+      "could not kill {}; the lock is not released and expires by itself within {}: {}", processes,
+      format_duration(expires_within(os::boot_now())), unkillable_hint(pids)));
+}
+
+void RunLogger::on_job_size(std::size_t processes) {
+  const core::Timing& timing = config_.lock.timing;
+  const auto fits = [processes](const core::Timing& candidate) {
+    return core::longer_to_kill(processes, candidate.kill_margin) <=
+           candidate.ttl - core::least_ttl(candidate);
+  };
+  if (size_logged_ || fits(timing)) return;
+  size_logged_ = true;
+  Duration ttl = timing.ttl;
+  while (ttl < core::kMaxTtl / 2 && !fits(core::Timing::for_ttl(ttl))) ttl = ttl * 2;
+  log_.warning(
+      fmt::format("COMMAND has {} processes, and to kill so many may take longer than a lease of "
+                  "{} leaves: give it --ttl {}",
+                  processes, format_duration(timing.ttl), printable(ttl)));
+}
+
+void RunLogger::on_cpu_quota(double share, Duration margin) {
+  log_.warning(fmt::format(
+      "the CPU quota is {:.0f} % of one CPU, so SIGKILL may come late: raise --kill-margin ({}) to "
+      "{} or more, and --ttl with it",
+      share * 100, format_duration(config_.lock.timing.kill_margin), format_duration(margin)));
+}
+
+}  // namespace redlock::report

@@ -1,0 +1,96 @@
+// Messages about losing and releasing the lease.
+#include <fmt/format.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/duration.h"
+#include "report/run_logger.h"
+
+namespace redlock::report {
+namespace {
+
+/// Whether a full-screen program, such as a pager or editor, is active and would erase a message.
+bool is_full_screen() {
+  termios modes{};
+  return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_lflag & ICANON) == 0;
+}
+
+}  // namespace
+
+Duration RunLogger::expires_within(TimePoint now) const {
+  return std::max(config_.lock.timing.ttl,
+                  config_.lock.min_hold - (granted_ ? now - granted_at_ : Duration()));
+}
+
+void RunLogger::log_lost(core::Loss why, TimePoint now) {
+  if (std::exchange(loss_logged_, true)) return;
+  const bool in_time = why == core::Loss::expired;
+  const char* const outcome =
+      config_.lock.on_lost == config::OnLost::warn
+          ? "COMMAND keeps running, and other hosts may start it (--on-lost warn)"
+      : in_time ? "stopping COMMAND before somebody else may start"
+                : "stopping COMMAND";
+  log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), outcome));
+}
+
+std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {
+  switch (why) {
+    case core::Loss::expired:
+      if (suspended_) return "it ended while COMMAND was suspended";
+      return fmt::format("it could not be renewed in time ({})", reasons_.of_renewal(now));
+    case core::Loss::foreign:
+      return fmt::format("another client holds the key '{}' now ({})", key_.get(),
+                         reasons_.of_renewal(now));
+    case core::Loss::gone:
+      return fmt::format("the key '{}' was deleted, or the server restarted without it ({})",
+                         key_.get(), reasons_.of_renewal(now));
+  }
+  RR_UNREACHABLE();
+}
+
+void RunLogger::log_or_defer(std::string text) {
+  if (is_full_screen()) {
+    deferred_error_ = std::move(text);
+  } else {
+    log_.error(text);
+  }
+}
+
+void RunLogger::log_released(const core::Released& released, TimePoint now) {
+  if (loss_logged_) return;
+  if (released.free && granted_) log_server_warnings(now, true);
+  if (released.loss) {
+    log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
+                           released.loss == core::Loss::foreign
+                               ? fmt::format("another client holds the key '{}' now", key_.get())
+                               : fmt::format("the key '{}' was deleted, or the server restarted "
+                                             "without it",
+                                             key_.get()),
+                           retention_ > Duration() ? "; it does not stay taken" : ""));
+  } else if (!released.untouched) {
+    log_.warning(fmt::format(
+        "the key '{}' was gone or somebody else's{} at the release; nothing was touched",
+        key_.get(), servers_.size() > 1 ? " on some servers" : ""));
+  } else if (!released.free) {
+    // If the lock expires early, other hosts may repeat the job.
+    const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
+    log_.write(early ? LogLevel::error : LogLevel::warning,
+               fmt::format("not released: {}; the lock expires by itself within {}{}",
+                           reasons_.of_release(), format_duration(expires_within(now)),
+                           early ? ", and does not stay taken" : ""));
+  } else if (!config_.lock.outer_lease) {
+    log_.info(retention_ > Duration()
+                  ? fmt::format("done; the lock stays taken for {}", format_duration(retention_))
+                  : "released");
+  }
+}
+
+void RunLogger::log_server_warnings(TimePoint now, bool last) {
+  for (const std::string& line : server_warnings_.due(now, last)) log_.warning(line);
+}
+
+}  // namespace redlock::report
