@@ -38,11 +38,11 @@
 #include "os/procfs.h"
 #include "os/signals.h"
 #include "redis/survey.h"
+#include "report/command_text.h"
 #include "report/metrics.h"
 #include "report/report_writer.h"
 #include "report/result_file.h"
 #include "report/server_watch.h"
-#include "report/wording.h"
 #include "run/runtime.h"
 
 namespace redlock {
@@ -128,10 +128,11 @@ void write_reports(const config::Config& options, const std::optional<report::Ru
     const auto failure = report::write_report(path, sharing, make_text, kReportTimeout);
     if (failure) log.warning(failure->message);
   };
-  write(options.output.result_file, report::Sharing::alone,
-        [&](const std::string&) { return report::result_text(options, *record, verdict, end); });
+  write(options.output.result_file, report::Sharing::alone, [&](const std::string&) {
+    return report::result_text(options.lock, *record, verdict, end);
+  });
   write(options.output.metrics_file, report::Sharing::shared, [&](const std::string& before) {
-    return report::metrics_text(options, *record, verdict, end, before);
+    return report::metrics_text(options.lock.name, *record, verdict, end, before);
   });
 }
 
@@ -144,7 +145,7 @@ config::ProcessEnd run_command(const config::Config& options, const run::Surroun
     write_reports(what, runtime.record(), verdict, end, log);
     return end;
   };
-  for (const config::LockFacts& outer : job::find_outer_leases(options, get_environment)) {
+  for (const config::LockFacts& outer : job::find_outer_leases(options.lock, get_environment)) {
     const config::Config joined = job::joining(options, outer);
     ::prctl(PR_SET_NAME, job::kJoinedName);
     run::Runtime runtime(joined, surroundings, log);

@@ -64,8 +64,6 @@ class Lease {
 
   State state() const { return state_; }
   const LeaseConfig& config() const { return config_; }
-  /// Whether we are queued with at most one waiter ahead.
-  bool may_be_next() const;
   /// The current timeout for connecting or for one reply, after which the connection is replaced.
   Duration connect_limit() const;
   /// past() unless a quorum holds our token.

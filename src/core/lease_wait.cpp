@@ -189,12 +189,6 @@ std::int64_t Lease::ahead() const {
   return *nth;
 }
 
-bool Lease::may_be_next() const {
-  const auto is_subscribed = [](const NodeState& node) { return node.standing.listening; };
-  const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(), is_subscribed);
-  return state_ == State::pausing && in_queue && ahead() <= 1;
-}
-
 /// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;

@@ -12,9 +12,9 @@ using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
 
 NewCgroup create_in_current_cgroup() {
   const std::optional<os::CgroupPlace> place = os::find_own_cgroup(os::CgroupTexts::of_self());
-  if (!place) return Error{"no cgroup v2 is mounted that we are in"};
+  if (!place) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
   if (!os::is_delegated(*place)) {
-    return Error{"the control group '" + place->directory() + "' is not delegated to us"};
+    return Error{"cgroup '" + place->directory() + "' is not delegated to this process"};
   }
   return os::Cgroup::create_in(place->directory());
 }
@@ -26,9 +26,9 @@ NewCgroup make_job_cgroup(const std::string& where, Log& log) {
   const bool automatic = where == "auto";
   NewCgroup group = automatic ? create_in_current_cgroup() : os::Cgroup::create_in(where);
   if (group.ok()) {
-    log.info("COMMAND runs in the control group '" + group.value()->path() + "'");
+    log.info("running COMMAND in cgroup '" + group.value()->path() + "'");
   } else if (automatic) {
-    log.info("COMMAND gets no control group of its own: " + group.error().message);
+    log.info("running COMMAND without a separate cgroup: " + group.error().message);
     return std::unique_ptr<os::Cgroup>();
   } else {
     return Error{"--cgroup: " + group.error().message};

@@ -29,14 +29,6 @@ void close_inherited_descriptors() {
   });
 }
 
-void close_own_descriptors_but(std::span<int> kept) {
-  std::sort(kept.begin(), kept.end());
-  for_each_descriptor([kept](int fd) {
-    if (fd < 3 || std::binary_search(kept.begin(), kept.end(), fd)) return;
-    if ((::fcntl(fd, F_GETFD) & FD_CLOEXEC) != 0) ::close(fd);
-  });
-}
-
 void close_all_but(std::span<int> kept) {
   std::sort(kept.begin(), kept.end());
   int next = 3;

@@ -16,9 +16,6 @@ void occupy_standard_descriptors();
 /// when COMMAND exits rather than when this process does.
 void close_inherited_descriptors();
 
-/// Closes every close-on-exec descriptor above 2 that is not in `kept`. Sorts `kept`.
-void close_own_descriptors_but(std::span<int> kept);
-
 /// Closes every descriptor above 2 that is not in `kept`. Sorts `kept`; ignores negative entries.
 void close_all_but(std::span<int> kept);
 

@@ -38,8 +38,7 @@ std::string exec_reason(int error, const std::string& command) {
   }
   if (error == ENOENT && command.find('/') != std::string::npos &&
       ::access(command.c_str(), F_OK) == 0) {
-    return "the interpreter that its first line names was not found; does it have Windows line "
-           "ends?";
+    return "interpreter not found; check the #! line, also for Windows line endings";
   }
   const bool line = error == ENOENT && command.find(' ') != std::string::npos;
   return std::string(::strerror(error)) + (line ? "; for a shell command use -c" : "");
@@ -78,22 +77,22 @@ std::string list_processes(const std::vector<pid_t>& pids) {
 const char* leftover_action_text(core::Leftover policy) {
   switch (policy) {
     case core::Leftover::wait:
-      return "the lock is kept until they end";
+      return "holding the lock until they exit";
     case core::Leftover::kill:
       return "stopping them (--leftover kill)";
     case core::Leftover::release:
-      return "the lock is released all the same (--leftover release)";
+      return "releasing the lock anyway (--leftover release)";
   }
   RR_UNREACHABLE();
 }
 
 std::string unkillable_hint(const std::vector<pid_t>& pids) {
-  std::string end = "make sure that they have ended by then";
+  std::string end = "make sure that they exit before then";
   if (std::any_of(pids.begin(), pids.end(), lacks_kill_permission)) {
     return end + "; --cgroup also kills processes of other users";
   }
   if (std::any_of(pids.begin(), pids.end(), is_uninterruptible)) {
-    return end + "; they wait in the kernel, for a disk or a network file system";
+    return end + "; they are blocked in the kernel on a disk or network file system";
   }
   return end;
 }

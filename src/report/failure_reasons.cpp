@@ -31,7 +31,7 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
     return too_slow(report);
   }
   if (report.answer == core::Answer::granted) return {};
-  if (report.answer == core::Answer::held) return include_held ? "held by another" : "";
+  if (report.answer == core::Answer::held) return include_held ? "held by another client" : "";
   if (!report.reason.empty()) return without_full_stop(report.reason);
   // If this attempt has only just started, the error of the previous one is more informative.
   const Duration waited = now - report.wanting_since;
@@ -41,10 +41,10 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
   if (!report.silent && waited < timing.node_timeout) return {};
   if (std::string pending = pending_(server); !pending.empty()) return pending;
   if (timing.strict_node_timeout) {
-    return fmt::format("no answer within {}", format_duration(timing.node_timeout));
+    return fmt::format("no reply within {}", format_duration(timing.node_timeout));
   }
   if (report.round_trip > timing.renew_interval) return too_slow(report);
-  return fmt::format("no answer within {}", format_duration(std::max(waited, timing.node_timeout)));
+  return fmt::format("no reply within {}", format_duration(std::max(waited, timing.node_timeout)));
 }
 
 std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
@@ -56,7 +56,7 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
     const bool awaits_reply = !lease_.report(NodeIndex(i)).wanting_since.is_never();
     if (!reason.empty() || !awaits_reply) continue;
     const std::string pending = pending_(i);
-    open.push_back(servers_[i] + ": " + (pending.empty() ? "no answer yet" : pending));
+    open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
   }
   // List servers with pending requests only if the other failures do not explain the result.
   const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
@@ -77,16 +77,16 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
     std::string reason = without_full_stop(report.reason);
     if (report.answer == core::Answer::gone) {
-      reason = "it has lost the key";
+      reason = "key not found";
     } else if (report.answer == core::Answer::held || report.answer == core::Answer::foreign) {
-      reason = "held by another";
+      reason = "held by another client";
     } else if (report.wanting_since.is_never()) {
       continue;
     } else if (std::string pending = pending_(i);
                (reason.empty() || now - report.said > lease_.connect_limit()) && !pending.empty()) {
       reason = std::move(pending);
     } else if (reason.empty()) {
-      reason = fmt::format("no answer for {}", format_duration(now - report.wanting_since));
+      reason = fmt::format("no reply for {}", format_duration(now - report.wanting_since));
     }
     all.push_back(servers_[i] + ": " + reason);
   }
@@ -101,7 +101,7 @@ std::string FailureReasons::of_release() const {
     if (!lease_.may_have_key(NodeIndex(i))) continue;
     const std::string reason =
         report.reason.empty() ? pending_(i) : without_full_stop(report.reason);
-    all.push_back(servers_[i] + ": " + (reason.empty() ? "no answer" : reason));
+    all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   return fmt::format("{}", fmt::join(all, "; "));
 }

@@ -15,11 +15,12 @@
 namespace redlock::report {
 
 std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now) {
-  if (redis::is_kept_for_next(report.holder)) return "just released, and kept for the next in line";
+  if (redis::is_kept_for_next(report.holder))
+    return "just released and reserved for the next waiter";
   const Duration left = std::max(report.said + report.remaining - now, Duration());
   std::string text = "held by another program";
   if (report.holder.empty()) {
-    text = "held by another program (foreign format)";
+    text = "held by another program (unknown format)";
   } else if (const std::optional<redis::Holder> holder = redis::parse_holder(report.holder)) {
     if (holder->over && !report.remaining.is_infinite()) {
       return fmt::format("ran on {} at {}, free again in {}", holder->host,
@@ -32,8 +33,8 @@ std::string holder_text(const core::NodeReport& report, const LockKey& key, Time
   }
   if (report.remaining.is_infinite()) {
     return text + fmt::format(
-                      "; it never expires: the key '{}' has no ttl; delete it by hand if its owner "
-                      "is gone",
+                      "; it never expires: the key '{}' has no TTL; delete it manually if its "
+                      "holder is no longer running",
                       printable(key.get()));
   }
   return text + fmt::format(", lease ends in {}", format_duration(left));
@@ -45,7 +46,7 @@ std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint 
   const std::uint32_t slots = lease.config().slots;
   const std::string text = holder_text(*report, key, now);
   return slots == 1 ? text
-                    : fmt::format("all {} slots are taken, the next to be free is {}", slots, text);
+                    : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }
 
 }  // namespace redlock::report

@@ -20,9 +20,9 @@ struct Client {
   const char* remedy;
 };
 
-constexpr const char* kInContainer = "let redlock-run run inside the container";
-constexpr const char* kInUnit = "let what that starts begin with redlock-run";
-constexpr const char* kOnHost = "let redlock-run run on that host";
+constexpr const char* kInContainer = "run redlock-run inside the container";
+constexpr const char* kInUnit = "use redlock-run in the service definition";
+constexpr const char* kOnHost = "run redlock-run on the remote host";
 constexpr std::array kClients = {
     Client{"docker", "run exec start", "", kInContainer},
     Client{"docker-compose", "run exec", "", kInContainer},
@@ -32,14 +32,14 @@ constexpr std::array kClients = {
     Client{"incus", "exec", "", kInContainer},
     Client{"machinectl", "shell", "", kInContainer},
     Client{"ssh", "", "", kOnHost},
-    Client{"systemd-run", "", "--scope", "give it --scope"},
+    Client{"systemd-run", "", "--scope", "add --scope"},
     Client{"systemctl", "start restart", "", kInUnit},
     Client{"service", "start restart", "", kInUnit},
     Client{"supervisorctl", "start restart", "", kInUnit},
-    Client{"at", "", "", "give it the whole redlock-run line"},
-    Client{"batch", "", "", "give it the whole redlock-run line"},
-    Client{"sbatch", "", "", "put redlock-run into the script"},
-    Client{"srun", "", "", "let it start redlock-run"},
+    Client{"at", "", "", "submit the entire redlock-run command as the job"},
+    Client{"batch", "", "", "submit the entire redlock-run command as the job"},
+    Client{"sbatch", "", "", "use redlock-run in the batch script"},
+    Client{"srun", "", "", "start redlock-run through srun"},
 };
 
 /// Wrappers that are skipped to find the actual program.
@@ -86,8 +86,9 @@ std::string remote_command_warning(const std::vector<std::string>& command) {
                                        [&](const auto& word) { return has(subcommands, word); });
     if (!delegates || (!client.local_option.empty() && has(words, client.local_option))) return {};
     return fmt::format(
-        "'{}' has its work done elsewhere, where it goes on beside the next holder's if the lease "
-        "is lost: {} (see redlock-run-limits(7); -q keeps this line away)",
+        "'{}' starts work outside this process tree, which cannot be stopped if the lease is lost "
+        "and may overlap with the next run; {} (see redlock-run-limits(7); -q suppresses this "
+        "warning)",
         program, client.remedy);
   }
   return {};

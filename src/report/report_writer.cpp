@@ -166,10 +166,11 @@ std::optional<Error> write_report(const std::string& path, Sharing sharing,
   if (!readable) {
     // Do not wait for the child, which may be in uninterruptible sleep.
     ::kill(child, SIGKILL);
-    return failure(waits ? "too many others write to it" : "the file system does not answer");
+    return failure(waits ? "timed out waiting for other writers"
+                         : "the file system is not responding");
   }
   ::waitpid(child, nullptr, 0);
-  if (!received) return failure("the process for it was killed");
+  if (!received) return failure("the writer process was killed");
   return error == 0 ? std::nullopt : std::optional(failure(std::strerror(error)));
 }
 

@@ -58,8 +58,8 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     log_lost(lost->why, now);
   } else if (const auto* retaken = std::get_if<core::Retaken>(&effect)) {
     log_.error(
-        fmt::format("the key '{}' was deleted, or the server restarted without it; taken again, "
-                    "with fencing token {} (--on-lost retake)",
+        fmt::format("the key '{}' was deleted, or the server restarted without it; reacquired with "
+                    "fencing token {} (--on-lost retake)",
                     key_.get(), retaken->fence.get()));
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     log_released(*released, now);
@@ -79,19 +79,20 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     }
   } else if (std::holds_alternative<core::KillGuard>(effect)) {
     if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
-    log_.error(
-        fmt::format("lease given up: '{}' cannot be started, the system hangs on it; is the file "
-                    "system that it is on out of reach?",
-                    config_.job.command.front()));
+    log_.error(fmt::format(
+        "lease abandoned: timed out starting '{}'; check that its file system is responding",
+        config_.job.command.front()));
   } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
     const TimePoint until = run_.lease().valid_until();
     suspended_ = true;
     if (!waiting() && until > now) {
-      log_.warning(fmt::format("suspended; the lease ends in {}, and COMMAND before it",
-                               format_duration(until - now)));
+      log_.warning(
+          fmt::format("suspended; the lease ends in {}, and COMMAND will be terminated before then "
+                      "unless it is resumed",
+                      format_duration(until - now)));
     }
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
-    log_.info(fmt::format("passing {} on to COMMAND", os::signal_name(forward->signal)));
+    log_.info(fmt::format("forwarding {} to COMMAND", os::signal_name(forward->signal)));
   }
 }
 
@@ -112,19 +113,21 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     if (log_.shows(LogLevel::debug)) log_reply(*answer);
     if (waiting()) log_polling_fallback(*answer);
   } else if (const auto* call = std::get_if<core::Called>(&input)) {
-    log_.debug(fmt::format("{}: {}", servers_[call->node.get()],
-                           call->turns > 0 ? "somebody else's turn" : "our turn"));
+    log_.debug(fmt::format(
+        "{}: {}", servers_[call->node.get()],
+        call->turns > 0 ? "notified: another waiter is next" : "notified: this waiter is next"));
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
     const core::CommandStatus& status = ended->status;
     if (status.dumped_core) {
-      log_.warning(
-          fmt::format("COMMAND died of {} and dumped core", os::signal_name(status.value)));
+      log_.warning(fmt::format("COMMAND was terminated by {} and dumped core",
+                               os::signal_name(status.value)));
     } else if (log_.shows(LogLevel::info)) {
-      log_.info(status.signalled ? fmt::format("COMMAND died of {}", os::signal_name(status.value))
-                                 : fmt::format("COMMAND exited with {}", status.value));
+      log_.info(status.signalled
+                    ? fmt::format("COMMAND was terminated by {}", os::signal_name(status.value))
+                    : fmt::format("COMMAND exited with status {}", status.value));
     }
   } else if (const auto* slip = std::get_if<core::TimeSlipped>(&input)) {
-    log_.info(fmt::format("the wall clock jumped ahead by {}: asking the servers about the lease",
+    log_.info(fmt::format("the wall clock jumped ahead by {}: verifying the lease",
                           format_duration(slip->missed)));
   } else if (std::holds_alternative<core::Started>(input)) {
     log_.info("COMMAND started");
@@ -136,12 +139,11 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
   } else if (std::holds_alternative<core::GuardDied>(input)) {
     if (std::exchange(loss_logged_, true)) return;
     log_or_defer(
-        "lease given up: the guard process was killed, so COMMAND is killed with everything it "
-        "started");
+        "lease abandoned: the guard process was killed; killing COMMAND and all its descendants");
   } else if (std::holds_alternative<core::StartDeclined>(input)) {
     loss_logged_ = false;
     start_declined_ = true;
-    log_.info("too slow to start COMMAND on this lease: trying again");
+    log_.info("not enough lease time left to start COMMAND; retrying");
   }
 }
 

@@ -43,7 +43,7 @@ void RunLogger::log_ignored_options() {
   for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
     // A preset usually applies to the outer run too.
     log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
-               fmt::format("--{} has no effect in a nested run; give it to the outer redlock-run, "
+               fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
                            "which holds the lock",
                            option.name));
   }
@@ -52,7 +52,7 @@ void RunLogger::log_ignored_options() {
 void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
   const double ms = static_cast<double>((now - started_at_).ns()) / 1e6;
   if (config_.lock.outer_lease) {
-    log_.info(fmt::format("joined the lease of the run around this one in {:.1f}ms", ms));
+    log_.info(fmt::format("joined the lease of the outer run in {:.1f}ms", ms));
     return;
   }
   const std::string slot =
@@ -78,8 +78,8 @@ void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
     }
     case core::Refusal::split:
       log_.error(
-          fmt::format("{}split vote: nobody got {} of the {} servers, so COMMAND may not have run "
-                      "on any host ({}); last seen: {}; see --status and --check",
+          fmt::format("{}split vote: no client acquired {} of the {} servers, so COMMAND may not "
+                      "have run on any host ({}); last seen: {}; see --status and --check",
                       timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
                       reasons_.of_refusal(true, now), describe_holder(now)));
       break;
@@ -93,10 +93,13 @@ void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
       break;
     case core::Refusal::misconfigured:
       if (config_.lock.outer_lease) {
-        log_.info("REDLOCK_TOKEN in the environment is of a lease that has ended: starting anew");
+        log_.info(
+            "REDLOCK_TOKEN in the environment refers to a lease that has ended; acquiring a new "
+            "one");
         break;
       }
-      log_.error(fmt::format("not a server for locks: {}", reasons_.of_servers(false, now)));
+      log_.error(
+          fmt::format("server cannot be used for locking: {}", reasons_.of_servers(false, now)));
       break;
   }
 }
@@ -112,10 +115,11 @@ void RunLogger::log_unavailable(TimePoint now) {
         fmt::join(servers_, ", "));
   } else if (servers_.size() == 1) {
     text = fmt::format(
-        "cannot get the lock: {}; see --check, or name another server with -r or REDLOCK_RUN_REDIS",
+        "cannot get the lock: {}; see --check, or specify another server with -r or "
+        "REDLOCK_RUN_REDIS",
         reasons_.of_refusal(false, now));
   } else {
-    text = fmt::format("no quorum: {} of {} servers have to grant the lock, but {}; see --check",
+    text = fmt::format("no quorum: {} of {} servers must grant the lock, but {}; see --check",
                        core::quorum_of(servers_.size()), servers_.size(),
                        reasons_.of_refusal(true, now));
   }
@@ -139,7 +143,7 @@ void RunLogger::log_polling_fallback(const core::NodeAnswer& answer) {
   const bool held = outcome.answer == core::Answer::held || outcome.answer == core::Answer::gone;
   if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
   log_.info(fmt::format(
-      "{} cannot notify us when the lock is free: {}; polling instead (the waiting line needs "
+      "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
       servers_[answer.node.get()], outcome.reason));
 }

@@ -19,10 +19,11 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
     log_.error(cannot_run(command, verdict.value, config_.lock.name));
   } else if (verdict.ending == core::Ending::not_started) {
     const std::string where =
-        failed_cgroup_.empty() ? "" : fmt::format(" in the control group '{}'", failed_cgroup_);
+        failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
     log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
   } else if (verdict.ending == core::Ending::interrupted) {
-    log_.info(fmt::format("{} before COMMAND was started", os::signal_name(verdict.value)));
+    log_.info(
+        fmt::format("received {} before COMMAND was started", os::signal_name(verdict.value)));
   }
 }
 
@@ -33,10 +34,10 @@ void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
 
 void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
   loss_logged_ = true;  // supersedes later messages about the lease
-  const std::string processes = pids.empty() ? "all that COMMAND started" : list_processes(pids);
+  const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
   log_.error(fmt::format(
-      "could not kill {}; the lock is not released and expires by itself within {}: {}", processes,
-      format_duration(expires_within(os::boot_now())), unkillable_hint(pids)));
+      "could not kill {}; the lock is not released and expires automatically within {}: {}",
+      processes, format_duration(expires_within(os::boot_now())), unkillable_hint(pids)));
 }
 
 void RunLogger::on_job_size(std::size_t processes) {
@@ -50,15 +51,15 @@ void RunLogger::on_job_size(std::size_t processes) {
   Duration ttl = timing.ttl;
   while (ttl < core::kMaxTtl / 2 && !fits(core::Timing::for_ttl(ttl))) ttl = ttl * 2;
   log_.warning(
-      fmt::format("COMMAND has {} processes, and to kill so many may take longer than a lease of "
-                  "{} leaves: give it --ttl {}",
+      fmt::format("COMMAND has {} processes; killing them may take longer than a TTL of {} allows; "
+                  "use --ttl {}",
                   processes, format_duration(timing.ttl), printable(ttl)));
 }
 
 void RunLogger::on_cpu_quota(double share, Duration margin) {
   log_.warning(fmt::format(
-      "the CPU quota is {:.0f} % of one CPU, so SIGKILL may come late: raise --kill-margin ({}) to "
-      "{} or more, and --ttl with it",
+      "the CPU quota is {:.0f} % of one CPU, so SIGKILL may be delayed; raise --kill-margin ({}) "
+      "to {} or more, and --ttl accordingly",
       share * 100, format_duration(config_.lock.timing.kill_margin), format_duration(margin)));
 }
 

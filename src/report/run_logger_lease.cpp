@@ -32,7 +32,7 @@ void RunLogger::log_lost(core::Loss why, TimePoint now) {
   const char* const outcome =
       config_.lock.on_lost == config::OnLost::warn
           ? "COMMAND keeps running, and other hosts may start it (--on-lost warn)"
-      : in_time ? "stopping COMMAND before somebody else may start"
+      : in_time ? "stopping COMMAND before another client can acquire the lock"
                 : "stopping COMMAND";
   log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), outcome));
 }
@@ -40,7 +40,7 @@ void RunLogger::log_lost(core::Loss why, TimePoint now) {
 std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {
   switch (why) {
     case core::Loss::expired:
-      if (suspended_) return "it ended while COMMAND was suspended";
+      if (suspended_) return "it expired while COMMAND was suspended";
       return fmt::format("it could not be renewed in time ({})", reasons_.of_renewal(now));
     case core::Loss::foreign:
       return fmt::format("another client holds the key '{}' now ({})", key_.get(),
@@ -70,21 +70,21 @@ void RunLogger::log_released(const core::Released& released, TimePoint now) {
                                : fmt::format("the key '{}' was deleted, or the server restarted "
                                              "without it",
                                              key_.get()),
-                           retention_ > Duration() ? "; it does not stay taken" : ""));
+                           retention_ > Duration() ? "; the lock is not retained" : ""));
   } else if (!released.untouched) {
     log_.warning(fmt::format(
-        "the key '{}' was gone or somebody else's{} at the release; nothing was touched",
+        "the key '{}' was missing or held by another client{} at release and was left unchanged",
         key_.get(), servers_.size() > 1 ? " on some servers" : ""));
   } else if (!released.free) {
     // If the lock expires early, other hosts may repeat the job.
     const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
     log_.write(early ? LogLevel::error : LogLevel::warning,
-               fmt::format("not released: {}; the lock expires by itself within {}{}",
+               fmt::format("not released: {}; the lock expires automatically within {}{}",
                            reasons_.of_release(), format_duration(expires_within(now)),
-                           early ? ", and does not stay taken" : ""));
+                           early ? " and is not retained for --once-per" : ""));
   } else if (!config_.lock.outer_lease) {
     log_.info(retention_ > Duration()
-                  ? fmt::format("done; the lock stays taken for {}", format_duration(retention_))
+                  ? fmt::format("done; the lock is retained for {}", format_duration(retention_))
                   : "released");
   }
 }

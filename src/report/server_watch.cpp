@@ -14,10 +14,11 @@ namespace redlock::report {
 std::string list_advice(std::size_t servers) {
   if (servers < 2 || servers % 2 == 1) return {};
   if (servers == 2) {
-    return "2 servers have to agree on every lock, so the failure of either stops it; use 1 or 3";
+    return "2 servers tolerate no failure, because the quorum requires both; use 1 or 3";
   }
-  return fmt::format("{} servers tolerate the loss of {}, and so do {}; use an odd number", servers,
-                     servers - core::quorum_of(servers), servers - 1);
+  return fmt::format(
+      "{} servers tolerate the loss of {}, the same as {} servers; use an odd number", servers,
+      servers - core::quorum_of(servers), servers - 1);
 }
 
 bool ServerWarnings::is_overdue(const core::NodeReport& report, TimePoint now) const {
@@ -43,16 +44,16 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
     const bool fails = !report.twin && !report.wanting_since.is_never() && !report.reason.empty();
     if (!overdue && !fails) continue;
     const std::string reason = without_full_stop(report.reason);
-    all.push_back(names_[i] + ": " + (reason.empty() ? "no answer" : reason));
+    all.push_back(names_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   if (!due || all.empty()) return {};
   const bool enough = names_.size() - all.size() >= core::quorum_of(names_.size());
   return fmt::format(
-      "{} of {} servers {} missing: {}; {}", all.size(), names_.size(),
+      "{} of {} servers {} unavailable: {}; {}", all.size(), names_.size(),
       all.size() == 1 ? "is" : "are", fmt::join(all, "; "),
-      enough ? (all.size() == 1 ? "the others keep the lease; check the missing server"
-                                : "the others keep the lease; check the missing servers")
-             : fmt::format("the lease ends in {} unless they come back",
+      enough ? (all.size() == 1 ? "a quorum still holds the lease; check the unavailable server"
+                                : "a quorum still holds the lease; check the unavailable servers")
+             : fmt::format("the lease ends in {} unless they recover",
                            format_duration(std::max(lease_.valid_until() - now, Duration()))));
 }
 
@@ -60,8 +61,9 @@ std::string ServerWarnings::duplicate_warning() const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const auto twin = lease_.report(NodeIndex(i)).twin;
     if (!twin) continue;
-    return fmt::format("{} and {} are the same server, which votes once; list each once",
-                       names_[twin->get()], names_[i]);
+    return fmt::format(
+        "{} and {} are the same server, which counts once in the quorum; list each server once",
+        names_[twin->get()], names_[i]);
   }
   return {};
 }
@@ -74,8 +76,8 @@ std::string ServerWarnings::uptime_warning() const {
   }
   if (list.empty()) return {};
   return fmt::format(
-      "INFO is refused by {}: --min-uptime and the search for servers that are listed twice are "
-      "off there; allow it by ACL (+info)",
+      "INFO is denied by {}: --min-uptime and duplicate server detection are disabled there; add "
+      "+info to the ACL",
       list);
 }
 

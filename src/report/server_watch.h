@@ -17,9 +17,8 @@ std::string list_advice(std::size_t servers);
 
 /// The default server may indicate a missing setting, in which case every host runs the job.
 inline constexpr const char* kNoServerNamed =
-    "no server was named, so locks are on this host alone: name the one that all hosts share by "
-    "-r, REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or say -r redis://127.0.0.1 if this host "
-    "is enough";
+    "no server was named, so locks apply to this host only; specify a shared server with -r, "
+    "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks";
 
 class ServerWarnings {
  public:

@@ -84,9 +84,8 @@ void Runtime::feed_guard() {
     if (std::holds_alternative<core::Started>(input)) {
       if (!guard_->adopts_orphans()) {
         logger_->on_notice(
-            "processes that COMMAND leaves in the background may outlive the lock: this system "
-            "does not show who "
-            "started them, as under qemu-user");
+            "background processes of COMMAND may outlive the lock: this system cannot track "
+            "orphaned processes (no subreaper support, as under qemu-user)");
       }
       release_inherited_resources();
       check_quota_at_ = now_ + kCheckQuotaAfter;

@@ -70,8 +70,8 @@ void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
   } else if (std::holds_alternative<core::Started>(input)) {
     ready_ = true;
     extend_timeout_at_ = TimePoint::never();
-    send(fmt::format("READY=1\nSTATUS={} the lock {}, COMMAND runs",
-                     unlocked_ ? "did not get" : "holds", name_));
+    send(fmt::format("READY=1\nSTATUS={} the lock {}, COMMAND is running",
+                     unlocked_ ? "could not acquire" : "holding", name_));
   } else if (std::holds_alternative<core::CommandEnded>(input)) {
     send_stopping_at_ = now + kStoppingDelay;
   } else if (std::holds_alternative<core::StopLineCrossed>(input) ||
@@ -85,15 +85,15 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (std::holds_alternative<core::Lost>(effect)) {
     if (!ready_) return;
     if (outlives_lease_)
-      return send(fmt::format("STATUS=lost the lock {}, COMMAND runs on", name_));
+      return send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
     // Otherwise a signal was only forwarded, and COMMAND may keep running.
-    if (stop->signal) send_stopping("--max-run is over, stopping COMMAND", now);
+    if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (std::holds_alternative<core::GaveUp>(effect)) {
     extend_timeout_at_ = TimePoint::never();
     unlocked_ = true;
-    send(fmt::format("STATUS=did not get the lock {}", name_));
+    send(fmt::format("STATUS=could not acquire the lock {}", name_));
   }
 }
 

@@ -108,7 +108,7 @@ TEST_CASE("--cgroup auto without delegation still runs COMMAND, and only -v logs
             .run();
     CHECK_ENDING(ending, exit_with(0));
     CHECK(!contains(ending.out, "redlock-run."));
-    CHECK(contains(ending.err, "is not delegated to us") == verbose);
+    CHECK(contains(ending.err, "is not delegated to this process") == verbose);
   }
 }
 
@@ -265,11 +265,8 @@ TEST_CASE("a waiter's empty cgroup is removed by another run only after the wait
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   CHECK_ENDING(redlock(server, other).run(), exit_with(0));
   CHECK(parent.of_runs() == std::vector<std::string>{group});
-  // The guard shares the file lock on the cgroup, and exits shortly after its parent.
-  const pid_t guard = waiting.guard();
   waiting.signal(SIGKILL);
   waiting.wait();
-  REQUIRE(wait_until([guard] { return !is_running(guard); }));
   CHECK(parent.of_runs() == std::vector<std::string>{group});
   CHECK_ENDING(redlock(server, other).run(), exit_with(0));
   CHECK(parent.of_runs().empty());
@@ -288,7 +285,7 @@ TEST_CASE("COMMAND is not started if its cgroup has been removed") {
   server.del(kJobKey);
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(71));
-  CHECK(contains(ending.err, "in the control group '" + parent.path()));
+  CHECK(contains(ending.err, "in cgroup '" + parent.path()));
   CHECK(!exists(dir.file("ran")));
   CHECK(only_records_left(server));
 }

@@ -165,8 +165,8 @@ struct ForeignLockKey {
 TEST_CASE("a foreign key on 5 servers counts as held, is reported as such and is not modified") {
   Quorum quorum(5);
   for (const ForeignLockKey& key :
-       {ForeignLockKey{"Redisson's hash", {"HSET", kInteropKey, "id:1", "1"}, "foreign format"},
-        ForeignLockKey{"a list", {"RPUSH", kInteropKey, "x"}, "foreign format"},
+       {ForeignLockKey{"Redisson's hash", {"HSET", kInteropKey, "id:1", "1"}, "unknown format"},
+        ForeignLockKey{"a list", {"RPUSH", kInteropKey, "x"}, "unknown format"},
         ForeignLockKey{"no expiry", {"SET", kInteropKey, "x"}, "never expires"}}) {
     CAPTURE(key.what);
     std::vector<std::string> before;

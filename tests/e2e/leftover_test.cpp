@@ -44,7 +44,7 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     Run run = job.start(options, {"orphan", "deaf"});
     CHECK(wait_until([&run] { return !run.err().empty(); }));
     CHECK(contains(run.err(), "still run: pid "));
-    CHECK(contains(run.err(), "the lock is kept until they end"));
+    CHECK(contains(run.err(), "holding the lock until they exit"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
     job.kill_all();
@@ -118,7 +118,7 @@ TEST_CASE("after TERM, the lock stays held for a child in another session, as wi
   Run run = redlock(server, {"job", "sh", "-c", work}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   run.signal(SIGTERM);
-  CHECK(wait_until([&run] { return contains(run.err(), "the lock is kept until they end"); }));
+  CHECK(wait_until([&run] { return contains(run.err(), "holding the lock until they exit"); }));
   CHECK(server.exists(kJobKey));
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), killed_by(SIGTERM));
@@ -156,7 +156,7 @@ TEST_CASE("release: the lock is released immediately with a message, and leftove
   Run run = job.start({"--leftover", "release"}, {"orphan"});
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(11));
-  CHECK(contains(ending.err, "the lock is released all the same"));
+  CHECK(contains(ending.err, "releasing the lock anyway"));
   REQUIRE(job.pids().size() == 1);
   CHECK(is_running(job.pids().front()));
   CHECK(only_records_left(job.server));

@@ -184,7 +184,7 @@ TEST_CASE("a waiter falls back to polling when Pub/Sub is denied, and -v logs it
   const Ending ending =
       redlock({"-v", "-w", "60s", "-r", server.url("ann:pw"), "job", "true"}).run();
   CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.err, "cannot notify us when the lock is free"));
+  CHECK(contains(ending.err, "cannot send release notifications"));
   CHECK(contains(ending.err, "+subscribe"));
   CHECK(!contains(ending.err, "pw"));
 }

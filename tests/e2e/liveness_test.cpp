@@ -59,7 +59,7 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
     CAPTURE(option);
     const Ending ending = redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
     CHECK_ENDING(ending, exit_with(69));
-    CHECK_MESSAGE(contains(ending.err, server.name() + ": no answer"), ending.err);
+    CHECK_MESSAGE(contains(ending.err, server.name() + ": no reply"), ending.err);
     CHECK(contains(ending.err, "may have left a lock"));
     CHECK(ending.elapsed < milliseconds(10'000));
   }

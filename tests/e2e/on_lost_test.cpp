@@ -44,7 +44,7 @@ TEST_CASE("retake: a deleted key is reacquired with a higher fencing token, whic
     CHECK(std::stoll(server.get(kJobFence).value_or("0")) == fence + i);
   }
   job.end(run);
-  CHECK(contains(run.err(), "taken again, with fencing token " + std::to_string(fence + 1)));
+  CHECK(contains(run.err(), "reacquired with fencing token " + std::to_string(fence + 1)));
   CHECK(only_records_left(server));
 }
 

@@ -168,7 +168,7 @@ TEST_CASE("a COMMAND that delegates its work, like ssh, causes one warning unles
   const std::string client = dir.write("ssh", "#!/bin/sh\nexit 3\n", 0755);
   const Ending warned = redlock(server, {"job", client, "db", "dump"}).run();
   CHECK_ENDING(warned, exit_with(3));
-  CHECK(contains(warned.err, "'ssh' has its work done elsewhere"));
+  CHECK(contains(warned.err, "'ssh' starts work outside this process tree"));
   CHECK(std::count(warned.err.begin(), warned.err.end(), '\n') == 1);
   CHECK(redlock(server, {"-q", "job", client, "db", "dump"}).run().err == "");
 }

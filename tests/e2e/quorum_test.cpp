@@ -76,7 +76,7 @@ TEST_CASE("if a majority is down, the run exits 69 in bounded time and lists eac
   CHECK(ending.elapsed < milliseconds(6'000));
   for (std::size_t i = 0; i < 3; ++i) CHECK(contains(ending.err, quorum[i].name()));
   CHECK(contains(ending.err, "refused"));
-  CHECK(contains(ending.err, "no answer"));
+  CHECK(contains(ending.err, "no reply"));
   quorum[2].resume();
   CHECK(wait_until([&quorum] { return quorum[2].other_clients() == 0; }));
   quorum.each(2, 5, [](RedisServer& server) { CHECK(only_records_left(server)); });

@@ -119,7 +119,7 @@ TEST_CASE("a CPU quota of 20% causes one warning that names the options to incre
   const Ending& ending = run.wait();
   CHECK_ENDING(ending, exit_with(0));
   CHECK(contains(ending.err, "the CPU quota is 20 % of one CPU"));
-  CHECK(contains(ending.err, "and --ttl with it\n"));
+  CHECK(contains(ending.err, "and --ttl accordingly\n"));
   CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
 }
 

@@ -118,20 +118,20 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   CHECK(unit_diagnostics(first, "scheduler.service") == "");
   // Neither call waits for the lock.
   first.systemctl("enable --now scheduler");
-  first.waits_for("scheduler", "StatusText", "holds the lock scheduler");
+  first.waits_for("scheduler", "StatusText", "holding the lock scheduler");
   second.systemctl("start scheduler");
   second.waits_for("scheduler", "StatusText", "waiting for the lock scheduler");
   CHECK(second.property("scheduler", "ActiveState") == "active");
   CHECK(sandbox.ran() == "scheduler\n");
 
   first.systemctl("kill --kill-who=main scheduler");
-  second.waits_for("scheduler", "StatusText", "holds the lock scheduler");
+  second.waits_for("scheduler", "StatusText", "holding the lock scheduler");
   CHECK(wait_until([&] { return sandbox.ran() == "scheduler\nscheduler\n"; }));
   first.waits_for("scheduler", "NRestarts", "1");
   first.waits_for("scheduler", "StatusText", "waiting for the lock scheduler");
   second.systemctl("stop scheduler");
   CHECK(second.property("scheduler", "Result") == "success");
-  first.waits_for("scheduler", "StatusText", "holds the lock scheduler");
+  first.waits_for("scheduler", "StatusText", "holding the lock scheduler");
 }
 
 }  // namespace

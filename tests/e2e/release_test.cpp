@@ -59,7 +59,7 @@ TEST_CASE("a lock that cannot be kept after a restart without data is reported, 
   server.kill9();
   server.restart_empty();
   CHECK_ENDING(job.run.wait(), exit_with(0));
-  CHECK(contains(job.run.err(), "does not stay taken"));
+  CHECK(contains(job.run.err(), "is not retained"));
 }
 
 TEST_CASE("the release reaches the new master of a manual failover") {
@@ -77,7 +77,7 @@ TEST_CASE("the release reaches the new master of a manual failover") {
   }
   job.finish();
   CHECK_ENDING(job.run.wait(), exit_with(0));
-  CHECK(!contains(job.run.err(), "does not stay taken"));
+  CHECK(!contains(job.run.err(), "is not retained"));
   CHECK(promoted.pttl(kJobKey) > 3'600'000);
   check_success_is_recorded(promoted);
 }

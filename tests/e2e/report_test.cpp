@@ -235,7 +235,7 @@ TEST_CASE("writing to a hung file system times out without affecting the status 
   const Ending ending =
       probe_job(server, {"--result-file", hung.file("result")}, {"exit", "3"}).run();
   CHECK_ENDING(ending, exit_with(3));
-  CHECK(contains(ending.err, "the file system does not answer"));
+  CHECK(contains(ending.err, "the file system is not responding"));
   CHECK(only_records_left(server));
 }
 

@@ -90,7 +90,7 @@ TEST_CASE("a release timeout reports the server and when the lock will expire") 
                             .run();
   CHECK_ENDING(ending, exit_with(4));
   CHECK(ending.err.find("redlock-run: job: not released: " + server.name() + ": no answer") == 0);
-  CHECK(contains(ending.err, "the lock expires by itself within 5"));
+  CHECK(contains(ending.err, "the lock expires automatically within 5"));
 }
 
 TEST_CASE("a wrong password exits 77 and is not printed") {

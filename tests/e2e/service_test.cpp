@@ -40,7 +40,7 @@ TEST_CASE("the runner sends READY when COMMAND starts, and no STOPPING on a norm
                   .start();
     REQUIRE(manager.hears("READY=1"));
     REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-    CHECK(manager.count("STATUS=holds the lock job") == 1);
+    CHECK(manager.count("STATUS=holding the lock job") == 1);
     CHECK(manager.count("STOPPING") == 0);
     CHECK(!contains(proc_file(run.command(), "environ"), "NOTIFY_SOCKET"));
     touch(dir.file("go"));

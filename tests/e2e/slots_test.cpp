@@ -51,7 +51,7 @@ void check_all_slots_held(const StartJob& start) {
   }
   const Ending refused = start({"--slots", "2"}, {"exit", "0"}).run();
   CHECK_ENDING(refused, exit_with(75));
-  CHECK(contains(refused.err, "all 2 slots are taken, the next to be free is held by "));
+  CHECK(contains(refused.err, "all 2 slots are in use; next to expire: held by "));
   touch(dir.file("go"));
   for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
   CHECK_ENDING(start({"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));

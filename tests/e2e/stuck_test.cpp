@@ -123,7 +123,7 @@ TEST_CASE("a COMMAND that hangs in exec does not hold the lock indefinitely") {
   const Ending ending =
       redlock(server, {"--ttl", "1500ms", "job", hung.file("command")}).run(milliseconds(60'000));
   CHECK_ENDING(ending, exit_with(123));
-  CHECK(contains(ending.err, "cannot be started, the system hangs on it"));
+  CHECK(contains(ending.err, "lease abandoned: timed out starting"));
   CHECK(contains(ending.err, "uninterruptible"));
 }
 

@@ -211,7 +211,7 @@ TEST_CASE("a forward jump of the wall clock triggers a lease check on the server
   run.reach([&run] { return contains(run.err(), "COMMAND started"); });
   CHECK(!contains(run.err(), "jumped ahead"));
   touch(dir.file("slept"));
-  run.reach([&run] { return contains(run.err(), ": asking the servers about the lease"); });
+  run.reach([&run] { return contains(run.err(), ": verifying the lease"); });
   touch(dir.file("go"));
   CHECK_ENDING(run.wait(), exit_with(0));
 }

@@ -152,7 +152,7 @@ TEST_CASE("a key of another type is reported as held in a foreign format and is 
   const Ending ending = redlock(server, {"job", "true"}).run();
   CHECK_ENDING(ending, exit_with(75));
   CHECK(ending.err.find("redlock-run: job: ") == 0);
-  CHECK(contains(ending.err, "foreign format"));
+  CHECK(contains(ending.err, "unknown format"));
   CHECK_ENDING(redlock(server, {"-w", "500ms", "job", "true"}).run(), exit_with(75));
   CHECK(server.command({"LLEN", kJobKey}).integer == 1);
   CHECK(server.keys() == std::vector<std::string>{kJobKey});

@@ -24,7 +24,8 @@ TEST_CASE("a COMMAND that delegates its work gets a warning with a remedy") {
     CAPTURE(command);
     CHECK(remote_command_warning(command).find("inside the container") != std::string::npos);
   }
-  CHECK(remote_command_warning({"ssh", "db", "dump"}).find("on that host") != std::string::npos);
+  CHECK(remote_command_warning({"ssh", "db", "dump"}).find("on the remote host") !=
+        std::string::npos);
   CHECK(remote_command_warning({"systemd-run", "--wait", "dump"}).find("--scope") !=
         std::string::npos);
   CHECK(remote_command_warning({"at", "now"}).starts_with("'at' "));

@@ -3,7 +3,7 @@
 #include "support/lease_driver.h"
 #include "support/text.h"
 
-TEST_SUITE_BEGIN("report.server_watch");
+TEST_SUITE_BEGIN("report.server_warnings");
 
 namespace redlock::test {
 namespace {
@@ -24,8 +24,8 @@ TEST_CASE("only an even number of servers causes a warning") {
     CHECK(list_advice(odd).empty());
   }
   CHECK(contains(list_advice(2), "use 1 or 3"));
-  CHECK(contains(list_advice(4), "4 servers tolerate the loss of 1, and so do 3"));
-  CHECK(contains(list_advice(6), "6 servers tolerate the loss of 2, and so do 5"));
+  CHECK(contains(list_advice(4), "4 servers tolerate the loss of 1, the same as 3"));
+  CHECK(contains(list_advice(6), "6 servers tolerate the loss of 2, the same as 5"));
 }
 
 TEST_CASE("there is no warning while all servers reply in time") {
@@ -53,10 +53,10 @@ TEST_CASE("an unavailable minority is reported once, with reasons, after the nod
   CHECK(warnings.wakeup() == kStart + ms(150));
   const Lines lines = warnings.due(kStart + ms(150), false);
   REQUIRE(lines.size() == 1);
-  CHECK(contains(lines[0], "2 of 5 servers are missing"));
+  CHECK(contains(lines[0], "2 of 5 servers are unavailable"));
   CHECK(contains(lines[0], "server3: test"));
-  CHECK(contains(lines[0], "server4: no answer"));
-  CHECK(contains(lines[0], "the others keep the lease"));
+  CHECK(contains(lines[0], "server4: no reply"));
+  CHECK(contains(lines[0], "a quorum still holds the lease"));
   CHECK(warnings.due(kStart + ms(900), false).empty());
   CHECK(warnings.due(kStart + ms(900), true).empty());
   CHECK(warnings.wakeup().is_never());
@@ -80,7 +80,7 @@ TEST_CASE("the warning includes failed servers that have not timed out yet") {
   d.say(4, Answer::unknown);
   const Lines lines = warnings.due(first + ms(150), false);
   REQUIRE(lines.size() == 1);
-  CHECK(contains(lines[0], "2 of 5 servers are missing: server3: test; server4: test"));
+  CHECK(contains(lines[0], "2 of 5 servers are unavailable: server3: test; server4: test"));
 }
 
 TEST_CASE("the end of a short run reports known errors but not pending requests") {
@@ -93,7 +93,7 @@ TEST_CASE("the end of a short run reports known errors but not pending requests"
   d.say(2, Answer::unknown);
   const Lines lines = warnings.due(d.now, true);
   REQUIRE(lines.size() == 1);
-  CHECK(contains(lines[0], "1 of 3 servers is missing"));
+  CHECK(contains(lines[0], "1 of 3 servers is unavailable"));
 }
 
 TEST_CASE("a pending release does not mark a server as unavailable") {
@@ -118,7 +118,7 @@ TEST_CASE("if the majority is unavailable, the warning includes the remaining le
   d.grant(0);
   const Lines lines = warnings.due(d.now + ms(150), false);
   REQUIRE(lines.size() == 1);
-  CHECK(contains(lines[0], "the lease ends in 1.8s unless they come back"));
+  CHECK(contains(lines[0], "the lease ends in 1.8s unless they recover"));
 }
 
 TEST_CASE("a single server causes no warning, because a lost lease is reported separately") {
@@ -148,7 +148,7 @@ TEST_CASE("a duplicate server that is detected late and unknown uptimes are repo
   d.reply(2, outcome);
   const Lines lines = warnings.due(d.now, false);
   REQUIRE(lines.size() == 2);
-  CHECK(contains(lines[0], "INFO is refused by server1"));
+  CHECK(contains(lines[0], "INFO is denied by server1"));
   CHECK(contains(lines[0], "+info"));
   CHECK(contains(lines[1], "server0 and server2 are the same server"));
   CHECK(warnings.due(d.now, true).empty());
