@@ -1,88 +1,135 @@
 #include "cli/command_line.h"
 
-#include <cstddef>
-#include <utility>
+#include <CLI/App.hpp>
+#include <CLI/Config.hpp>
+#include <CLI/Formatter.hpp>
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <string_view>
+
+#include "base/text.h"
+#include "cli/suggestions.h"
 
 namespace redlock::cli {
 namespace {
 
-class Splitter {
- public:
-  explicit Splitter(const std::vector<std::string>& args) : args_(args) {}
+/// Cannot occur in a real argument.
+constexpr char kEscape = '\0';
+/// Follows the last argument, so that an option without its value receives this one.
+constexpr std::string_view kEndOfArguments{"\0end", 4};
 
-  CommandLine split() {
-    while (next_ < args_.size()) {
-      const std::string& arg = args_[next_++];
-      if (arg == "--") {
-        take_name();
-      } else if (arg.starts_with("--")) {
-        take_long(arg);
-      } else if (arg.size() > 1 && arg.front() == '-') {
-        take_short(arg);
-      } else {
-        --next_;
-        take_name();
-      }
+bool is_option(std::string_view arg) {
+  return arg.size() > 1 && arg.front() == '-' && arg != "--";
+}
+
+/// Disables the syntax in which CLI11 differs from getopt_long(3).
+std::string escape(std::string arg) {
+  // CLI11 reads `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`, and may treat a value in
+  // brackets as a list.
+  if (arg.find('=') != std::string::npos || arg.ends_with(']')) arg += kEscape;
+  // It also reads `-q-json` as `-q --json`.
+  const std::size_t dash = arg.find('-', 1);
+  if (is_option(arg) && dash != 1 && dash != std::string::npos) arg.insert(dash, 1, kEscape);
+  return arg;
+}
+
+std::string unescape(std::string arg) {
+  std::erase(arg, kEscape);
+  return arg;
+}
+
+/// Omits any attached value, which could be a password.
+std::string unknown_option(const std::string& arg) {
+  const std::string name = unescape(arg).substr(0, arg.starts_with("--") ? arg.find('=') : 2);
+  const std::string hint = suggest(name, name, Origin::command_line);
+  return "unknown option " + name + (hint.empty() ? "; see --help" : hint);
+}
+
+void add_value(CommandLine& line, const Option& option, const std::string& text) {
+  const bool is_flag = option.value_name.empty();
+  if (text == kEndOfArguments) {
+    line.errors.push_back(option.name() + " needs a value; see --help");
+  } else if (is_flag && text.ends_with(kEscape)) {
+    line.errors.push_back(option.name() + " is a flag and takes no value; see --help");
+  }
+  if (option.has(kAction)) line.has_action = true;
+  if (option.has(kInformation) && line.information == nullptr) line.information = &option;
+  std::vector<OptionValue>& values = line.values[&option];
+  values.push_back(
+      {is_flag ? "1" : unescape(text), Origin::command_line, option.name(), values.size() + 1});
+}
+
+/// Whether one of `args` might name `option`. False positives are harmless.
+bool may_occur(const Option& option, const std::vector<std::string_view>& args) {
+  for (std::string_view names = option.names; !names.empty();) {
+    const std::string_view name = take_piece(names, ",");
+    for (const std::string_view arg : args) {
+      const bool both_short = name[1] != '-' && arg[1] != '-';
+      if (both_short ? arg.find(name[1]) != std::string_view::npos : arg.starts_with(name))
+        return true;
     }
-    return std::move(line_);
+  }
+  return false;
+}
+
+class OptionParser {
+ public:
+  explicit OptionParser(const std::vector<std::string>& args) {
+    std::vector<std::string_view> candidates;
+    std::copy_if(args.begin(), args.end(), std::back_inserter(candidates), is_option);
+    app_.set_help_flag();
+    app_.allow_extras()->prefix_command();
+    for (const Option& option : all_options()) {
+      // Registration takes quadratic time; for all options, it would dominate the cost of parsing.
+      if (!may_occur(option, candidates)) continue;
+      CLI::Option* const added = app_.add_option(std::string(option.names));
+      added->expected(option.value_name.empty() ? 0 : 1)->take_all();
+      declarations_[added] = &option;
+    }
+  }
+
+  /// Moves the known options before the next operand from `pending` to `line`.
+  void parse(std::vector<std::string>& pending, CommandLine& line) {
+    app_.parse(pending);
+    for (CLI::Option* const parsed : app_.parse_order()) {
+      for (const std::string& text : parsed->results())
+        add_value(line, *declarations_[parsed], text);
+      parsed->clear();  // parse_order() lists it once per occurrence
+    }
   }
 
  private:
-  void take_name() {
-    if (line_.acts && next_ < args_.size()) {
-      const std::string& word = args_[next_++];
-      if (line_.name) return line_.rest.push_back(word);
-      line_.name = word;
-      return;
-    }
-    if (next_ < args_.size()) line_.name = args_[next_++];
-    line_.rest.assign(args_.begin() + static_cast<std::ptrdiff_t>(next_), args_.end());
-    next_ = args_.size();
-  }
-
-  void take_long(const std::string& arg) {
-    const std::size_t equals = arg.find('=');
-    const bool takes_value = add(arg.substr(0, equals));
-    if (equals != std::string::npos) {
-      line_.options.back().value = arg.substr(equals + 1);
-    } else if (takes_value) {
-      take_following_value();
-    }
-  }
-
-  /// `-nq`, `-rURL`, `-nr URL`.
-  void take_short(const std::string& arg) {
-    for (std::size_t at = 1; at < arg.size(); ++at) {
-      const bool takes_value = add({'-', arg[at]});
-      const std::string behind = arg.substr(at + 1);
-      if (takes_value && behind.empty()) return take_following_value();
-      if (!takes_value && !behind.starts_with('=')) continue;
-      line_.options.back().value = takes_value ? behind : behind.substr(1);
-      return;
-    }
-  }
-
-  /// Whether it takes a value.
-  bool add(const std::string& name) {
-    const OptionInfo* const info = find_option(name);
-    line_.options.push_back({.name = name, .info = info});
-    line_.acts = line_.acts || (info != nullptr && is_action(*info));
-    return info != nullptr && info->type != nullptr;
-  }
-
-  void take_following_value() {
-    if (next_ < args_.size()) line_.options.back().value = args_[next_++];
-  }
-
-  const std::vector<std::string>& args_;
-  std::size_t next_ = 0;
-  CommandLine line_;
+  CLI::App app_;
+  std::map<const CLI::Option*, const Option*> declarations_;
 };
 
 }  // namespace
 
-CommandLine split_command_line(const std::vector<std::string>& args) {
-  return Splitter(args).split();
+CommandLine parse_command_line(const std::vector<std::string>& args) {
+  // In reverse order, as CLI11 expects.
+  std::vector<std::string> pending{std::string(kEndOfArguments)};
+  std::transform(args.rbegin(), args.rend(), std::back_inserter(pending), escape);
+  const auto at_end = [&] { return pending.size() <= 1; };
+  OptionParser parser(args);
+  CommandLine line;
+  for (; !at_end(); pending.pop_back()) {
+    if (!line.name || line.has_action) {
+      if (is_option(pending.back())) parser.parse(pending, line);
+      if (!at_end() && is_option(pending.back())) {
+        line.errors.push_back(unknown_option(pending.back()));
+        continue;
+      }
+      if (!at_end() && pending.back() == "--") pending.pop_back();
+      if (at_end()) break;
+    }
+    if (line.name) {
+      line.rest.push_back(unescape(pending.back()));
+    } else {
+      line.name = unescape(pending.back());
+    }
+  }
+  return line;
 }
 
 }  // namespace redlock::cli

@@ -1,31 +1,27 @@
-// The command line, split at NAME: options stand before it, COMMAND behind it.
+// Parses the command line with CLI11.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
-#include "cli/option_names.h"
+#include "cli/option_table.h"
 
 namespace redlock::cli {
 
-/// An option as it was written.
-struct WrittenOption {
-  std::string name;                       ///< `-x` or `--long`
-  const OptionInfo* info = nullptr;       ///< nullptr: there is none of that name
-  std::optional<std::string> value = {};  ///< may be missing, or be there where none is taken
-};
-
 struct CommandLine {
-  std::vector<WrittenOption> options;
+  OptionValues values;
   std::optional<std::string> name;
-  /// What follows NAME, byte for byte.
+  /// The operands after NAME, unmodified.
   std::vector<std::string> rest;
-  /// There was an action: no COMMAND follows, and options may stand behind NAME.
-  bool acts = false;
+  bool has_action = false;
+  /// The first kInformation option, if any.
+  const Option* information = nullptr;
+  /// Syntax errors. Parsing continues after one, because a later --help takes precedence.
+  std::vector<std::string> errors;
 };
 
-/// Never fails: what is wrong with an option shows in it.
-CommandLine split_command_line(const std::vector<std::string>& args);
+/// Options end at NAME, unless an action precedes it. `--` makes the next argument an operand.
+CommandLine parse_command_line(const std::vector<std::string>& args);
 
 }  // namespace redlock::cli

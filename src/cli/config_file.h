@@ -1,8 +1,9 @@
-// The file in which options are preset: lines `name = value`, the names being those of the long
-// options. Values are taken as they stand: nothing is quoted, expanded or executed.
+// The syntax of the configuration file: `key = value` lines, where the keys are long option names.
+// Values are never expanded or executed.
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -10,18 +11,20 @@
 namespace redlock::cli {
 
 struct ConfigLine {
-  std::string name;
+  std::string key;  ///< normalized
   std::string value;
-  /// FILE:NUMBER, for messages.
-  std::string place;
+  std::string location;  ///< FILE:LINE, for messages
 };
 
-/// Reads all of `path`. Blank lines and those that begin with `#` count for nothing; blanks around
-/// name and value neither. Fails with the file, the line and what is wrong with it.
+/// Converts `Max_Run`, `--max-run` and `export REDLOCK_RUN_MAX_RUN` to `max-run`.
+std::string normalize_key(std::string_view name);
+
+/// Ignores blank lines, lines that begin with `#`, and whitespace around keys and values. The error
+/// names the file and, for a syntax error, the line.
 Result<std::vector<ConfigLine>> read_config(const std::string& path);
 
-/// The first of the usual places where there is one: below `config_home`, else below `home`, else
-/// /etc/redlock-run.conf. Both may be nullptr. Empty: nowhere.
-std::string usual_config(const char* config_home, const char* home);
+/// The user's file (in `config_home` if set, otherwise in `home`/.config) if it exists, otherwise
+/// the one in /etc. Returns an empty string if neither exists. Both arguments may be nullptr.
+std::string find_default_config(const char* config_home, const char* home);
 
 }  // namespace redlock::cli

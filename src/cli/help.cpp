@@ -2,37 +2,71 @@
 
 #include <fmt/format.h>
 
-#include <array>
+#include <utility>
 
-#include "cli/option_names.h"
+#include "base/text.h"
+#include "cli/option_table.h"
 
 namespace redlock::cli {
 namespace {
 
-/// What -h shows.
-constexpr std::array kDaily = {"--redis",    "--wait",    "--conflict-exit-code",
-                               "--once-per", "--max-run", "--ttl",
-                               "--quiet",    "--verbose", "--status",
-                               "--list",     "--history", "--break",
-                               "--check"};
+/// CLI11's formatter is not used, because its layout differs between versions.
+std::string format_option(const Option& option) {
+  constexpr std::size_t kHelpColumn = 30;
+  std::string left = fmt::format("  {} {}", option.documented_names(), option.value_name);
+  std::string text;
+  if (left.size() >= kHelpColumn) text = std::exchange(left, "") + '\n';
+  for (std::string_view help = option.help; !help.empty(); left.clear()) {
+    text += fmt::format("{:<{}}{}\n", left, kHelpColumn, take_piece(help, "\n"));
+  }
+  return text;
+}
 
 }  // namespace
 
 std::string short_help() {
   std::string text =
       "redlock-run [OPTION]... NAME [--] COMMAND [ARG]...\n"
-      "Runs COMMAND on one host at a time: on the one that has the lock NAME on Redis.\n\n";
-  for (const char* const name : kDaily) {
-    const OptionInfo& option = *find_option(name);
-    const std::string left =
-        fmt::format("  {}{}{}", option.names, option.type == nullptr ? "" : " ",
-                    option.type == nullptr ? "" : option.type);
-    text += fmt::format("{:<30}{}\n", left, option.meaning);
+      "Run COMMAND on one host at a time, while holding the lock NAME in Redis.\n\n";
+  for (const Option& option : all_options()) {
+    if (option.has(kCommon)) text += format_option(option);
   }
-  return text +
-         "\nIn the crontab of every host, so that one of them runs the job:\n"
-         "  30 2 * * * redlock-run -r redis://lock-server -q --once-per 1d nightly report\n\n"
-         "redlock-run --help has all options and exit statuses, man redlock-run the rest.\n";
+  return text + R"(
+Example: with this line in every host's crontab, one host runs the job:
+  30 2 * * * redlock-run -r redis://lock-server -q --once-per 1d nightly report
+
+See redlock-run --help for all options and exit statuses, or man redlock-run.
+)";
+}
+
+std::string long_help() {
+  std::string text = R"(redlock-run [OPTION]... NAME [--] COMMAND [ARG]...
+redlock-run [OPTION]... NAME -c 'SHELL COMMAND'
+redlock-run [OPTION]... --status NAME | --list [GLOB] | --break NAME | --check
+redlock-run [OPTION]... --history [NAME | GLOB] [--within DUR]
+
+Acquire the lock NAME in Redis, run COMMAND while renewing the lease, release
+the lock, and exit with COMMAND's status. Defaults are shown in brackets.
+)";
+  std::string_view group;
+  for (const Option& option : all_options()) {
+    if (option.group != group) text += fmt::format("\n{}:\n", option.group);
+    group = option.group;
+    text += format_option(option);
+  }
+  return text + R"(
+Durations: 10 (seconds), 0.5, 500ms, 30s, 2m, 1h30m, 1d, inf. Options can also
+be set in the environment (REDLOCK_RUN_TTL=1m) or in a configuration file
+(ttl = 1m): ~/.config/redlock-run.conf or /etc/redlock-run.conf.
+
+Exit status: that of COMMAND, or
+   64 usage error           75 lock is held         123 COMMAND may still run
+   69 servers unavailable   77 access denied        124 --max-run exceeded
+   70 internal error        78 configuration error  126 COMMAND not executable
+   71 system error         122 lease lost           127 COMMAND not found
+
+Full documentation: man redlock-run
+)";
 }
 
 std::string version() {

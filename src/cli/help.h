@@ -1,15 +1,15 @@
-// What -h, --help and -V show.
+// The output of -h, --help and -V.
 #pragma once
 
 #include <string>
 
 namespace redlock::cli {
 
-/// What people use every day, on a screen of 24 lines.
+/// The most common options; fits on an 80x24 screen.
 std::string short_help();
-/// All options and exit statuses.
+/// All options and exit statuses, in 80 columns.
 std::string long_help();
-/// Name and version, one line.
+/// The program name and version, on one line.
 std::string version();
 
 }  // namespace redlock::cli

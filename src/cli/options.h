@@ -1,8 +1,7 @@
-// The command line, the environment and the configuration file, read into what the program needs.
-// Touches nothing: every mistake is found before a server is asked.
+// Builds the Config from the command line, the environment and the configuration file. All input
+// is validated before a server is contacted.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -11,20 +10,20 @@
 
 namespace redlock::cli {
 
-/// To be printed on stdout instead of a run: -h, --help or -V.
+/// A text to print on stdout instead of running: -h, --help or -V.
 enum class Information { daily_help, all_help, version };
 
-/// What is wrong and how to mend it. `code`: the exit status, 64 or 78.
 struct UsageError {
+  /// The exit status, 64 or 78.
   int code = config::kExitUsage;
   std::string message;
-  /// To be told as an object.
+  /// Report the error as JSON.
   bool json = false;
 };
 
-/// Options end at NAME; what follows it is COMMAND, byte for byte, after one optional `--`. An
-/// option that is not given is looked for in the environment as REDLOCK_RUN_ and its long name, and
-/// then in the configuration file.
+/// Options end at NAME; the rest, after one optional `--`, is COMMAND, unmodified. The command line
+/// overrides the environment, which overrides the configuration file; overridden values are not
+/// validated. Only the first error is returned.
 std::variant<config::Config, Information, UsageError> parse_options(
     const std::vector<std::string>& args, config::GetEnv get_env);
 

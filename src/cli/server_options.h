@@ -1,13 +1,12 @@
-// The options that say which servers there are, as whom to speak to them, and whom to believe.
+// Combines the options for server URLs, credentials and TLS.
 #pragma once
 
-#include "cli/given_options.h"
-#include "cli/options.h"
+#include "cli/settings.h"
 
 namespace redlock::cli {
 
-/// Fills in `servers` and what belongs to them. Mistakes are left in `values`. A password file is
-/// read, so that a wrong name is told before anything is touched.
-void read_servers(GivenOptions& values, config::Config& options);
+/// Completes `settings.servers`, or calls fail(). Requires `settings.lock.key`. Reads the password
+/// files, so that a wrong path is reported before a server is contacted.
+void resolve_servers(Settings& settings, config::GetEnv get_env);
 
 }  // namespace redlock::cli

@@ -1,6 +1,7 @@
 // The validated settings of one invocation, independent of where they were given.
 #pragma once
 
+#include <csignal>
 #include <optional>
 #include <string>
 #include <vector>
@@ -43,7 +44,7 @@ enum class OnLost {
 enum class Action { run, status, list, history, break_lock, check };
 
 struct LockConfig {
-  std::string prefix;
+  std::string prefix = "lock:";
   /// `name` and `key` are empty if the action is not about a single lock.
   LockName name;
   LockKey key;
@@ -75,7 +76,7 @@ struct JobConfig {
   std::vector<std::string> command;
   /// With an explicit -k, SIGKILL also follows forwarded signals.
   bool kill_after_given = false;
-  int stop_signal = 0;
+  int stop_signal = SIGTERM;
   Duration max_run = Duration::infinite();
   core::Leftover leftover = core::Leftover::wait;
   Group group = Group::automatic;

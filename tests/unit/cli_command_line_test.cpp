@@ -1,10 +1,11 @@
 #include <doctest/doctest.h>
 
-#include <cstddef>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "base/text.h"
 #include "cli/command_line.h"
 #include "unit/words.h"
 
@@ -13,17 +14,20 @@ TEST_SUITE_BEGIN("cli.command_line");
 namespace redlock::cli {
 namespace {
 
-/// Each option as "NAME" or "NAME=VALUE".
-Words written(const CommandLine& line) {
+/// Each value as "KEY" or "KEY=VALUE" in table order, then each error without its hint.
+Words summarize(const CommandLine& line) {
   Words all;
-  for (const WrittenOption& one : line.options) {
-    all.push_back(one.name + (one.value ? "=" + *one.value : ""));
+  for (const auto& [option, values] : line.values) {
+    for (const OptionValue& value : values) {
+      all.push_back(option->key() + (option->value_name.empty() ? "" : "=" + value.text));
+    }
   }
+  for (const std::string& error : line.errors) all.push_back(error.substr(0, error.find(';')));
   return all;
 }
 
 struct CommandLineRow {
-  const char* why;
+  const char* description;
   Words args;
   Words options;
   std::optional<std::string> name;
@@ -31,54 +35,45 @@ struct CommandLineRow {
 };
 
 const CommandLineRow kRows[] = {
-    {"nothing at all", {}, {}, std::nullopt, {}},
+    {"no arguments", {}, {}, std::nullopt, {}},
     {"NAME alone", {"job"}, {}, "job", {}},
     {"NAME and COMMAND", {"job", "true", "x"}, {}, "job", {"true", "x"}},
-    {"a flag", {"-n", "job", "true"}, {"-n"}, "job", {"true"}},
-    {"a cluster of flags", {"-nq", "job"}, {"-n", "-q"}, "job", {}},
-    {"the same flag often", {"-nnn", "job"}, {"-n", "-n", "-n"}, "job", {}},
-    {"a value of its own", {"-r", "URL", "job"}, {"-r=URL"}, "job", {}},
-    {"a value on the letter", {"-rURL", "job"}, {"-r=URL"}, "job", {}},
-    {"a value behind a cluster", {"-nrURL", "job"}, {"-n", "-r=URL"}, "job", {}},
-    {"a value after a cluster", {"-nr", "URL", "job"}, {"-n", "-r=URL"}, "job", {}},
-    {"letters of a value are no flags", {"-rnq", "job"}, {"-r=nq"}, "job", {}},
-    {"an equals sign after a letter is the value's", {"-r=x", "j"}, {"-r==x"}, "j", {}},
-    {"a long option", {"--redis", "URL", "job"}, {"--redis=URL"}, "job", {}},
-    {"a long option with =", {"--redis=URL", "job"}, {"--redis=URL"}, "job", {}},
-    {"only the first = divides", {"--prefix=a=b", "job"}, {"--prefix=a=b"}, "job", {}},
-    {"an empty value with =", {"--prefix=", "job"}, {"--prefix="}, "job", {}},
-    {"an empty value of its own", {"--prefix", "", "job"}, {"--prefix="}, "job", {}},
-    {"a value that looks like an option", {"-r", "-n", "job"}, {"-r=-n"}, "job", {}},
-    {"-- as a value", {"--prefix", "--", "job"}, {"--prefix=--"}, "job", {}},
-    {"brackets in values",
-     {"--prefix", "[x]", "-r", "redis://[::1]:6379", "job"},
-     {"--prefix=[x]", "-r=redis://[::1]:6379"},
+    {"a flag", {"-n", "job", "true"}, {"nonblock"}, "job", {"true"}},
+    {"combined flags", {"-nq", "job"}, {"nonblock", "quiet"}, "job", {}},
+    {"a repeated flag", {"-qqq", "job"}, {"quiet", "quiet", "quiet"}, "job", {}},
+    {"a value attached to combined flags", {"-nrURL", "job"}, {"nonblock", "redis=URL"}, "job", {}},
+    {"a value after combined flags", {"-nr", "URL", "job"}, {"nonblock", "redis=URL"}, "job", {}},
+    {"a flag with a value",
+     {"--quiet=1", "job"},
+     {"quiet", "--quiet is a flag and takes no value"},
      "job",
      {}},
-    {"a value missing at the end", {"-n", "-r"}, {"-n", "-r"}, std::nullopt, {}},
-    {"a long value missing at the end", {"--redis"}, {"--redis"}, std::nullopt, {}},
-    {"a flag with a value", {"--quiet=1", "job"}, {"--quiet=1"}, "job", {}},
-    {"a letter of a flag with a value", {"-nq=1", "job"}, {"-n", "-q=1"}, "job", {}},
-    {"unknown long options take nothing", {"--zz", "job"}, {"--zz"}, "job", {}},
-    {"unknown ones with a value", {"--zz=1", "job"}, {"--zz=1"}, "job", {}},
-    {"unknown letters are flags", {"-Zn", "job"}, {"-Z", "-n"}, "job", {}},
-    {"three dashes", {"---", "job"}, {"---"}, "job", {}},
-    {"-- before NAME", {"-n", "--", "-n", "true"}, {"-n"}, "-n", {"true"}},
-    {"-- before NAME, twice", {"--", "--", "true"}, {}, "--", {"true"}},
-    {"-- and nothing more", {"--"}, {}, std::nullopt, {}},
-    {"- is a NAME", {"-", "true"}, {}, "-", {"true"}},
-    {"an empty NAME is a NAME", {"", "true"}, {}, "", {"true"}},
-    {"NAME with brackets", {"[0-9]", "true"}, {}, "[0-9]", {"true"}},
-    {"options after NAME are COMMAND's",
-     {"job", "-n", "--redis=x", "-r", "y"},
-     {},
+    {"a short flag with a value", {"-q=1", "job"}, {"quiet", "unknown option -="}, "job", {}},
+    {"an unknown long option", {"--zz", "job"}, {"unknown option --zz"}, "job", {}},
+    {"an unknown option with a value", {"--zz=1", "job"}, {"unknown option --zz"}, "job", {}},
+    {"an unknown short option", {"-Zn", "job"}, {"unknown option -Z"}, "job", {}},
+    {"a negative number", {"-5", "-q", "job"}, {"quiet", "unknown option -5"}, "job", {}},
+    {"a dash in combined flags",
+     {"-q-json", "--json", "job"},
+     {"quiet", "json", "unknown option --"},
      "job",
-     {"-n", "--redis=x", "-r", "y"}},
-    {"options may stand behind an action's NAME",
-     {"--status", "job", "-r", "y", "x"},
-     {"--status", "-r=y"},
+     {}},
+    {"three dashes", {"---", "job"}, {"unknown option ---"}, "job", {}},
+    {"-- before NAME", {"-n", "--", "-n", "true"}, {"nonblock"}, "-n", {"true"}},
+    {"-- as NAME", {"--", "--", "true"}, {}, "--", {"true"}},
+    {"-- alone", {"--"}, {}, std::nullopt, {}},
+    {"- as NAME", {"-q", "-", "true"}, {"quiet"}, "-", {"true"}},
+    {"++ as NAME", {"-q", "++", "true"}, {"quiet"}, "++", {"true"}},
+    {"an empty NAME", {"-q", "", "true"}, {"quiet"}, "", {"true"}},
+    {"NAME with brackets", {"-q", "[0-9]", "true"}, {"quiet"}, "[0-9]", {"true"}},
+    {"an action after NAME", {"job", "--status", "-r", "y"}, {}, "job", {"--status", "-r", "y"}},
+    {"options after an action's NAME",
+     {"-rx", "--status", "job", "-r", "y", "z"},
+     {"redis=x", "redis=y", "status"},
      "job",
-     {"x"}},
+     {"z"}},
+    {"a trailing -- keeps extra operands", {"--break", "a", "b", "--"}, {"break"}, "a", {"b"}},
+    {"-- with an action", {"--status", "--", "-n", "--json"}, {"status", "json"}, "-n", {}},
     {"COMMAND byte for byte",
      {"job", "--", "[0-9]", "", "--", "--bogus", "a\xff\n"},
      {},
@@ -88,22 +83,73 @@ const CommandLineRow kRows[] = {
 
 TEST_CASE("the command line is split at NAME, and each value stays with its option") {
   for (const CommandLineRow& row : kRows) {
-    CAPTURE(std::string(row.why));
-    const CommandLine line = split_command_line(row.args);
-    CHECK(written(line) == row.options);
+    CAPTURE(std::string(row.description));
+    const CommandLine line = parse_command_line(row.args);
+    CHECK(summarize(line) == row.options);
     CHECK(line.name == row.name);
     CHECK(line.rest == row.rest);
   }
 }
 
-TEST_CASE("what follows NAME never reaches the options, whatever it is") {
+TEST_CASE("values that are special to CLI11 are preserved in every syntax") {
+  for (const std::string value : {"URL",
+                                  "",
+                                  "nq",
+                                  "=x",
+                                  "a=b",
+                                  "[a,b]",
+                                  "[[aabb]]",
+                                  "[]",
+                                  "{}",
+                                  "++",
+                                  "%%",
+                                  "\"a\"",
+                                  "'a'",
+                                  "\\x41",
+                                  "-",
+                                  "--",
+                                  "-n",
+                                  "-5",
+                                  "-a-b",
+                                  "--prefix=",
+                                  "--help",
+                                  "end",
+                                  "redis://[::1]:6379"}) {
+    std::vector<Words> forms = {
+        {"-r", value, "job"}, {"--redis", value, "job"}, {"--redis=" + value, "job"}};
+    if (!value.empty()) forms.push_back({"-r" + value, "job"});
+    for (const Words& args : forms) {
+      CAPTURE(args[0]);
+      CAPTURE(value);
+      const CommandLine line = parse_command_line(args);
+      CHECK(summarize(line) == Words{"redis=" + value});
+      CHECK(line.name == "job");
+    }
+  }
+}
+
+TEST_CASE("every declared name is unique and selects its option, and a missing value is an error") {
+  std::set<std::string> seen;
+  for (const Option& option : all_options()) {
+    for (std::string_view names = option.names; !names.empty();) {
+      const std::string name(take_piece(names, ","));
+      CAPTURE(name);
+      REQUIRE(seen.insert(name).second);
+      const CommandLine line = parse_command_line({name});
+      CHECK(line.values.contains(&option));
+      CHECK(line.errors.empty() == option.value_name.empty());
+    }
+  }
+}
+
+TEST_CASE("arguments after NAME are never parsed as options") {
   const Words tails = {"-n", "--redis", "--redis=x", "--", "-", "", "[x]", "--zz"};
   for (const std::string& first : tails) {
     for (const std::string& second : tails) {
       CAPTURE(first);
       CAPTURE(second);
-      const CommandLine line = split_command_line({"-q", "job", first, second});
-      CHECK(written(line) == Words{"-q"});
+      const CommandLine line = parse_command_line({"-q", "job", first, second});
+      CHECK(summarize(line) == Words{"quiet"});
       CHECK(line.rest == Words{first, second});
     }
   }

@@ -35,7 +35,7 @@ struct Fixture {
     if (const auto* error = std::get_if<UsageError>(&result)) FAIL(error->message);
     return std::get<config::Config>(result);
   }
-  std::string refusal(const std::string& text) {
+  std::string usage_error(const std::string& text) {
     const auto result = parse(text);
     REQUIRE(std::holds_alternative<UsageError>(result));
     CHECK(std::get<UsageError>(result).code == 78);
@@ -43,7 +43,7 @@ struct Fixture {
   }
 };
 
-TEST_CASE_FIXTURE(Fixture, "options are read from the file as they stand there") {
+TEST_CASE_FIXTURE(Fixture, "options are read from the configuration file") {
   const config::Config options = this->options(
       "\xEF\xBB\xBF# all hosts\n\n  ttl = 10s  \nredis=redis://a redis://b:1\r\nredis = redis://c\n"
       "prefix = x = y\nverbose = 2\nwait=5\n");
@@ -54,7 +54,7 @@ TEST_CASE_FIXTURE(Fixture, "options are read from the file as they stand there")
   CHECK(options.lock.wait == Duration::seconds(5));
 }
 
-TEST_CASE_FIXTURE(Fixture, "a file means the same however it was saved and written") {
+TEST_CASE_FIXTURE(Fixture, "line endings, whitespace, quotes and key spelling are normalized") {
   const char* const files[] = {
       "ttl = 10s\nmax-run = 1h\nredis = redis://a\n",
       "ttl = 10s\r\nmax-run = 1h\r\nredis = redis://a\r\n",
@@ -74,32 +74,32 @@ TEST_CASE_FIXTURE(Fixture, "a file means the same however it was saved and writt
   }
 }
 
-TEST_CASE_FIXTURE(Fixture, "what cannot be read that way is told with its cause") {
+TEST_CASE_FIXTURE(Fixture, "an invalid file is reported with the cause") {
   const std::string path = dir.file("redlock-run.conf");
-  CHECK(refusal(std::string("\xFF\xFEt\0t\0l\0=\0"
-                            "5\0",
-                            12))
+  CHECK(usage_error(std::string("\xFF\xFEt\0t\0l\0=\0"
+                                "5\0",
+                                12))
             .ends_with("save it as UTF-8"));
-  CHECK(refusal("ttl = 5s\nredis = redis://a  # ours\n") ==
+  CHECK(usage_error("ttl = 5s\nredis = redis://a  # ours\n") ==
         path + ":2: redis: put the comment on a line of its own");
-  CHECK(refusal("config = x\n").ends_with("a file cannot name another one"));
-  CHECK(refusal("timeout = 5\n").ends_with("did you mean wait?"));
-  CHECK(refusal("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
+  CHECK(usage_error("config = x\n").ends_with("a configuration file cannot include another"));
+  CHECK(usage_error("timeout = 5\n").ends_with("did you mean wait?"));
+  CHECK(usage_error("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(Fixture, "a password command may have quotes and # in it") {
+TEST_CASE_FIXTURE(Fixture, "a password command may contain quotes and #") {
   const std::string command = "printf '%s' \"a #b\"";
   CHECK(options("password-command = " + command + "\n").servers.password.command == command);
   const std::string quoted = "\"/opt/my tools/password\"";
   CHECK(options("password-command = " + quoted + "\n").servers.password.command == quoted);
 }
 
-TEST_CASE_FIXTURE(Fixture, "a file may have # in its name, and a prefix a dash") {
+TEST_CASE_FIXTURE(Fixture, "a file name may contain #, and a prefix a Unicode dash") {
   CHECK(options("result-file = /srv/job #1.json\n").output.result_file == "/srv/job #1.json");
   CHECK(options("prefix = a\xE2\x80\x93z:\n").lock.prefix == "a\xE2\x80\x93z:");
 }
 
-TEST_CASE_FIXTURE(Fixture, "the environment goes before the file, and a flag before both") {
+TEST_CASE_FIXTURE(Fixture, "the command line overrides the environment, which overrides the file") {
   const std::string file = "ttl = 10s\nquiet = 1\nwait = 5\n";
   CHECK(options(file).output.log_level == LogLevel::error);
   variables["REDLOCK_RUN_TTL"] = "20s";
@@ -111,46 +111,53 @@ TEST_CASE_FIXTURE(Fixture, "the environment goes before the file, and a flag bef
   CHECK(options(file).lock.wait == Duration());
 }
 
-TEST_CASE_FIXTURE(Fixture, "a mistake is told with file and line, and is one of configuration") {
+TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the file and line") {
   const std::string path = dir.file("redlock-run.conf");
-  CHECK(refusal("\nttl = soon\n").starts_with(path + ":2: ttl: 'soon' is not a duration"));
-  CHECK(refusal("ttll = 5\n") == path +
-                                     ":1: 'ttll' is no option that can stand here; did you mean "
-                                     "ttl?");
-  CHECK(refusal("ttl 5\n") == path + ":1: not a line of the form name = value");
-  CHECK(refusal("redis = localhost\n").starts_with(path + ":1: redis: "));
-  CHECK(refusal("prefix = \"app:\"\n").find("without quotes") != std::string::npos);
-  CHECK(refusal("prefix = app: # ours\n").find("lines of their own") != std::string::npos);
-  CHECK(refusal("password = x\n").find("--password-file") != std::string::npos);
-  CHECK(refusal("status = 1\n").find("'status'") != std::string::npos);
-  CHECK(refusal("config = x\n").find("'config'") != std::string::npos);
+  CHECK(usage_error("\nttl = soon\n").starts_with(path + ":2: ttl: invalid duration 'soon'"));
+  CHECK(usage_error("ttll = 5\n") ==
+        path + ":1: unknown configuration key 'ttll'; did you mean ttl?");
+  CHECK(usage_error("ttl 5\n") == path + ":1: syntax error; expected key = value");
+  CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
+  CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);
+  CHECK(usage_error("prefix = app: # ours\n").find("lines of their own") != std::string::npos);
+  CHECK(usage_error("password = x\n").find("--password-file") != std::string::npos);
+  CHECK(usage_error("status = 1\n").find("'status'") != std::string::npos);
+  CHECK(usage_error("config = x\n").find("'config'") != std::string::npos);
 }
 
-TEST_CASE_FIXTURE(Fixture, "a file that is named has to be there, and is the only one") {
+TEST_CASE_FIXTURE(Fixture, "an explicit file must exist and replaces the default file") {
   const std::string named = dir.write("named", "ttl = 7s\n");
   CHECK(options("wait = 5\nttl = 9s\n", {"--config", named}).lock.timing.ttl ==
         Duration::seconds(7));
   CHECK(options("wait = 5\n", {"--config", named}).lock.wait == Duration());
   for (const std::string& path : {dir.file("missing"), dir.path()}) {
     variables["REDLOCK_RUN_CONFIG"] = path;
-    CHECK(refusal("").starts_with("cannot read " + path + ": "));
+    CHECK(usage_error("").starts_with("cannot read " + path + ": "));
   }
 }
 
-TEST_CASE_FIXTURE(Fixture, "a link to nowhere is a file that cannot be read") {
+TEST_CASE_FIXTURE(Fixture, "a dangling symlink is reported as an unreadable file") {
   REQUIRE(::symlink("nowhere", dir.file("redlock-run.conf").c_str()) == 0);
   const auto result = parse_options({"job", "true"}, look_up);
   REQUIRE(std::holds_alternative<UsageError>(result));
   CHECK(std::get<UsageError>(result).code == 78);
 }
 
-TEST_CASE("the usual places are asked in their order") {
+TEST_CASE_FIXTURE(Fixture, "--json from any origin applies to errors in other options") {
+  CHECK(!std::get<UsageError>(parse("ttl = x\n")).json);
+  CHECK(std::get<UsageError>(parse("ttl = x\njson = 1\n")).json);
+  CHECK(std::get<UsageError>(parse("malformed\n", {"--json"})).json);
+  variables["REDLOCK_RUN_JSON"] = "1";
+  CHECK(std::get<UsageError>(parse("malformed\n")).json);
+}
+
+TEST_CASE("the default locations are searched in order") {
   const test::TempDir home;
-  CHECK(usual_config(nullptr, home.path().c_str()).find(home.path()) == std::string::npos);
+  CHECK(find_default_config(nullptr, home.path().c_str()).find(home.path()) == std::string::npos);
   const test::TempDir config_home;
   const std::string file = config_home.write("redlock-run.conf", "");
-  CHECK(usual_config(config_home.path().c_str(), home.path().c_str()) == file);
-  CHECK(usual_config("relative", nullptr).find("relative") == std::string::npos);
+  CHECK(find_default_config(config_home.path().c_str(), home.path().c_str()) == file);
+  CHECK(find_default_config("relative", nullptr).find("relative") == std::string::npos);
 }
 
 }  // namespace

@@ -11,11 +11,14 @@ TEST_SUITE_BEGIN("cli.help");
 namespace redlock::cli {
 namespace {
 
-TEST_CASE("-h fits on a screen of 24 lines, and has what people use every day") {
+TEST_CASE("-h fits in 24 lines and lists the common options") {
   const std::string text = short_help();
   CHECK(text.find("--once-per") != std::string::npos);
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
-  std::istringstream lines(text);
+}
+
+TEST_CASE("-h and --help fit in 80 columns") {
+  std::istringstream lines(short_help() + long_help());
   for (std::string line; std::getline(lines, line);) CHECK_MESSAGE(line.size() <= 80, line);
 }
 

@@ -27,29 +27,29 @@ Outcome outcome(const Words& args, const Variables& environment = {}) {
   return parse_options(args, look_up);
 }
 
-/// The arguments and then a NAME and a COMMAND.
+/// Appends a NAME and a COMMAND.
 Words with_job(Words args) {
   args.insert(args.end(), {"job", "true"});
   return args;
 }
 
-/// What `args` mean; fails the test when they are refused.
-config::Config good(const Words& args, const Variables& environment = {}) {
+/// Fails the test if `args` are rejected.
+config::Config parse_valid(const Words& args, const Variables& environment = {}) {
   const Outcome result = outcome(args, environment);
-  const auto* mistake = std::get_if<UsageError>(&result);
-  REQUIRE_MESSAGE(mistake == nullptr, mistake->message);
+  const auto* error = std::get_if<UsageError>(&result);
+  REQUIRE_MESSAGE(error == nullptr, error->message);
   REQUIRE(std::holds_alternative<config::Config>(result));
   return std::get<config::Config>(result);
 }
 
 config::Config set(const Words& args, const Variables& environment = {}) {
-  return good(with_job(args), environment);
+  return parse_valid(with_job(args), environment);
 }
 
 using test::contains;
 
 TEST_CASE("without options everything has its documented default") {
-  const config::Config options = good({"job", "true"});
+  const config::Config options = parse_valid({"job", "true"});
   CHECK(options.lock.name.get() == "job");
   CHECK(options.lock.key.get() == "lock:job");
   REQUIRE(options.servers.urls.size() == 1);
@@ -77,7 +77,7 @@ TEST_CASE("without options everything has its documented default") {
   CHECK(options.job.command == Words{"true"});
 }
 
-TEST_CASE("every option with a value is read from its flags") {
+TEST_CASE("option values are read from the command line") {
   CHECK(set({"-r", "redis://h:1"}).servers.urls[0].display() == "h:1");
   CHECK(set({"-rredis://h:1"}).servers.urls[0].display() == "h:1");
   CHECK(set({"--redis", "redis://h:1"}).servers.urls[0].display() == "h:1");
@@ -102,7 +102,7 @@ TEST_CASE("every option with a value is read from its flags") {
   CHECK(set({"--kill-margin", "3s"}).lock.timing.kill_margin == Duration::seconds(3));
 }
 
-TEST_CASE("every option with a value is read from the environment") {
+TEST_CASE("option values are read from the environment") {
   const std::pair<const char*, const char*> rows[] = {
       {"REDIS", "redis://h:1"}, {"PREFIX", "p/"},  {"TTL", "1m"},
       {"NODE_TIMEOUT", "1s"},   {"WAIT", "5"},     {"CONFLICT_EXIT_CODE", "9"},
@@ -125,7 +125,7 @@ TEST_CASE("every option with a value is read from the environment") {
   CHECK(set({}, {{"REDLOCK_RUN_PREFIX", ""}}).lock.key.get() == "job");
 }
 
-TEST_CASE("several servers are a quorum, by flags or in one variable") {
+TEST_CASE("several servers can be given with repeated options or in one variable") {
   const auto names = [](const config::Config& options) {
     Words all;
     for (const redis::Url& server : options.servers.urls) all.push_back(server.display());
@@ -141,7 +141,7 @@ TEST_CASE("several servers are a quorum, by flags or in one variable") {
             .password == "p2");
 }
 
-TEST_CASE("in a quorum of three and more a server must have been up for a ttl to vote") {
+TEST_CASE("--min-uptime defaults to the TTL with three or more servers") {
   const Words two = {"-r", "redis://a", "-r", "redis://b"};
   Words three = two;
   three.insert(three.end(), {"-r", "redis://c", "--ttl", "20s"});
@@ -154,7 +154,7 @@ TEST_CASE("in a quorum of three and more a server must have been up for a ttl to
   CHECK(set(three).lock.min_uptime == Duration());
 }
 
-TEST_CASE("a flag beats the environment, the last of several flags the others") {
+TEST_CASE("the command line overrides the environment, and the last occurrence wins") {
   const Variables environment = {{"REDLOCK_RUN_REDIS", "redis://h1 redis://h2"},
                                  {"REDLOCK_RUN_PREFIX", "env:"},
                                  {"REDLOCK_RUN_TTL", "garbage"},
@@ -174,7 +174,7 @@ TEST_CASE("a flag beats the environment, the last of several flags the others") 
   CHECK(set({"-r", "redis://h", "--ttl", "60"}, environment).lock.key.get() == "env:job");
 }
 
-TEST_CASE("an empty variable is as good as none") {
+TEST_CASE("an empty variable is treated as unset") {
   for (const char* const name : {"TTL", "WAIT", "CONFLICT_EXIT_CODE", "SIGNAL", "MAX_RUN",
                                  "NONBLOCK", "QUIET", "VERBOSE", "NO_FORK"}) {
     CAPTURE(std::string(name));
@@ -185,7 +185,7 @@ TEST_CASE("an empty variable is as good as none") {
   }
 }
 
-TEST_CASE("-v says more, -q less, by flag and by environment") {
+TEST_CASE("-v and -q set the log level, on the command line and in the environment") {
   const std::string verbose = "REDLOCK_RUN_VERBOSE";
   const std::string quiet = "REDLOCK_RUN_QUIET";
   CHECK(set({"-v"}).output.log_level == LogLevel::info);
@@ -207,7 +207,7 @@ TEST_CASE("-v says more, -q less, by flag and by environment") {
   }
 }
 
-TEST_CASE("-n and -w contradict each other unless one of them is a flag alone") {
+TEST_CASE("-n and -w conflict only if they have the same origin") {
   const std::string nonblock = "REDLOCK_RUN_NONBLOCK";
   const std::string wait = "REDLOCK_RUN_WAIT";
   CHECK(set({"-n"}).lock.wait == Duration());
@@ -223,14 +223,14 @@ TEST_CASE("-n and -w contradict each other unless one of them is a flag alone") 
                                                 {{"-w5", "-n"}, {}},
                                                 {{"-nw", "inf"}, {}},
                                                 {{}, {{nonblock, "1"}, {wait, "5"}}}}) {
-    const UsageError error = refusal(with_job(args), environment);
+    const UsageError error = usage_error(with_job(args), environment);
     CHECK(error.code == 64);
     CHECK(contains(error.message, "-n"));
     CHECK(contains(error.message, "-w"));
   }
 }
 
-TEST_CASE("brackets and other odd bytes in values arrive as they were given") {
+TEST_CASE("brackets and special characters in values are preserved") {
   CHECK(set({"--prefix", "[x]"}).lock.key.get() == "[x]job");
   CHECK(set({"--prefix=[a,b]"}).lock.key.get() == "[a,b]job");
   CHECK(set({"--prefix", "-n"}).lock.key.get() == "-njob");
@@ -247,55 +247,57 @@ TEST_CASE("NAME is any text of 1 to 1024 bytes") {
        {std::string("-"), std::string("a b"), std::string("/etc/x"), std::string("%n{}*[0-9]"),
         std::string("n\xc3\xa4ghtly"), std::string("\xff\x01"), std::string(1024, 'x')}) {
     CAPTURE(std::string(name));
-    const config::Config options = good({name, "true"});
+    const config::Config options = parse_valid({name, "true"});
     CHECK(options.lock.name.get() == name);
     CHECK(options.lock.key.get() == "lock:" + name);
   }
-  CHECK(good({"--", "-n", "true"}).lock.name.get() == "-n");
-  CHECK(good({"redis://prod", "true"}).lock.name.get() == "redis://prod");
-  CHECK(refusal({"", "true"}).code == 64);
-  CHECK(contains(refusal({"", "true"}).message, "NAME"));
-  CHECK(refusal({std::string(1025, 'x'), "true"}).code == 64);
-  CHECK(contains(refusal({std::string(1025, 'x'), "true"}).message, "1024"));
+  CHECK(parse_valid({"--", "-n", "true"}).lock.name.get() == "-n");
+  CHECK(parse_valid({"redis://prod", "true"}).lock.name.get() == "redis://prod");
+  CHECK(usage_error({"", "true"}).code == 64);
+  CHECK(contains(usage_error({"", "true"}).message, "NAME"));
+  CHECK(usage_error({std::string(1025, 'x'), "true"}).code == 64);
+  CHECK(contains(usage_error({std::string(1025, 'x'), "true"}).message, "1024"));
 }
 
-TEST_CASE("a NAME whose key would look like one beside a lock is refused") {
-  CHECK(refusal({"{a}:fence", "true"}).code == 64);
-  CHECK(refusal({"{a}:waiters", "true"}).code == 64);
-  CHECK(refusal({"--prefix", "{a}", "x:fence", "true"}).code == 64);
-  CHECK(good({"a:fence", "true"}).lock.key.get() == "lock:a:fence");
+TEST_CASE("a NAME that could collide with an auxiliary key is rejected") {
+  CHECK(usage_error({"{a}:fence", "true"}).code == 64);
+  CHECK(usage_error({"{a}:waiters", "true"}).code == 64);
+  CHECK(usage_error({"--prefix", "{a}", "x:fence", "true"}).code == 64);
+  CHECK(parse_valid({"a:fence", "true"}).lock.key.get() == "lock:a:fence");
 }
 
-TEST_CASE("COMMAND is taken byte for byte after one optional --") {
-  CHECK(good({"job", "--", "true"}).job.command == Words{"true"});
-  CHECK(good({"job", "--", "--", "x"}).job.command == Words{"--", "x"});
+TEST_CASE("COMMAND is preserved byte for byte after one optional --") {
+  CHECK(parse_valid({"job", "--", "true"}).job.command == Words{"true"});
+  CHECK(parse_valid({"job", "--", "--", "x"}).job.command == Words{"--", "x"});
   const Words odd = {"printf", "[0-9]", "--bogus", "", "--", "-n", "--ttl", "\xff\n"};
   Words args = {"-q", "job"};
   args.insert(args.end(), odd.begin(), odd.end());
-  CHECK(good(args).job.command == odd);
-  CHECK(good(args).lock.timing.ttl == Duration::seconds(30));
-  CHECK(good({"job", "--", "-c", "x"}).job.command == Words{"-c", "x"});
+  CHECK(parse_valid(args).job.command == odd);
+  CHECK(parse_valid(args).lock.timing.ttl == Duration::seconds(30));
+  CHECK(parse_valid({"job", "--", "-c", "x"}).job.command == Words{"-c", "x"});
 }
 
-TEST_CASE("-c runs one text in the shell of the environment, else in /bin/sh") {
-  CHECK(good({"job", "-c", "echo $X"}).job.command == Words{"/bin/sh", "-c", "echo $X"});
-  CHECK(good({"job", "-c", "x"}, {{"SHELL", "/bin/zsh"}}).job.command ==
+TEST_CASE("-c runs its argument with $SHELL, or with /bin/sh by default") {
+  CHECK(parse_valid({"job", "-c", "echo $X"}).job.command == Words{"/bin/sh", "-c", "echo $X"});
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/bin/zsh"}}).job.command ==
         Words{"/bin/zsh", "-c", "x"});
-  CHECK(good({"job", "-c", "x"}, {{"SHELL", ""}}).job.command == Words{"/bin/sh", "-c", "x"});
-  // Users of services have that.
-  CHECK(good({"job", "-c", "x"}, {{"SHELL", "/usr/sbin/nologin"}}).job.command ==
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", ""}}).job.command ==
         Words{"/bin/sh", "-c", "x"});
-  CHECK(good({"job", "-c", ""}).job.command == Words{"/bin/sh", "-c", ""});
+  // Typical for service accounts.
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/usr/sbin/nologin"}}).job.command ==
+        Words{"/bin/sh", "-c", "x"});
+  CHECK(parse_valid({"job", "-c", ""}).job.command == Words{"/bin/sh", "-c", ""});
   for (const Words& args : {Words{"job", "-c"}, Words{"job", "-c", "a", "b"}}) {
-    CHECK(refusal(args).code == 64);
-    CHECK(contains(refusal(args).message, "-c"));
+    CHECK(usage_error(args).code == 64);
+    CHECK(contains(usage_error(args).message, "-c"));
   }
 }
 
-TEST_CASE("the name of a report counts from where we were started") {
+TEST_CASE("report paths are relative to the initial working directory") {
   const std::string here = std::filesystem::current_path().string();
-  CHECK(good({"--result-file", "r.json", "job", "true"}).output.result_file == here + "/r.json");
-  CHECK(good({"--metrics-file", "/m.prom", "job", "true"}).output.metrics_file == "/m.prom");
+  CHECK(parse_valid({"--result-file", "r.json", "job", "true"}).output.result_file ==
+        here + "/r.json");
+  CHECK(parse_valid({"--metrics-file", "/m.prom", "job", "true"}).output.metrics_file == "/m.prom");
 }
 
 TEST_CASE("flock's flags are accepted without effect") {
@@ -305,14 +307,15 @@ TEST_CASE("flock's flags are accepted without effect") {
   }
 }
 
-TEST_CASE("flock's names for what we have mean the same here") {
+TEST_CASE("flock's option names are accepted as aliases") {
   CHECK(set({"--timeout", "5"}).lock.wait == Duration::seconds(5));
   CHECK(set({"--nb"}).lock.wait == Duration());
   CHECK(set({"--nonblocking"}).lock.wait == Duration());
-  CHECK(good({"job", "--command", "a && b"}).job.command == Words{"/bin/sh", "-c", "a && b"});
+  CHECK(parse_valid({"job", "--command", "a && b"}).job.command ==
+        Words{"/bin/sh", "-c", "a && b"});
 }
 
-TEST_CASE("a variable means the same with the quotes of an env-file and a Windows line end") {
+TEST_CASE("enclosing quotes and a trailing CR are stripped from variables") {
   const config::Config options = set({}, {{"REDLOCK_RUN_REDIS", "\"redis://a redis://b\"\r"},
                                           {"REDLOCK_RUN_TTL", "'10s'"},
                                           {"REDLOCK_RUN_PASSWORD", "pw\r"}});
@@ -321,7 +324,7 @@ TEST_CASE("a variable means the same with the quotes of an env-file and a Window
   CHECK(options.servers.urls[0].password == "pw");
 }
 
-TEST_CASE("a password of the environment is for a URL that carries none") {
+TEST_CASE("a password from the environment applies to URLs without one") {
   const Variables both = {{"REDLOCK_RUN_PASSWORD", "ours"}, {"REDISCLI_AUTH", "theirs"}};
   CHECK(set({}, both).servers.urls[0].password == "ours");
   CHECK(set({}, {{"REDISCLI_AUTH", "theirs"}}).servers.urls[0].password == "theirs");
@@ -334,10 +337,13 @@ TEST_CASE("a password of the environment is for a URL that carries none") {
   CHECK(!set({}, {{"REDLOCK_RUN_PASSWORD", ""}}).servers.urls[0].password);
 }
 
-TEST_CASE("help and version are asked for by flag and need nothing else") {
+TEST_CASE("the help and version options need no other arguments") {
   const std::vector<std::pair<Words, Information>> all = {
       {{"--help"}, Information::all_help},
       {{"-n", "--help", "job", "true"}, Information::all_help},
+      {{"--bogus", "-5", "--help", "--ttl"}, Information::all_help},
+      {{"-V", "--help"}, Information::version},
+      {{"--status", "job", "-h"}, Information::daily_help},
       {{"-h"}, Information::daily_help},
       {{"-V"}, Information::version},
       {{"--version"}, Information::version}};
@@ -347,11 +353,11 @@ TEST_CASE("help and version are asked for by flag and need nothing else") {
     REQUIRE(std::holds_alternative<Information>(result));
     CHECK(std::get<Information>(result) == wanted);
   }
-  // After NAME they are COMMAND's.
-  CHECK(good({"job", "true", "--help"}).job.command == Words{"true", "--help"});
+  // After NAME, they are arguments of COMMAND.
+  CHECK(parse_valid({"job", "true", "--help"}).job.command == Words{"true", "--help"});
 }
 
-TEST_CASE("how COMMAND is supervised is chosen by words") {
+TEST_CASE("the supervision options accept their documented choices") {
   CHECK(set({"--leftover", "kill"}).job.leftover == core::Leftover::kill);
   CHECK(set({"--leftover", "release"}).job.leftover == core::Leftover::release);
   CHECK(set({"--leftover", "wait"}).job.leftover == core::Leftover::wait);
@@ -364,22 +370,22 @@ TEST_CASE("how COMMAND is supervised is chosen by words") {
   CHECK(set({"--cgroup", "/sys/fs/cgroup/jobs"}).job.cgroup == "/sys/fs/cgroup/jobs");
 }
 
-TEST_CASE("a word that is none of an option's is refused with those that are") {
+TEST_CASE("the error for an invalid choice lists the valid ones") {
   const std::pair<std::string, std::string> cases[] = {{"--leftover", "wait, kill, release"},
                                                        {"--pgrp", "auto, share, own"},
                                                        {"--notify", "self, child, off"}};
   for (const auto& [option, words] : cases) {
     CAPTURE(option);
-    const UsageError mistake = refusal(with_job({option, "bogus"}));
-    CHECK(mistake.code == 64);
-    CHECK(contains(mistake.message, option));
-    CHECK(contains(mistake.message, "'bogus'"));
-    CHECK(contains(mistake.message, words));
+    const UsageError error = usage_error(with_job({option, "bogus"}));
+    CHECK(error.code == 64);
+    CHECK(contains(error.message, option));
+    CHECK(contains(error.message, "'bogus'"));
+    CHECK(contains(error.message, words));
   }
-  CHECK(refusal(with_job({"--cgroup", ""})).code == 64);
+  CHECK(usage_error(with_job({"--cgroup", ""})).code == 64);
 }
 
-TEST_CASE("user and password options are for the URLs that name none") {
+TEST_CASE("the user and password options apply to URLs without credentials") {
   const config::Config options = set({"--user", "cron", "--password-command", "token", "-r",
                                       "redis://a", "-r", "redis://ann@b", "-r", "redis://:pw@c"},
                                      {{"REDLOCK_RUN_PASSWORD", "not this"}});
@@ -394,7 +400,7 @@ TEST_CASE("user and password options are for the URLs that name none") {
   CHECK(options.servers.password.command == "token");
 }
 
-TEST_CASE("TLS options reach the connections, by environment too") {
+TEST_CASE("TLS options are read from the command line and the environment") {
   const config::Config options =
       set({"-r", "rediss://h", "--cacert", "ca", "--cert", "c", "--key", "k"},
           {{"REDLOCK_RUN_SNI", "name"}, {"REDLOCK_RUN_INSECURE", "1"}});
@@ -403,11 +409,11 @@ TEST_CASE("TLS options reach the connections, by environment too") {
   CHECK(options.servers.tls.key == "k");
   CHECK(options.servers.tls.server_name == "name");
   CHECK(options.servers.tls.insecure);
-  // There they may be for other runs.
+  // A preset needs no TLS server, because it may be intended for other invocations.
   CHECK(set({"-r", "redis://h"}, {{"REDLOCK_RUN_CACERT", "ca"}}).servers.tls.ca_file == "ca");
 }
 
-TEST_CASE("--wait-replicas and the login of the Sentinels") {
+TEST_CASE("--wait-replicas and the Sentinel credentials are parsed") {
   const config::Config options = set({"--wait-replicas", "2", "--sentinel-user", "watch"},
                                      {{"REDLOCK_RUN_SENTINEL_PASSWORD", "pw"}});
   CHECK(options.servers.wait_replicas == 2);

@@ -1,4 +1,4 @@
-// Options as a command line and an environment give them. Used by all tests of options.
+// Helpers for testing parse_options() with a fake environment.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -14,17 +14,17 @@ namespace redlock::cli {
 
 using Variables = std::map<std::string, std::string>;
 
-/// What look_up() finds. A test sets what it needs; nobody may rely on it being empty.
+/// The fake environment. It is shared between tests, so do not assume that it is empty.
 inline Variables variables;
 
-/// As getenv(3).
+/// getenv(3) for the fake environment.
 inline const char* look_up(const char* name) {
   const auto found = variables.find(name);
   return found == variables.end() ? nullptr : found->second.c_str();
 }
 
-/// How `args` are refused; fails the test when they are not.
-inline UsageError refusal(const Words& args, const Variables& environment = {}) {
+/// The error for `args`. Fails the test if they are accepted.
+inline UsageError usage_error(const Words& args, const Variables& environment = {}) {
   std::string command_line;
   for (const std::string& word : args) command_line.append("'").append(word).append("' ");
   CAPTURE(command_line);

@@ -10,14 +10,14 @@
 #include "support/text.h"
 #include "unit/option_driver.h"
 
-TEST_SUITE_BEGIN("cli.options_refusal");
+TEST_SUITE_BEGIN("cli.options_error");
 
 namespace redlock::cli {
 namespace {
 
-UsageError refused_option(Words args, const Variables& environment = {}) {
+UsageError option_error(Words args, const Variables& environment = {}) {
   args.insert(args.end(), {"job", "true"});
-  return refusal(args, environment);
+  return usage_error(args, environment);
 }
 
 using test::contains;
@@ -47,55 +47,55 @@ const BadValue kBadValues[] = {
     {"--kill-margin", "REDLOCK_RUN_KILL_MARGIN", "1.5.5"},
 };
 
-TEST_CASE("a bad value is a usage error that names its option or its variable") {
+TEST_CASE("an invalid value is a usage error that names the option or variable") {
   for (const BadValue& bad : kBadValues) {
     CAPTURE(std::string(bad.option));
     CAPTURE(std::string(bad.value));
-    const UsageError by_flag = refused_option({bad.option, bad.value});
+    const UsageError by_flag = option_error({bad.option, bad.value});
     CHECK(by_flag.code == 64);
     CHECK(contains(by_flag.message, bad.option));
     CHECK(!contains(by_flag.message, bad.variable));
-    const UsageError by_environment = refused_option({}, {{bad.variable, bad.value}});
+    const UsageError by_environment = option_error({}, {{bad.variable, bad.value}});
     CHECK(by_environment.code == 64);
     CHECK(contains(by_environment.message, bad.variable));
   }
 }
 
-TEST_CASE("an empty value of a flag is refused where it means nothing") {
+TEST_CASE("an empty URL, duration, number or signal is rejected") {
   for (const char* const option :
        {"--redis", "--ttl", "--node-timeout", "--wait", "--max-run", "--conflict-exit-code",
         "--signal", "--kill-after", "--kill-margin"}) {
     CAPTURE(std::string(option));
-    CHECK(refused_option({option, ""}).code == 64);
-    CHECK(contains(refused_option({option, ""}).message, option));
-    CHECK(refused_option({std::string(option) + "="}).code == 64);
+    CHECK(option_error({option, ""}).code == 64);
+    CHECK(contains(option_error({option, ""}).message, option));
+    CHECK(option_error({std::string(option) + "="}).code == 64);
   }
 }
 
-TEST_CASE("a variable for a flag is yes or no") {
+TEST_CASE("the variable for a flag must be a boolean") {
   for (const char* const name : {"NONBLOCK", "QUIET", "VERBOSE", "NO_FORK"}) {
     const std::string variable = "REDLOCK_RUN_" + std::string(name);
     CAPTURE(variable);
     for (const char* const value : {"maybe", "3", "-1", "TRUEISH", " 1"}) {
-      const UsageError error = refused_option({}, {{variable, value}});
+      const UsageError error = option_error({}, {{variable, value}});
       CHECK(error.code == 64);
       CHECK(contains(error.message, variable));
     }
   }
-  CHECK(refused_option({}, {{"REDLOCK_RUN_QUIET", "2"}}).code == 64);
+  CHECK(option_error({}, {{"REDLOCK_RUN_QUIET", "2"}}).code == 64);
 }
 
-TEST_CASE("-F is refused with the reason, by flag and by environment") {
+TEST_CASE("-F is rejected with a reason, on the command line and in the environment") {
   for (const UsageError& error :
-       {refused_option({"-F"}), refused_option({"--no-fork"}), refused_option({"-nF"}),
-        refused_option({}, {{"REDLOCK_RUN_NO_FORK", "1"}})}) {
+       {option_error({"-F"}), option_error({"--no-fork"}), option_error({"-nF"}),
+        option_error({}, {{"REDLOCK_RUN_NO_FORK", "1"}})}) {
     CHECK(error.code == 64);
     CHECK(contains(error.message, "-F"));
     CHECK(contains(error.message, "renew"));
   }
 }
 
-TEST_CASE("an unknown option is named as it was written, without its value") {
+TEST_CASE("an unknown option is reported as typed, without its value") {
   const std::pair<Words, const char*> rows[] = {
       {{"--tll", "30s"}, "--tll"},
       {{"--tll=30s"}, "--tll"},
@@ -113,53 +113,53 @@ TEST_CASE("an unknown option is named as it was written, without its value") {
   for (const auto& [args, written] : rows) {
     const std::string name = written;
     CAPTURE(name);
-    const UsageError error = refused_option(args);
+    const UsageError error = option_error(args);
     CHECK(error.code == 64);
     CHECK(contains(error.message, "unknown option " + name + ";"));
     CHECK(!contains(error.message, "30s"));
   }
 }
 
-TEST_CASE("a mistyped option is answered with the one that is near, if there is any") {
-  CHECK(contains(refused_option({"--tll", "5"}).message, "did you mean --ttl?"));
-  CHECK(contains(refused_option({"--wiat=5"}).message, "did you mean --wait?"));
-  CHECK(contains(refused_option({"--maxrun", "5"}).message, "did you mean --max-run?"));
-  CHECK(!contains(refused_option({"--frobnicate"}).message, "did you mean"));
+TEST_CASE("a similar option is suggested for a typo") {
+  CHECK(contains(option_error({"--tll", "5"}).message, "did you mean --ttl?"));
+  CHECK(contains(option_error({"--wiat=5"}).message, "did you mean --wait?"));
+  CHECK(contains(option_error({"--maxrun", "5"}).message, "did you mean --max-run?"));
+  CHECK(!contains(option_error({"--frobnicate"}).message, "did you mean"));
 }
 
-TEST_CASE("what other tools call an option is answered with what it is called here") {
-  CHECK(contains(refused_option({"--host", "x"}).message, "-r redis://HOST:PORT"));
-  CHECK(contains(refused_option({"--password", "x"}).message, "--password-file"));
-  CHECK(contains(refusal({"-h", "localhost", "job", "true"}).message, "-r redis://HOST:PORT"));
+TEST_CASE("the equivalent is suggested for an option of another Redis client") {
+  CHECK(contains(option_error({"--host", "x"}).message, "-r redis://HOST:PORT"));
+  CHECK(contains(option_error({"--password", "x"}).message, "--password-file"));
+  CHECK(contains(usage_error({"-h", "localhost", "job", "true"}).message, "-r redis://HOST:PORT"));
 }
 
-TEST_CASE("what only flock has is answered with what to write instead") {
-  CHECK(contains(refused_option({"-s"}).message, "--slots"));
-  CHECK(contains(refused_option({"--unlock"}).message, "--break"));
-  CHECK(contains(refused_option({"--command", "a b"}).message, "-c goes after NAME"));
+TEST_CASE("an alternative is suggested for an unsupported flock option") {
+  CHECK(contains(option_error({"-s"}).message, "--slots"));
+  CHECK(contains(option_error({"--unlock"}).message, "--break"));
+  CHECK(contains(option_error({"--command", "a b"}).message, "-c goes after NAME"));
 }
 
-TEST_CASE("a word that is there by mistake does not become the name of a lock") {
-  const UsageError url = refusal({"-r", "redis://a", "redis://u:hunter2@b", "job", "true"});
+TEST_CASE("a misplaced URL or an option with a Unicode dash is not accepted as NAME") {
+  const UsageError url = usage_error({"-r", "redis://a", "redis://u:hunter2@b", "job", "true"});
   CHECK(contains(url.message, "-r before each"));
   CHECK(!contains(url.message, "hunter2"));
   for (const char* const dash : {"\xE2\x80\x93n", "\xE2\x80\x94wait", "\xE2\x88\x92q"}) {
-    CHECK(contains(refusal({dash, "job", "true"}).message, "long dash"));
+    CHECK(contains(usage_error({dash, "job", "true"}).message, "Unicode dash"));
   }
 }
 
-TEST_CASE("a prefix in quotes is refused wherever it was preset") {
+TEST_CASE("a quoted prefix in the environment is rejected") {
   for (const char* const prefix : {"\"app:\"", "'app:'"}) {
-    CHECK(contains(refused_option({}, {{"REDLOCK_RUN_PREFIX", prefix}}).message, "without quotes"));
+    CHECK(contains(option_error({}, {{"REDLOCK_RUN_PREFIX", prefix}}).message, "without quotes"));
   }
 }
 
-TEST_CASE("where a value was forgotten it is what is told, not a missing COMMAND") {
-  CHECK(contains(refusal({"-w", "job", "true"}).message, "--wait: 'job'"));
-  CHECK(contains(refusal({"-r", "job", "true"}).message, "--redis"));
+TEST_CASE("an option that consumes NAME reports an invalid value, not a missing COMMAND") {
+  CHECK(contains(usage_error({"-w", "job", "true"}).message, "--wait: invalid duration 'job'"));
+  CHECK(contains(usage_error({"-r", "job", "true"}).message, "--redis"));
 }
 
-TEST_CASE("an option whose value is missing is named") {
+TEST_CASE("the error for a missing value names the option") {
   const std::pair<const char*, const char*> rows[] = {
       {"-r", "--redis"},        {"--redis", "--redis"},         {"--ttl", "--ttl"},
       {"-w", "--wait"},         {"-k", "--kill-after"},         {"-nw", "--wait"},
@@ -168,44 +168,45 @@ TEST_CASE("an option whose value is missing is named") {
   for (const auto& [written, name] : rows) {
     const std::string option = written;
     CAPTURE(option);
-    const UsageError error = refusal({option});
+    const UsageError error = usage_error({option});
     CHECK(error.code == 64);
     CHECK(contains(error.message, name));
   }
 }
 
-TEST_CASE("a flag takes no value but the one it stands for") {
-  for (const char* const flag : {"--quiet=1", "--quiet=false", "--nonblock=x", "--verbose=2",
-                                 "--exclusive=0", "--no-fork=0"}) {
+TEST_CASE("a flag with a value is rejected") {
+  for (const char* const flag :
+       {"--quiet=1", "--quiet=false", "--nonblock=x", "--verbose=2", "--exclusive=0", "--no-fork=0",
+        "--quiet=", "--quiet=true", "--quiet={}", "-q=1"}) {
     CAPTURE(std::string(flag));
-    CHECK(refused_option({flag}).code == 64);
-    CHECK(contains(refused_option({flag}).message, "flag"));
+    CHECK(option_error({flag}).code == 64);
+    CHECK(contains(option_error({flag}).message, "flag"));
   }
 }
 
-TEST_CASE("without NAME or COMMAND there is nothing to do, and the message says what is missing") {
+TEST_CASE("a missing NAME or COMMAND is reported") {
   for (const Words& args : {Words{}, Words{"-n"}, Words{"--"}, Words{"-r", "redis://h"}}) {
-    CHECK(refusal(args).code == 64);
-    CHECK(contains(refusal(args).message, "NAME"));
+    CHECK(usage_error(args).code == 64);
+    CHECK(contains(usage_error(args).message, "NAME"));
   }
   for (const Words& args :
        {Words{"job"}, Words{"job", "--"}, Words{"job", ""}, Words{"job", "--", ""}}) {
-    CHECK(refusal(args).code == 64);
-    CHECK(contains(refusal(args).message, "COMMAND"));
+    CHECK(usage_error(args).code == 64);
+    CHECK(contains(usage_error(args).message, "COMMAND"));
   }
 }
 
 TEST_CASE("a ttl out of range is a usage error that names the range") {
   for (const char* const ttl : {"0", "499ms", "31d", "inf"}) {
     CAPTURE(std::string(ttl));
-    const UsageError error = refused_option({"--ttl", ttl});
+    const UsageError error = option_error({"--ttl", ttl});
     CHECK(error.code == 64);
     CHECK(contains(error.message, "ttl"));
     CHECK(contains(error.message, "500ms"));
   }
 }
 
-TEST_CASE("timings that cannot work together are a configuration error with their sum") {
+TEST_CASE("inconsistent timings are a configuration error that shows their sum") {
   const Words rows[] = {{"--node-timeout", "10s"},
                         {"--node-timeout", "inf"},
                         {"--ttl", "3s", "--node-timeout", "1s"},
@@ -214,11 +215,11 @@ TEST_CASE("timings that cannot work together are a configuration error with thei
                         {"--kill-margin", "1h"},
                         {"--ttl", "1s", "-k", "5s"}};
   for (const Words& args : rows) {
-    CHECK(refused_option(args).code == 78);
+    CHECK(option_error(args).code == 78);
   }
-  CHECK(contains(refused_option({"--node-timeout", "10s"}).message, "--node-timeout"));
-  CHECK(contains(refused_option({"--node-timeout", "10s"}).message, "ttl/3 = 10.0s"));
-  const std::string sum = refused_option({"-k", "20s"}).message;
+  CHECK(contains(option_error({"--node-timeout", "10s"}).message, "--node-timeout"));
+  CHECK(contains(option_error({"--node-timeout", "10s"}).message, "ttl/3 = 10.0s"));
+  const std::string sum = option_error({"-k", "20s"}).message;
   CAPTURE(sum);
   for (const char* const part : {"--ttl 30.0s", "--kill-after 20.0s", "--kill-margin 1.5s", "10.0s",
                                  "1.5s", "drift 302ms", "34.8s"}) {
@@ -227,8 +228,8 @@ TEST_CASE("timings that cannot work together are a configuration error with thei
   }
 }
 
-TEST_CASE("the same server twice is refused as configuration, however it is spelled") {
-  const std::pair<const char*, const char*> twins[] = {
+TEST_CASE("a duplicate server is a configuration error, regardless of spelling") {
+  const std::pair<const char*, const char*> duplicates[] = {
       {"redis://h:7", "redis://h:7"},
       {"redis://h", "redis://H.:6379/3"},
       {"redis://u:secret@h", "redis://h"},
@@ -236,39 +237,38 @@ TEST_CASE("the same server twice is refused as configuration, however it is spel
       {"redis://[::1]:7", "redis://[0:0::1]:7"},
       {"unix:///run/r.sock", "unix:///run/r.sock?db=2"},
   };
-  for (const auto& [one, two] : twins) {
+  for (const auto& [one, two] : duplicates) {
     CAPTURE(std::string(one));
-    const UsageError error = refused_option({"-r", one, "-r", "redis://other", "-r", two});
+    const UsageError error = option_error({"-r", one, "-r", "redis://other", "-r", two});
     CHECK(error.code == 78);
     CHECK(contains(error.message, "once"));
     CHECK_FALSE(contains(error.message, "secret"));
     const std::string both = std::string(one) + " " + two;
-    CHECK(refused_option({}, {{"REDLOCK_RUN_REDIS", both.c_str()}}).code == 78);
+    CHECK(option_error({}, {{"REDLOCK_RUN_REDIS", both.c_str()}}).code == 78);
   }
 }
 
-TEST_CASE("the first mistake is the one that is told") {
-  CHECK(contains(refused_option({"--max-run", "x", "--ttl", "y"}).message, "--ttl"));
-  CHECK(contains(refusal({"-F", ""}).message, "-F"));
+TEST_CASE("of several errors, the first in validation order is reported") {
+  CHECK(contains(option_error({"--max-run", "x", "--ttl", "y"}).message, "--ttl"));
+  CHECK(contains(usage_error({"-F", ""}).message, "-F"));
 }
 
-TEST_CASE("options about servers that contradict each other or mean nothing") {
+TEST_CASE("conflicting or invalid server options are rejected") {
+  CHECK(contains(option_error({"--password-file", "/dev/null", "--password-command", "x"}).message,
+                 "mutually exclusive"));
   CHECK(
-      contains(refused_option({"--password-file", "/dev/null", "--password-command", "x"}).message,
-               "contradict each other"));
-  CHECK(contains(refused_option({"--cert", "c", "-r", "rediss://h"}).message, "belong together"));
-  CHECK(contains(refused_option({"--cacert", "c"}).message, "write rediss://"));
+      contains(option_error({"--cert", "c", "-r", "rediss://h"}).message, "must be used together"));
+  CHECK(contains(option_error({"--cacert", "c"}).message, "use a rediss:// URL"));
   for (const char* number : {"-1", "x", "", "1.5", "99999999999999999999"}) {
     CAPTURE(std::string(number));
-    CHECK(
-        contains(refused_option({"--wait-replicas", number}).message, "is not a number from 0 to"));
+    CHECK(contains(option_error({"--wait-replicas", number}).message, "is not a number from 0 to"));
   }
-  const UsageError slotless = refusal({"-r", "redis+cluster://h", "a}b", "true"});
+  const UsageError slotless = usage_error({"-r", "redis+cluster://h", "a}b", "true"});
   CHECK(slotless.code == 78);
   CHECK(contains(slotless.message, "choose another NAME"));
 }
 
-TEST_CASE("no error text contains a password, wherever it was given") {
+TEST_CASE("error messages never contain a password") {
   const std::string secret = "hunter2";
   const Words args[] = {
       {"-r", "redis://u:hunter2@"},
@@ -288,7 +288,7 @@ TEST_CASE("no error text contains a password, wherever it was given") {
       {"-r", "redis://u:hunter2@h", "--ttl", "x"},
       {"-r", "redis://u:hunter2@h", "-k", "20s"},
   };
-  for (const Words& each : args) CHECK(!contains(refused_option(each).message, secret));
+  for (const Words& each : args) CHECK(!contains(option_error(each).message, secret));
   const Variables environments[] = {
       {{"REDLOCK_RUN_REDIS", "redis://u:hunter2@h:0"}},
       {{"REDLOCK_RUN_REDIS", "redis://u:hunter2@h redis://u:hunter2@h"}},
@@ -297,7 +297,7 @@ TEST_CASE("no error text contains a password, wherever it was given") {
       {{"REDISCLI_AUTH", secret}, {"REDLOCK_RUN_REDIS", "h"}},
   };
   for (const Variables& each : environments) {
-    CHECK(!contains(refused_option({}, each).message, secret));
+    CHECK(!contains(option_error({}, each).message, secret));
   }
 }
 

@@ -1,0 +1,277 @@
+#include "cli/option_table.h"
+
+#include <fmt/format.h>
+
+#include <cctype>
+
+#include "base/duration.h"
+#include "base/path.h"
+
+namespace redlock::cli {
+namespace {
+
+using config::Action, config::Group, config::Notify, config::OnError, config::OnLost;
+using core::Leftover;
+using Value = const OptionValue&;
+
+void store_prefix(Settings& settings, Value value) {
+  constexpr std::size_t kMaxPrefixSize = 1024;
+  const std::string& text = value.text;
+  if (text.size() > kMaxPrefixSize) {
+    fail(fmt::format("{} is longer than {} bytes", value.source, kMaxPrefixSize));
+  }
+  // A quote or comment would become part of the key, so hosts could end up with different locks.
+  // Stripping it is not safe either, because released versions on other hosts keep it.
+  const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
+  const bool quoted = text.starts_with('"') || text.starts_with('\'') || has(" #");
+  const bool suspect = has("\"") || has("'") || has("\u201C") || has("#") || has(" ;");
+  if ((value.is_preset() && quoted) || (value.origin == Origin::file && suspect)) {
+    value.reject(
+        fmt::format("'{}' contains a quote or a comment; write values without quotes, and comments "
+                    "on lines of their own",
+                    text));
+  }
+  settings.lock.prefix = text;
+}
+
+/// A duration of at most the maximum TTL.
+Duration lease_duration(Value value, Duration min = Duration()) {
+  const Duration duration = value.duration();
+  if (duration >= min && duration <= core::kMaxTtl) return duration;
+  constexpr int kMsPerDay = 86'400'000;
+  fail(fmt::format("{}: {} is not between {} and {}d", value.source, value.text,
+                   format_duration(min), core::kMaxTtl.ms() / kMsPerDay));
+}
+
+Duration hold_duration(Settings& settings, Value value, const char* name) {
+  const Duration duration = lease_duration(value);
+  if (duration > Duration()) settings.lock.hold_options.push_back({name, value.is_preset()});
+  return duration;
+}
+
+/// A preset does not require a TLS server, because it may be intended for other invocations.
+std::string tls_value(Settings& settings, Value value) {
+  if (!value.is_preset() && settings.tls_source.empty()) settings.tls_source = value.source;
+  return value.text;
+}
+
+/// When a report is written, the runner has changed directory and closed inherited descriptors.
+std::string report_path(Value value) {
+  if (value.text.empty()) fail(value.source + " is empty");
+  std::string path = absolute_path(value.text);
+  for (const char* const inherited : {"/dev/std", "/dev/fd/", "/proc/self/"}) {
+    if (!path.starts_with(inherited)) continue;
+    value.reject(fmt::format("'{}' is reserved for COMMAND; specify a regular file", value.text));
+  }
+  return path;
+}
+
+void store_verbose(Settings& settings, Value value) {
+  const bool debug = value.count > 1 || value.text == "2";
+  if (!debug && !value.boolean()) return;
+  settings.output.log_level = debug ? LogLevel::debug : LogLevel::info;
+  settings.verbose_origin = value.origin;
+}
+
+template <Action action>
+void store_action(Settings& settings, Value value) {
+  if (!value.boolean()) return;
+  if (settings.action != Action::run) {
+    fail(fmt::format("{} and {} are mutually exclusive", settings.action_source, value.source));
+  }
+  settings.action = action;
+  settings.action_source = value.source;
+}
+
+template <Information information>
+void store_information(Settings& settings, Value) {
+  settings.information = information;
+}
+
+void ignore_option(Settings&, Value) {}
+
+void reject_no_fork(Settings&, Value value) {
+  if (!value.boolean()) return;
+  fail("-F, --no-fork is not supported: redlock-run must keep running to renew the lease");
+}
+
+constexpr std::string_view kLock = "Lock options";
+constexpr std::string_view kWaiting = "Wait options";
+constexpr std::string_view kServers = "Server options";
+constexpr std::string_view kTls = "TLS options (for rediss:// URLs)";
+constexpr std::string_view kJob = "COMMAND options";
+constexpr std::string_view kInspection = "Inspection and recovery (instead of COMMAND)";
+constexpr std::string_view kGeneral = "Output and configuration";
+constexpr std::string_view kFlock = "Compatibility with flock";
+
+constexpr Option kOptions[] = {
+    {kLock, "--prefix", "STR", "prefix of the lock's Redis key [lock:]", store_prefix,
+     kVerbatim | kAllowEmpty},
+    {kLock, "--ttl", "DUR", "lease duration; renewed every ttl/3 [30s]",
+     [](Settings& s, Value v) { s.ttl = lease_duration(v, core::kMinTtl); }, kCommon},
+    {kLock, "--slots", "N", "allow up to N concurrent holders [1]",
+     [](Settings& s, Value v) { s.slots = v.integer(1, 1000); }},
+    {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
+     [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
+    {kLock, "--once-per", "DUR", "after a success, do not run again in this period",
+     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }, kCommon},
+    {kLock, "--on-error", "MODE",
+     "if the servers are unavailable: fail, skip, or\nrun without the lock [fail]",
+     [](Settings& s, Value v) {
+       s.lock.on_error = v.choice<OnError>(
+           {{"fail", OnError::fail}, {"skip", OnError::skip}, {"run", OnError::run}});
+     }},
+    {kLock, "--on-lost", "MODE", "if the lease is lost: stop, retake, warn [stop]",
+     [](Settings& s, Value v) {
+       s.lock.on_lost = v.choice<OnLost>(
+           {{"stop", OnLost::stop}, {"retake", OnLost::retake}, {"warn", OnLost::warn}});
+     }},
+
+    {kWaiting, "-n,--nonblock,--nb,--nonblocking", "",
+     "exit immediately if the lock is held (default)",
+     [](Settings& s, Value v) { s.nonblock_origin = v.boolean() ? v.origin : Origin::none; }},
+    {kWaiting, "-w,--wait,--timeout", "DUR", "wait up to DUR for the lock (inf: no limit)",
+     [](Settings& s, Value v) {
+       s.lock.wait = v.duration();
+       s.wait_origin = v.origin;
+     },
+     kCommon},
+    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if the lock is held [75]",
+     [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
+
+    {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",
+     [](Settings& s, Value v) { s.urls.push_back(v); }, kCommon | kRepeatable},
+    {kServers, "--user", "NAME", "user name for URLs without one",
+     [](Settings& s, Value v) { s.user = v.text; }},
+    {kServers, "--password-file", "FILE", "read the password for URLs without one from FILE",
+     [](Settings& s, Value v) { s.servers.password.file = v.text; }},
+    {kServers, "--password-command", "CMD", "run CMD to get the password for URLs without one",
+     [](Settings& s, Value v) { s.servers.password.command = v.text; }, kVerbatim},
+    {kServers, "--sentinel-user", "NAME", "user name for Sentinel authentication",
+     [](Settings& s, Value v) { s.servers.sentinel.user = v.text; }},
+    {kServers, "--sentinel-password-file", "FILE", "read the Sentinel password from FILE",
+     [](Settings& s, Value v) { s.sentinel_password_file = v.text; }},
+    {kServers, "--connect-timeout", "DUR", "timeout for reaching the servers [15s]",
+     [](Settings& s, Value v) { s.connect_timeout = v.duration(); }},
+    {kServers, "--node-timeout", "DUR", "timeout for each reply from a server [ttl/20]",
+     [](Settings& s, Value v) { s.node_timeout = v.duration(); }},
+    {kServers, "--min-uptime", "DUR",
+     "exclude servers started less than DUR ago from\nthe quorum [ttl with 3 or more servers, else "
+     "0]",
+     [](Settings& s, Value v) { s.min_uptime = lease_duration(v); }},
+    {kServers, "--wait-replicas", "N", "require N replicas to acknowledge the lock [0]",
+     [](Settings& s, Value v) { s.servers.wait_replicas = v.integer(0, 1000); }},
+
+    {kTls, "--cacert", "FILE", "trust the CAs in FILE instead of the system's",
+     [](Settings& s, Value v) { s.servers.tls.ca_file = tls_value(s, v); }},
+    {kTls, "--cacertdir", "DIR", "trust the CAs in the hashed directory DIR",
+     [](Settings& s, Value v) { s.servers.tls.ca_directory = tls_value(s, v); }},
+    {kTls, "--cert", "FILE", "client certificate",
+     [](Settings& s, Value v) { s.servers.tls.certificate = tls_value(s, v); }},
+    {kTls, "--key", "FILE", "private key of the client certificate",
+     [](Settings& s, Value v) { s.servers.tls.key = v.text; }},
+    {kTls, "--sni", "HOST", "server name to send and verify [the URL's host]",
+     [](Settings& s, Value v) { s.servers.tls.server_name = tls_value(s, v); }},
+    {kTls, "--insecure", "", "do not verify the server's TLS certificate",
+     [](Settings& s, Value v) { s.servers.tls.insecure = v.boolean(); }},
+
+    {kJob, "--max-run", "DUR", "stop COMMAND after DUR and exit with status 124",
+     [](Settings& s, Value v) {
+       if (const Duration limit = v.duration(); limit > Duration()) s.job.max_run = limit;
+     },
+     kCommon},
+    {kJob, "--signal", "SIG", "signal used to stop COMMAND [TERM]",
+     [](Settings& s, Value v) { s.job.stop_signal = v.signal(); }},
+    {kJob, "-k,--kill-after", "DUR", "send SIGKILL DUR after the stop signal\n[5s, at most ttl/4]",
+     [](Settings& s, Value v) { s.kill_after = v.duration(); }},
+    {kJob, "--kill-margin", "DUR", "send SIGKILL DUR before the lease expires [ttl/20]",
+     [](Settings& s, Value v) { s.kill_margin = v.duration(); }},
+    {kJob, "--leftover", "MODE",
+     "if processes remain in COMMAND's session after\nit exits: wait, kill, release [wait]",
+     [](Settings& s, Value v) {
+       s.job.leftover = v.choice<Leftover>(
+           {{"wait", Leftover::wait}, {"kill", Leftover::kill}, {"release", Leftover::release}});
+     }},
+    {kJob, "--pgrp", "MODE", "process group of COMMAND: auto, share, own [auto]",
+     [](Settings& s, Value v) {
+       s.job.group = v.choice<Group>(
+           {{"auto", Group::automatic}, {"share", Group::share}, {"own", Group::own}});
+     }},
+    {kJob, "--cgroup", "MODE", "cgroup for COMMAND: off, auto or a directory [off]",
+     [](Settings& s, Value v) {
+       if (v.text.empty()) fail(v.source + " is empty; use off, auto or a directory");
+       s.job.cgroup = v.text;
+     }},
+    {kJob, "--notify", "MODE", "process that notifies systemd: self, child, off\n[self]",
+     [](Settings& s, Value v) {
+       s.job.notify = v.choice<Notify>(
+           {{"self", Notify::self}, {"child", Notify::child}, {"off", Notify::off}});
+       s.job.notify_given = true;
+     }},
+
+    {kInspection, "--status", "", "show the holder of NAME (exit 0: free, 75: held)",
+     store_action<Action::status>, kAction | kCommon},
+    {kInspection, "--list", "", "list all held locks, or those matching GLOB",
+     store_action<Action::list>, kAction | kCommon},
+    {kInspection, "--history", "", "show recent runs of NAME or of jobs matching GLOB",
+     store_action<Action::history>, kAction | kCommon},
+    {kInspection, "--within", "DUR",
+     "with --history: exit 0 if the job succeeded\nwithin the last DUR, otherwise 1",
+     [](Settings& s, Value v) { s.inspect.within = v.duration(); }, kNoPreset},
+    {kInspection, "--break", "", "forcibly release the lock NAME", store_action<Action::break_lock>,
+     kAction | kCommon},
+    {kInspection, "--yes", "", "do not prompt for confirmation with --break",
+     [](Settings& s, Value v) { s.inspect.assume_yes = v.boolean(); }, kNoPreset},
+    {kInspection, "--check", "", "check the servers, permissions and settings",
+     store_action<Action::check>, kAction | kCommon},
+
+    {kGeneral, "-q,--quiet", "", "log only errors and lost leases",
+     [](Settings& s, Value v) { s.quiet_origin = v.boolean() ? v.origin : Origin::none; }, kCommon},
+    {kGeneral, "-v,--verbose", "", "log state changes; -vv also logs each request", store_verbose,
+     kCommon},
+    {kGeneral, "--json", "", "write output and log messages as JSON",
+     [](Settings& s, Value v) { s.output.json = v.boolean(); }, kEarly},
+    {kGeneral, "--result-file", "FILE", "write the outcome of the run to FILE as JSON",
+     [](Settings& s, Value v) { s.output.result_file = report_path(v); }},
+    {kGeneral, "--metrics-file", "FILE", "write Prometheus textfile metrics to FILE",
+     [](Settings& s, Value v) { s.output.metrics_file = report_path(v); }},
+    {kGeneral, "--config", "FILE", "read FILE instead of the default configuration",
+     [](Settings& s, Value v) { s.config_file = v.text; }, kEarly | kNotInFile},
+    {kGeneral, "-h", "", "show the most common options and exit",
+     store_information<Information::daily_help>, kInformation},
+    {kGeneral, "--help", "", "show all options and exit", store_information<Information::all_help>,
+     kInformation},
+    {kGeneral, "-V,--version", "", "show the version and exit",
+     store_information<Information::version>, kInformation},
+
+    {kFlock, "-x,-e,--exclusive", "", "ignored; locks are exclusive by default", ignore_option},
+    {kFlock, "-o,--close", "", "ignored; COMMAND inherits no lock descriptor", ignore_option},
+    {kFlock, "-F,--no-fork", "", "not supported; a process must renew the lease", reject_no_fork},
+};
+
+}  // namespace
+
+std::span<const Option> all_options() {
+  return kOptions;
+}
+
+std::string_view Option::documented_names() const {
+  return names.substr(0, names.find(',', names.find("--")));
+}
+
+std::string Option::name() const {
+  const std::string_view documented = documented_names();
+  return std::string(documented.substr(documented.rfind(',') + 1));  // npos + 1 is 0
+}
+
+std::string Option::key() const {
+  return name().substr(2);
+}
+
+std::string Option::variable() const {
+  std::string result(kVariablePrefix);
+  for (const char c : key()) result += c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  return result;
+}
+
+}  // namespace redlock::cli

@@ -1,0 +1,56 @@
+// The declarations of all options. The command line, the environment, the configuration file and
+// the help text are all driven by this table.
+#pragma once
+
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cli/settings.h"
+
+namespace redlock::cli {
+
+enum OptionTrait : unsigned {
+  kCommon = 1U << 0U,       ///< listed by -h
+  kRepeatable = 1U << 1U,   ///< every value is stored, not just the last
+  kAction = 1U << 2U,       ///< replaces COMMAND, so options may follow NAME
+  kInformation = 1U << 3U,  ///< prints a text; other options and errors are ignored
+  kNoPreset = 1U << 4U,     ///< not a configuration key or a documented variable
+  kNotInFile = 1U << 5U,    ///< a variable, but not a configuration key
+  kEarly = 1U << 6U,        ///< needed to find the file or to report errors; may be stored twice
+  kVerbatim = 1U << 7U,     ///< quotes and `#` in a preset are part of the value
+  kAllowEmpty = 1U << 8U,   ///< an empty variable is a value, rather than unset
+};
+
+struct Option {
+  std::string_view group;  ///< the heading in --help
+  /// Short names, the long name, then aliases that --help omits: "-w,--wait,--timeout".
+  std::string_view names;
+  std::string_view value_name;  ///< empty for a flag
+  std::string_view help;        ///< at most 50 columns per line
+  /// Validates the value and stores it in its field. Called in table order, if the option is given.
+  void (*store)(Settings&, const OptionValue&);
+  unsigned traits = 0;
+
+  bool has(unsigned any_of) const { return (traits & any_of) != 0; }
+  bool is_presettable() const { return !has(kAction | kInformation | kNoPreset); }
+  /// `names` without the aliases.
+  std::string_view documented_names() const;
+  /// The last documented name: `--max-run`.
+  std::string name() const;
+  /// The configuration key: `max-run`.
+  std::string key() const;
+  /// The environment variable: `REDLOCK_RUN_MAX_RUN`.
+  std::string variable() const;
+};
+
+inline constexpr std::string_view kVariablePrefix = "REDLOCK_RUN_";
+
+std::span<const Option> all_options();
+
+/// The values of each option that was given. Iteration is in table order.
+using OptionValues = std::map<const Option*, std::vector<OptionValue>>;
+
+}  // namespace redlock::cli

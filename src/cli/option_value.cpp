@@ -1,0 +1,43 @@
+#include "cli/option_value.h"
+
+#include <fmt/format.h>
+
+#include "base/duration.h"
+#include "base/text.h"
+#include "cli/options.h"
+#include "os/signal_name.h"
+
+namespace redlock::cli {
+
+void fail(std::string message, int code) {
+  throw UsageError{code, std::move(message)};
+}
+
+void OptionValue::reject(std::string_view reason) const {
+  fail(fmt::format("{}: {}", source, reason),
+       origin == Origin::file ? config::kExitConfig : config::kExitUsage);
+}
+
+bool OptionValue::boolean() const {
+  if (text == "0" || text == "false" || text == "no" || text == "off") return false;
+  if (text == "1" || text == "true" || text == "yes" || text == "on") return true;
+  reject(fmt::format("invalid value '{}'; expected 1 or 0", text));
+}
+
+Duration OptionValue::duration() const {
+  if (const auto parsed = parse_duration(text)) return *parsed;
+  reject(fmt::format("invalid duration '{}' (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d)", text));
+}
+
+int OptionValue::integer(int min, int max) const {
+  const auto parsed = whole_number<int>(text);
+  if (parsed && *parsed >= min && *parsed <= max) return *parsed;
+  reject(fmt::format("'{}' is not a number from {} to {}", text, min, max));
+}
+
+int OptionValue::signal() const {
+  if (const auto parsed = os::parse_signal(text)) return *parsed;
+  reject(fmt::format("invalid signal '{}' (examples: TERM, SIGINT, 15)", text));
+}
+
+}  // namespace redlock::cli

@@ -1,0 +1,49 @@
+// The text given for an option, its origin, and its conversion to a typed value.
+#pragma once
+
+#include <cstddef>
+#include <initializer_list>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "base/time.h"
+#include "config/exit_code.h"
+
+namespace redlock::cli {
+
+/// Throws a UsageError, which parse_options() catches and returns.
+[[noreturn]] void fail(std::string message, int code = config::kExitUsage);
+
+/// In order of increasing precedence.
+enum class Origin { none, file, environment, command_line };
+
+/// The conversions call reject() if the text is invalid.
+struct OptionValue {
+  std::string text;  ///< "1" for a flag on the command line
+  Origin origin = Origin::none;
+  std::string source;     ///< for messages: `--ttl`, `REDLOCK_RUN_TTL` or `FILE:3: ttl`
+  std::size_t count = 1;  ///< occurrences on the command line, up to and including this one
+
+  /// Presets, the values from the environment and the file, also apply to other invocations.
+  bool is_preset() const { return origin != Origin::command_line; }
+  /// Fails with `source` and `reason`. The exit status is 78 for the file, otherwise 64.
+  [[noreturn]] void reject(std::string_view reason) const;
+
+  bool boolean() const;
+  Duration duration() const;
+  int integer(int min, int max) const;
+  int signal() const;
+
+  template <class T>
+  T choice(std::initializer_list<std::pair<std::string_view, T>> choices) const {
+    std::string names;
+    for (const auto& [name, value] : choices) {
+      if (text == name) return value;
+      names.append(names.empty() ? "" : ", ").append(name);
+    }
+    reject("invalid value '" + text + "'; expected one of: " + names);
+  }
+};
+
+}  // namespace redlock::cli
