@@ -20,7 +20,7 @@ constexpr Unit kUnits[] = {{"ms", 1'000'000},
                            {"h", 3'600 * kSecond},
                            {"d", 86'400 * kSecond}};
 
-/// Takes digits off the front of `text`; nullopt when there is none or too many.
+/// Consumes leading digits. Returns nullopt if there are none, or on overflow.
 std::optional<std::int64_t> take_digits(std::string_view& text) {
   std::int64_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -29,28 +29,28 @@ std::optional<std::int64_t> take_digits(std::string_view& text) {
   return number;
 }
 
-/// The part of one `unit` that the digits after a point stand for, rounded up.
+/// Consumes the digits after a decimal point and returns that fraction of the unit, rounded up.
 Duration take_fraction(std::string_view& text, std::int64_t unit_ns) {
   std::int64_t ns = 0;
   std::int64_t place = unit_ns;
-  bool rest = false;
+  bool inexact = false;
   while (!text.empty() && text.front() >= '0' && text.front() <= '9') {
     const int digit = text.front() - '0';
-    rest = rest || (digit != 0 && (place == 0 || place % 10 != 0));
+    inexact = inexact || (digit != 0 && (place == 0 || place % 10 != 0));
     place /= 10;
     ns += place * digit;
     text.remove_prefix(1);
   }
-  return Duration::nanoseconds(rest ? ns + 1 : ns);
+  return Duration::nanoseconds(inexact ? ns + 1 : ns);
 }
 
 std::string_view digits_of(std::string_view text) {
   return text.substr(0, text.find_first_not_of("0123456789"));
 }
 
-/// Takes one number with its unit off the front. A missing unit means seconds and is only good at
-/// the end of a text that has no other part.
-std::optional<Duration> take_part(std::string_view& text, bool only) {
+/// Consumes a number and its unit. The unit defaults to seconds, but only if the number is the
+/// entire input.
+std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   std::int64_t whole = 0;
   if (text.front() != '.') {
     const std::optional<std::int64_t> digits = take_digits(text);
@@ -67,7 +67,7 @@ std::optional<Duration> take_part(std::string_view& text, bool only) {
   const std::string_view name = text.substr(0, text.find_first_of("0123456789."));
   std::int64_t unit_ns = 0;
   if (name.empty()) {
-    if (!only || !text.empty()) return std::nullopt;
+    if (!is_first || !text.empty()) return std::nullopt;
     unit_ns = kSecond;
   }
   for (const Unit& unit : kUnits) {
@@ -75,9 +75,10 @@ std::optional<Duration> take_part(std::string_view& text, bool only) {
   }
   if (unit_ns == 0) return std::nullopt;
   text.remove_prefix(name.size());
-  const Duration span = Duration::nanoseconds(whole) * unit_ns + take_fraction(fraction, unit_ns);
-  if (span.is_infinite()) return std::nullopt;
-  return span;
+  const Duration duration =
+      Duration::nanoseconds(whole) * unit_ns + take_fraction(fraction, unit_ns);
+  if (duration.is_infinite()) return std::nullopt;
+  return duration;
 }
 
 }  // namespace
@@ -97,9 +98,9 @@ std::optional<Duration> parse_duration(std::string_view text) {
   return sum;
 }
 
-std::string format_duration(Duration span) {
-  if (span.is_infinite()) return "ever";
-  const std::int64_t ms = span.ms();
+std::string format_duration(Duration duration) {
+  if (duration.is_infinite()) return "ever";
+  const std::int64_t ms = duration.ms();
   const std::int64_t s = ms / 1000;
   if (ms < 1000) return fmt::format("{}ms", ms);
   if (s < 60) return fmt::format("{}.{}s", s, ms % 1000 / 100);

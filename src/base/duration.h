@@ -1,4 +1,4 @@
-// Spans of time as people write and read them.
+// Parsing and formatting of durations.
 #pragma once
 
 #include <optional>
@@ -9,12 +9,12 @@
 
 namespace redlock {
 
-/// Reads `10` (seconds), `0.5`, `500ms`, `30s`, `2m`, `1h30m`, `1d`, `inf`. Parts of a nanosecond
-/// are rounded up, so that nothing positive becomes zero. nullopt for anything else, and for what
-/// does not fit (over 290 years).
+/// Parses `10` (seconds), `0.5`, `500ms`, `30s`, `2m`, `1h30m`, `1d` or `inf`. Rounds up to whole
+/// nanoseconds, so that a positive value never becomes zero. Returns nullopt for invalid input and
+/// on overflow (about 290 years).
 std::optional<Duration> parse_duration(std::string_view text);
 
-/// `250ms`, `21.3s`, `12m03s`, `3h05m`, `2d04h`, `ever` for an infinite one.
-std::string format_duration(Duration span);
+/// `250ms`, `21.3s`, `12m03s`, `3h05m` or `2d04h`, truncated; `ever` if infinite ("for ever").
+std::string format_duration(Duration duration);
 
 }  // namespace redlock

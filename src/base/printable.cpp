@@ -7,7 +7,7 @@
 namespace redlock {
 namespace {
 
-/// Bytes of the valid, printable character at the start of `text`; 0 when there is none.
+/// The length in bytes of the first character; 0 if it is invalid or not printable.
 std::size_t character_length(std::string_view text) {
   const Utf8Character character = first_character(text);
   return is_control(character.point) ? 0 : character.bytes;
@@ -32,8 +32,8 @@ std::string printable(std::string_view text, std::size_t limit) {
   return result;
 }
 
-std::string printable(Duration span) {
-  const std::int64_t ms = (span + Duration::microseconds(500)).ms();
+std::string printable(Duration duration) {
+  const std::int64_t ms = (duration + Duration::microseconds(500)).ms();
   return ms % 1000 == 0 ? std::to_string(ms / 1000) + "s" : std::to_string(ms) + "ms";
 }
 

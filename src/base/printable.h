@@ -1,4 +1,4 @@
-// Makes text from the network fit for a line on somebody's terminal.
+// Escapes untrusted text for display on one line of a terminal.
 #pragma once
 
 #include <cstddef>
@@ -9,11 +9,11 @@
 
 namespace redlock {
 
-/// `text` with control characters and everything that is not valid UTF-8 written as \xNN, cut to at
-/// most `limit` bytes with "..." at the end of what was cut.
+/// Escapes control characters and invalid UTF-8 as \xNN. A result longer than `limit` bytes is
+/// truncated to fit, including a trailing "...".
 std::string printable(std::string_view text, std::size_t limit = 200);
 
-/// Whole seconds, or milliseconds.
-std::string printable(Duration span);
+/// Rounds to milliseconds: `2s` for whole seconds, otherwise `1500ms`.
+std::string printable(Duration duration);
 
 }  // namespace redlock

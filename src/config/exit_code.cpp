@@ -10,7 +10,7 @@ ExitCode exec_failure_code(int error) {
   return error == ENOENT ? kExitNotFound : kExitNotExecutable;
 }
 
-ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skips) {
+ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skip_on_error) {
   switch (verdict.ending) {
     case core::Ending::command_exited:
       return {.code = verdict.value};
@@ -20,9 +20,9 @@ ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skips) 
     case core::Ending::held:
       return {.code = held_code};
     case core::Ending::unavailable:
-      return {.code = skips ? held_code : kExitUnavailable};
+      return {.code = skip_on_error ? held_code : kExitUnavailable};
     case core::Ending::denied:
-      return {.code = skips ? held_code : kExitDenied};
+      return {.code = skip_on_error ? held_code : kExitDenied};
     case core::Ending::misconfigured:
       return {.code = kExitConfig};
     case core::Ending::not_executable:
@@ -36,8 +36,7 @@ ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skips) 
     case core::Ending::survivors:
       return {.code = kExitSurvivors};
   }
-  RR_ASSERT(false);
-  return {.code = kExitInternal};
+  RR_UNREACHABLE();
 }
 
 }  // namespace redlock::config

@@ -1,12 +1,12 @@
-// From what a run amounted to, to how the process ends. The table is contract, --help and man page
-// alike.
+// Maps the outcome of a run to an exit status. The statuses are a stable interface, documented in
+// --help and the man page.
 #pragma once
 
 #include "core/supervision.h"
 
 namespace redlock::config {
 
-/// Our own exit statuses: sysexits(3) for failures before COMMAND, timeout(1)'s range after.
+/// As in sysexits(3) for failures before COMMAND starts, and near those of timeout(1) afterwards.
 enum ExitCode : int {
   kExitUsage = 64,
   kExitUnavailable = 69,
@@ -22,17 +22,16 @@ enum ExitCode : int {
   kExitNotFound = 127,
 };
 
-/// How the process is to end: by `signal` unless that is 0; `code` otherwise, and where a signal
-/// does not end it.
+/// The process terminates with `signal`, or exits with `code` if `signal` is 0 or is not fatal.
 struct ProcessEnd {
   int code = 0;
   int signal = 0;
 };
 
-/// What says that exec failed with `error` (errno).
+/// The exit status for an exec that failed with errno `error`.
 ExitCode exec_failure_code(int error);
 
-/// `held_code`: -E, which with `skips` also stands for servers that cannot be reached or refuse us.
-ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skips = false);
+/// `held_code` is the value of -E. With `skip_on_error`, it also replaces statuses 69 and 77.
+ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skip_on_error = false);
 
 }  // namespace redlock::config

@@ -1,4 +1,4 @@
-// What a job is told about its lock.
+// The lease details that a job receives in its environment.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ struct LockFacts {
   Token token;
   FencingToken fence;
   Duration ttl;
-  /// From 1; 0: the lock has only one.
+  /// 1-based; 0 if the lock has a single slot.
   std::uint32_t slot = 0;
 };
 

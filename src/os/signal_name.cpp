@@ -12,17 +12,17 @@
 namespace redlock::os {
 namespace {
 
-/// RTMIN, RTMIN+3, RTMAX-3 or RTMAX, as kill(1) has them.
+/// Parses RTMIN, RTMIN+3, RTMAX-3 or RTMAX.
 std::optional<int> real_time_signal(std::string_view name) {
-  const bool from_least = name.starts_with("RTMIN");
-  if (!from_least && !name.starts_with("RTMAX")) return std::nullopt;
-  const int base = from_least ? SIGRTMIN : SIGRTMAX;
+  const bool from_min = name.starts_with("RTMIN");
+  if (!from_min && !name.starts_with("RTMAX")) return std::nullopt;
+  const int base = from_min ? SIGRTMIN : SIGRTMAX;
   name.remove_prefix(5);
   if (name.empty()) return base;
-  if (name.front() != (from_least ? '+' : '-')) return std::nullopt;
+  if (name.front() != (from_min ? '+' : '-')) return std::nullopt;
   const auto distance = whole_number<int>(name.substr(1));
   if (!distance || *distance < 0 || *distance > SIGRTMAX - SIGRTMIN) return std::nullopt;
-  return from_least ? base + *distance : base - *distance;
+  return from_min ? base + *distance : base - *distance;
 }
 
 }  // namespace

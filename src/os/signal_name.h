@@ -1,4 +1,4 @@
-// Names of signals, as kill(1) knows them.
+// Signal names, as used by kill(1).
 #pragma once
 
 #include <optional>
@@ -7,10 +7,10 @@
 
 namespace redlock::os {
 
-/// Reads `TERM`, `SIGTERM`, `term` or `15`; nullopt when there is no such signal.
+/// Parses `TERM`, `SIGTERM`, `term` or `15`. Returns nullopt if there is no such signal.
 std::optional<int> parse_signal(std::string_view text);
 
-/// `SIGTERM`; `signal 60` when it has no name.
+/// `SIGTERM` or `SIGRTMIN+3`; `signal 32` if it has no name.
 std::string signal_name(int signal);
 
 }  // namespace redlock::os

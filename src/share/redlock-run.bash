@@ -1,9 +1,9 @@
-# bash completion of redlock-run(1). The package bash-completion finds it by itself and completes the
-# arguments of COMMAND, too; without that package, source this file.
+# bash completion for redlock-run(1). The bash-completion package loads it automatically and also completes
+# the arguments of COMMAND; without that package, source this file.
 # shellcheck shell=bash
 
-# All options, and what their values are: FILE, DIR, SIGNAL, URL, one of a few words, ANY, or
-# nothing for a flag. tests/e2e/completion_test.cpp compares it with --help.
+# The value type of each option: FILE, DIR, SIGNAL, URL, a list of choices, ANY, or empty for a flag.
+# tests/e2e/completion_test.cpp compares this table with --help.
 declare -gA _redlock_run_options=(
   [-h]='' [--help]='' [-V]='' [--version]=''
   [-r]=URL [--redis]=URL [--config]=FILE
@@ -23,12 +23,11 @@ declare -gA _redlock_run_options=(
   [--status]='' [--list]='' [--history]='' [--within]=ANY [--break]='' [--yes]='' [--check]=''
 )
 
-# The functions below share the variables of _redlock_run. What they offer is `before` and a word that goes on
-# as `value` does; readline leaves `kept` as it is and replaces the rest.
+# The functions below share the local variables of _redlock_run. A completion is `before` followed by a
+# candidate that starts with `value`; readline preserves the prefix `kept` and replaces the rest.
 
-# Sets `plain` to what the shell makes of a word, `quote` to the quote that is still open at its end, and
-# `outside` to what stands before that quote. Nothing is expanded: what is on the command line has not been
-# entered yet.
+# Sets `plain` to the unquoted word, `quote` to its unclosed quote, if any, and `outside` to the text before
+# that quote. Performs no expansion except for ~/, because the user has not submitted the command line yet.
 _redlock_run_unquote() {
   local rest=$1 char
   plain='' quote='' outside=''
@@ -44,11 +43,11 @@ _redlock_run_unquote() {
       plain+=$char
     fi
   done
-  # shellcheck disable=SC2088  # as it was typed
+  # shellcheck disable=SC2088  # matches a literal tilde
   [[ $1 != '~/'* ]] || plain=$HOME${plain:1}
 }
 
-# Sets `quoted` to what the shell reads as this text behind `quote`, if one is open.
+# Sets `quoted` to the argument, escaped for the shell, taking an unclosed `quote` into account.
 _redlock_run_quote() {
   local rest=$1 char
   quoted=''
@@ -58,7 +57,7 @@ _redlock_run_quote() {
   fi
   while [[ -n $rest ]]; do
     char=${rest:0:1} rest=${rest:1}
-    # In double quotes, too, a ! brings back an old command.
+    # ! triggers history expansion even inside double quotes.
     if [[ $char == "$quote" || $quote$char == '"!' ]]; then
       char=$quote\\$char$quote
     elif [[ $quote == \" && $char == [\\\$\`] ]]; then
@@ -66,13 +65,12 @@ _redlock_run_quote() {
     fi
     quoted+=$char
   done
-  # readline adds the quotes around it, but not beside others.
+  # readline adds the enclosing quotes, except next to an existing quote.
   [[ $quoted != "$quote"* ]] || quoted=$quote$quoted
   [[ $quoted != *"$quote" ]] || quoted+=$quote
 }
 
-# Offers those of these words that go on as `value` does. They come from servers, too: whatever they say,
-# the shell must read them as text.
+# Adds the candidates that start with `value`. They must be escaped, because names from a server are untrusted.
 _redlock_run_offer() {
   local word quoted
   for word; do
@@ -83,18 +81,18 @@ _redlock_run_offer() {
   done
 }
 
-# Offers the locks that there are, or with --history the jobs, if the servers tell within a second.
+# Completes the names of held locks, or of jobs with --history, with a timeout of one second.
 _redlock_run_locks() {
   local json names
-  json=$(timeout 1 "$program" "${servers[@]}" "$names_by" --json 2> /dev/null < /dev/null) || return 0
-  # Names that cannot be shown as they are, and stand there in other ways, are left out.
+  json=$(timeout 1 "$program" "${servers[@]}" "$list_option" --json 2> /dev/null < /dev/null) || return 0
+  # Skip names that contain escaped, unprintable characters.
   mapfile -t names < <(LC_ALL=C grep -aoE '"name" *: *"([^"\\]|\\["\\/])*"' <<< "$json" |
     LC_ALL=C grep -avE '\\\\x[0-9a-f]{2}' |
     LC_ALL=C sed -E 's/^"name" *: *"//; s/"$//; s/\\(.)/\1/g')
   _redlock_run_offer "${names[@]}"
 }
 
-# Offers values of this kind.
+# Completes a value of type $1.
 _redlock_run_values() {
   local prefix=''
   case $1 in
@@ -117,8 +115,8 @@ _redlock_run_values() {
   esac
 }
 
-# Reads the option that begins at words[at], and moves `at` to its last word. Sets `kind` to that of the value
-# that is still to come when the line ends before it.
+# Parses the option at words[at] and advances `at` to its last word. If its value is the word being
+# completed, sets `kind` to the value's type.
 _redlock_run_option() {
   local word=${words[at]} option value letter
   kind=''
@@ -141,14 +139,14 @@ _redlock_run_option() {
   fi
   case $option in
     --insecure) servers+=("$option") ;;
-    # Not --password-command: nothing is run that has not been entered.
+    # --password-command is omitted: completion must not run a command from an unsubmitted line.
     -r | --redis | --config | --user | --password-file | --sentinel-user | --sentinel-password-file | \
       --cacert | --cacertdir | --cert | --key | --sni | --prefix | --node-timeout | --connect-timeout)
       _redlock_run_unquote "$value"
       servers+=("$option" "$plain")
       ;;
-    --history) looks=1 names_by=$option ;;
-    --status | --list | --break | --check) looks=1 ;;
+    --history) inspecting=1 list_option=$option ;;
+    --status | --list | --break | --check) inspecting=1 ;;
   esac
 }
 
@@ -176,7 +174,7 @@ _redlock_run_command() {
 }
 
 _redlock_run() {
-  # readline ends words at `=` and `:`, too. `words` are the shell's, up to the cursor; starts[i] is where
+  # readline also splits at `=` and `:`. `words` holds the shell words up to the cursor; starts[i] is where
   # words[i] begins in COMP_WORDS.
   local words=() starts=() line=${COMP_LINE:0:COMP_POINT} part='' at
   for ((at = 0; at <= COMP_CWORD; ++at)); do
@@ -190,14 +188,14 @@ _redlock_run() {
     words[-1]+=$part
     line=${line#"$part"}
   done
-  local value=${words[-1]} before='' kept plain quote outside kind='' looks='' servers=() names_by=--list
+  local value=${words[-1]} before='' kept plain quote outside kind='' inspecting='' servers=() list_option=--list
   _redlock_run_unquote "$value"
   kept=$outside
   if [[ -z $quote ]]; then
     [[ $part == *[!=:@]* ]] || part=''
     _redlock_run_unquote "${value%"$part"}"
     kept=$plain
-    # readline ends a word at an @ that stands for a host, and replaces it with the rest.
+    # With hostname completion, readline splits at @ and includes the @ in the text that it replaces.
     [[ $COMP_WORDBREAKS != *@* ]] || kept=${kept%@}
   fi
   local program=redlock-run
@@ -211,7 +209,7 @@ _redlock_run() {
     if [[ ${words[at]} != -?* || ${words[at]} == -- ]]; then
       [[ ${words[at]} != -- ]] || ((++at))
       ((at < ${#words[@]} - 1)) || break
-      [[ -n $looks ]] || _redlock_run_command $((at + 1))
+      [[ -n $inspecting ]] || _redlock_run_command $((at + 1))
       return
     fi
     _redlock_run_option

@@ -1,4 +1,4 @@
-// The command line: what is an option of ours, what is COMMAND's, and what is a mistake.
+// Command-line parsing: options, the arguments of COMMAND, and usage errors.
 #include <doctest/doctest.h>
 #include <unistd.h>
 
@@ -11,7 +11,7 @@ namespace {
 
 using Words = std::vector<std::string>;
 
-/// What COMMAND gets when it is printf and prints its arguments.
+/// The arguments that COMMAND receives, as printed by printf.
 Words arguments_after(RedisServer& server, const Words& between, const Words& arguments) {
   Launch launch = redlock(server, {"job"});
   launch.args(between).args({"printf", "%s\\0"}).args(arguments);
@@ -20,7 +20,7 @@ Words arguments_after(RedisServer& server, const Words& between, const Words& ar
   return split_at_nul(ending.out);
 }
 
-TEST_CASE("COMMAND's arguments arrive byte for byte") {
+TEST_CASE("COMMAND's arguments are preserved byte for byte") {
   RedisServer server;
   const Words awkward{"[0-9]",    "[1,2]",        "--bogus",    "-n", "--ttl", "",
                       "--",       "a b",          "\"quoted\"", "'",  "$HOME", "line\nfeed",
@@ -30,7 +30,7 @@ TEST_CASE("COMMAND's arguments arrive byte for byte") {
   CHECK(arguments_after(server, {"--"}, awkward) == awkward);
 }
 
-TEST_CASE("one -- after NAME is ours, the next is COMMAND's") {
+TEST_CASE("only the first -- after NAME is removed") {
   RedisServer server;
   CHECK(arguments_after(server, {"--"}, {"--", "x"}) == Words{"--", "x"});
   CHECK_ENDING(redlock(server, {"job", "--", "--", "true"}).run(), exit_with(127));
@@ -56,7 +56,7 @@ TEST_CASE("-c runs its string in $SHELL, or in /bin/sh") {
   CHECK(standard.out == "/bin/sh\n");
 }
 
-/// A usage error: 64, a line on stderr that contains `subject`, nothing on stdout, no request.
+/// Expects status 64, `subject` on stderr, nothing on stdout, and no script call.
 void check_usage_error(RedisServer& server, const Words& args, const std::string& subject) {
   CAPTURE(args);
   server.reset_counters();
@@ -103,7 +103,7 @@ TEST_CASE("a missing NAME, COMMAND or value is a usage error") {
   check_usage_error(server, {"--ttl"}, "--ttl");
 }
 
-TEST_CASE("a ttl below 500 ms is refused") {
+TEST_CASE("a TTL below 500 ms is rejected") {
   const auto with_ttl = [](const std::string& ttl) {
     return redlock({"-r", "unix:///nowhere", "--ttl", ttl, "job", "true"}).run();
   };
@@ -113,7 +113,7 @@ TEST_CASE("a ttl below 500 ms is refused") {
   CHECK_ENDING(with_ttl("500ms"), exit_with(69));
 }
 
-TEST_CASE("timings that do not fit together are refused with 78, naming them") {
+TEST_CASE("inconsistent timings exit with status 78 and name the options") {
   RedisServer server;
   const Ending grace = redlock(server, {"--ttl", "2s", "-k", "5s", "job", "true"}).run();
   CHECK_ENDING(grace, exit_with(78));
@@ -136,7 +136,7 @@ TEST_CASE("a bad URL is a usage error that never shows the password") {
   }
 }
 
-TEST_CASE("durations are understood in every documented form") {
+TEST_CASE("every documented duration format is accepted") {
   RedisServer server;
   const std::vector<std::pair<std::string, std::string>> forms{
       {"10", "10000"},    {"0.5", "500"},   {"500ms", "500"},
@@ -151,13 +151,13 @@ TEST_CASE("durations are understood in every documented form") {
   }
 }
 
-TEST_CASE("flock's -x and -o are accepted, and -F is refused with the reason") {
+TEST_CASE("flock's -x and -o are accepted, and -F is rejected") {
   RedisServer server;
   CHECK_ENDING(redlock(server, {"-x", "-o", "-n", "job", "true"}).run(), exit_with(0));
   check_usage_error(server, {"-F", "job", "true"}, "-F");
 }
 
-TEST_CASE("short options take their value attached, detached or joined with others") {
+TEST_CASE("short options can be combined and can have an attached or separate value") {
   RedisServer server;
   server.set_px(kJobKey, "x", 60'000);
   CHECK_ENDING(redlock(server, {"-E3", "job", "true"}).run(), exit_with(3));
@@ -180,18 +180,18 @@ TEST_CASE("help and version go to stdout and need neither a server nor a name") 
   }
 }
 
-/// In a network of its own, where the default server is nobody's.
-TEST_CASE("whoever has not named a server is told, in spite of -q") {
-  const Words alone{"unshare", ::geteuid() == 0 ? "-n" : "-rn"};
-  const Ending ending = redlock({"-q", "job", "true"}).under(alone).run();
+/// Runs in a new network namespace, where nothing listens on the default address.
+TEST_CASE("use of the default server is reported, even with -q") {
+  const Words isolated{"unshare", ::geteuid() == 0 ? "-n" : "-rn"};
+  const Ending ending = redlock({"-q", "job", "true"}).under(isolated).run();
   CHECK_ENDING(ending, exit_with(69));
   CHECK(contains(ending.err, "no server was named"));
-  const Ending look = redlock({"--status", "job"}).under(alone).run();
-  CHECK_ENDING(look, exit_with(69));
-  CHECK(contains(look.err, "no server was named"));
+  const Ending status = redlock({"--status", "job"}).under(isolated).run();
+  CHECK_ENDING(status, exit_with(69));
+  CHECK(contains(status.err, "no server was named"));
 }
 
-TEST_CASE("options come from the environment, and the command line beats it") {
+TEST_CASE("options are read from the environment, and the command line overrides them") {
   RedisServer server;
   const Words show{"job", "sh", "-c", "echo $REDLOCK_TTL_MS $REDLOCK_KEY"};
   const auto with_environment = [&server](Launch launch) {

@@ -145,7 +145,7 @@ std::vector<Option> options_of_help() {
   std::vector<Option> options;
   std::istringstream help(redlock({"--help"}).run().out);
   for (std::string line; std::getline(help, line);) {
-    if (!line.starts_with("  -") || contains(line, " refused: ")) continue;
+    if (!line.starts_with("  -") || contains(line, " not supported; ")) continue;
     std::istringstream words(line);
     std::string names;
     std::string value;
@@ -193,7 +193,7 @@ TEST_CASE("the values offered for an option match those that the program accepts
   for (const Option& option : options_of_help()) {
     if (!option.has_value || !option.name.starts_with("--")) continue;
     const std::string error = error_for_value(option.name, "?");
-    const std::string before = "'?' is none of ";
+    const std::string before = "'?'; expected one of: ";
     const std::size_t begin = error.find(before);
     if (begin == std::string::npos) continue;
     ++lists;

@@ -1,4 +1,4 @@
-// The man page and --help name the same options, and the other documents only what there is.
+// Checks that the documentation is consistent with the program.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -50,7 +50,7 @@ struct Help {
   Names with_value;
 };
 
-/// What --help offers: its lines `  -a,--long VALUE   meaning`, and the -c of its synopsis.
+/// Parses the `  -a,--long VALUE   description` lines of --help, and the -c in its synopsis.
 Help read_help() {
   const Ending ending = redlock({"--help"}).run();
   REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
@@ -79,7 +79,7 @@ std::string document(const std::string& name) {
   return text;
 }
 
-/// Adds the options of each call of redlock-run in a line of an example.
+/// Adds the options of each redlock-run invocation in `line`.
 void add_options_of_calls(const std::string& line, const Help& help, Names& found) {
   const std::vector<std::string> words = words_of(line);
   for (std::size_t at = 0; at < words.size(); ++at) {
@@ -89,12 +89,12 @@ void add_options_of_calls(const std::string& line, const Help& help, Names& foun
       found.insert(option);
       if (help.with_value.count(option) > 0 && !contains(words[at], "=")) ++at;
     }
-    // NAME; what follows is COMMAND's, but for -c.
+    // The arguments after NAME belong to COMMAND, except for -c.
     if (at + 2 < words.size() && words[at + 2] == "-c") found.insert("-c");
   }
 }
 
-/// Every `.Fl` of the source, and the calls in its examples.
+/// The options in `.Fl` macros and in examples.
 Names options_in_man_page(const std::string& name, const Help& help) {
   Names found;
   for (const std::string& line : lines_of(document(name))) {
@@ -110,7 +110,7 @@ Names options_in_man_page(const std::string& name, const Help& help) {
   return found;
 }
 
-/// Every code span that begins with an option, and the calls in the examples.
+/// The options at the start of code spans and in examples.
 Names options_in_readme(const Help& help) {
   Names found;
   bool fenced = false;
@@ -139,12 +139,12 @@ void check_same(const Names& documented, const Names& offered) {
   }
 }
 
-TEST_CASE("the man page documents the options that there are") {
+TEST_CASE("the man page documents exactly the options in --help") {
   const Help help = read_help();
   check_same(options_in_man_page("man/redlock-run.1", help), help.options);
 }
 
-TEST_CASE("the other pages name options and tests that there are") {
+TEST_CASE("the other man pages mention only existing options and tests") {
   const Help help = read_help();
   for (const char* page :
        {"man/redlock-run-limits.7", "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
@@ -160,7 +160,7 @@ TEST_CASE("the other pages name options and tests that there are") {
   }
 }
 
-/// The package has it in /usr/bin, and a build in /usr/local/bin.
+/// Packages install to /usr/bin, and source builds to /usr/local/bin.
 TEST_CASE("no example depends on where the program is installed") {
   for (const char* name : {"README.md", "man/redlock-run.1", "man/redlock-run-limits.7",
                            "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
@@ -169,7 +169,7 @@ TEST_CASE("no example depends on where the program is installed") {
   }
 }
 
-TEST_CASE("the README names options that there are") {
+TEST_CASE("the README mentions only existing options") {
   const Help help = read_help();
   const Names options = options_in_readme(help);
   CHECK(options.size() >= 5);
@@ -192,7 +192,7 @@ TEST_CASE("the man page lists the exit statuses that --help lists") {
   CHECK(seen >= 11);
 }
 
-TEST_CASE("the lines under DIAGNOSTICS are words of the program") {
+TEST_CASE("the phrases under DIAGNOSTICS occur in the executable") {
   const std::string program = read_file(binary());
   const std::string man = document("man/redlock-run.1");
   const std::size_t begin = man.find(".Sh DIAGNOSTICS");

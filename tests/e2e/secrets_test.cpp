@@ -23,7 +23,7 @@ TEST_CASE("an unreadable configuration file exits 78 and suggests a remedy") {
   ::chmod(dir.write("redlock-run.conf", "ttl = 9s\n").c_str(), 0600);
   const Ending ending = user.job(server, {}, {"true"}).env("XDG_CONFIG_HOME", dir.path()).run();
   CHECK_ENDING(ending, exit_with(78));
-  CHECK(contains(ending.err, "Permission denied; let this user read it"));
+  CHECK(contains(ending.err, "Permission denied; grant this user read permission"));
 }
 
 TEST_CASE("--user and --password-file apply to URLs without credentials") {

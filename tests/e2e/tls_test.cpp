@@ -146,7 +146,7 @@ TEST_CASE("unusable files are reported before connecting") {
       {{"--cacert", "/dev/zero"}, 78, "/dev/zero cannot be used: not a regular file or pipe"},
       {{"--cert", "/no/such", "--key", certificate}, 78, "--cert"},
       {{"--cert", certificate, "--key", certificates.file("other.key")}, 78, "--key"},
-      {{"--cert", certificate}, 64, "--cert and --key belong together"},
+      {{"--cert", certificate}, 64, "--cert and --key must be used together"},
   };
   for (const Row& row : rows) {
     const Ending ending = run(url, row.options);
@@ -155,7 +155,7 @@ TEST_CASE("unusable files are reported before connecting") {
   }
   const Ending plain = run("redis://127.0.0.1:1", {"--cacert", certificates.authority()});
   CHECK_ENDING(plain, exit_with(64));
-  CHECK(contains(plain.err, "write rediss://"));
+  CHECK(contains(plain.err, "use a rediss:// URL"));
 }
 
 TEST_CASE("a scheme that does not match the port fails with a hint") {

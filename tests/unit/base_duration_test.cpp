@@ -9,7 +9,7 @@
 
 #include "base/duration.h"
 
-TEST_SUITE_BEGIN("cli.duration");
+TEST_SUITE_BEGIN("base.duration");
 
 namespace redlock {
 namespace {
@@ -18,13 +18,13 @@ using namespace std::string_literals;
 
 constexpr std::int64_t kSecond = 1'000'000'000;
 
-/// Nanoseconds, or -1 for what is no duration.
+/// Returns nanoseconds, or -1 for an invalid duration.
 std::int64_t read(const std::string& text) {
   const std::optional<Duration> span = parse_duration(text);
   return span ? span->ns() : -1;
 }
 
-TEST_CASE("every documented form is read") {
+TEST_CASE("every documented duration format is parsed") {
   const std::pair<const char*, std::int64_t> forms[] = {
       {"10", 10 * kSecond},
       {"0.5", kSecond / 2},
@@ -52,7 +52,7 @@ TEST_CASE("every documented form is read") {
   CHECK(parse_duration("inf") == Duration::infinite());
 }
 
-TEST_CASE("everything else is refused") {
+TEST_CASE("malformed durations are rejected") {
   const char* const texts[] = {
       "",     " ",     "s",    "ms",    ".",     ".s",   "5.",  "5.s",  "-1",   "-1s", "+1",
       "1 s",  " 1s",   "1s ",  "1x",    "1sec",  "1S",   "1M",  "1Ms",  "1us",  "1ns", "1w",
@@ -69,7 +69,7 @@ TEST_CASE("everything else is refused") {
   CHECK(!parse_duration("\0"s));
 }
 
-TEST_CASE("what does not fit is refused, whichever part makes it too long") {
+TEST_CASE("overflow in any component is rejected") {
   CHECK(!parse_duration("9223372037s"));
   CHECK(!parse_duration("9223372036.9"));
   CHECK(!parse_duration("106752d"));
@@ -77,12 +77,12 @@ TEST_CASE("what does not fit is refused, whichever part makes it too long") {
   CHECK(!parse_duration("106751d24h"));
   CHECK(!parse_duration("9223372036854775807"));
   CHECK(!parse_duration("9223372036854775808"));
-  CHECK(!parse_duration("18446744073709551617ms"));  // 1 in 64 bits
+  CHECK(!parse_duration("18446744073709551617ms"));  // wraps to 1 in 64 bits
   CHECK(!parse_duration(std::string(400, '9') + "s"));
   CHECK(!parse_duration("9223372036s9223372036s"));
 }
 
-TEST_CASE("parts of a nanosecond are rounded up, so nothing positive becomes zero") {
+TEST_CASE("fractions of a nanosecond are rounded up, so a positive value never becomes zero") {
   CHECK(read("0.0000000001") == 1);
   CHECK(read("0.0000000010") == 1);
   CHECK(read("0.0000000011") == 2);
@@ -113,7 +113,7 @@ TEST_CASE("a fraction of any unit is exact up to nine digits") {
   }
 }
 
-TEST_CASE("every span up to a day reads back as what it was written from") {
+TEST_CASE("durations up to a day are parsed exactly") {
   std::mt19937_64 random(1);
   for (int i = 0; i < 2000; ++i) {
     const auto ms = static_cast<std::int64_t>(random() % 86'400'000);
@@ -126,7 +126,7 @@ TEST_CASE("every span up to a day reads back as what it was written from") {
   }
 }
 
-TEST_CASE("a written span has two parts at most, and is cut rather than rounded up") {
+TEST_CASE("a formatted duration has at most two components and is truncated, not rounded") {
   const std::pair<Duration, const char*> forms[] = {
       {Duration(), "0ms"},
       {Duration::nanoseconds(999'999), "0ms"},
@@ -152,7 +152,7 @@ TEST_CASE("a written span has two parts at most, and is cut rather than rounded 
   }
 }
 
-TEST_CASE("a written span reads back as itself, but for what was cut off") {
+TEST_CASE("formatting and parsing round-trip, except for truncation") {
   std::mt19937_64 random(2);
   for (int i = 0; i < 2000; ++i) {
     const auto ms = static_cast<std::int64_t>(random() % (1ULL << (random() % 40)));
@@ -170,7 +170,7 @@ TEST_CASE("a written span reads back as itself, but for what was cut off") {
   }
 }
 
-TEST_CASE("no text makes it crash, and what it accepts is neither negative nor endless") {
+TEST_CASE("random input never crashes the parser or yields a negative or infinite duration") {
   const char* const chosen = std::getenv("RR_TEST_SEED");
   const std::uint64_t seed =
       chosen != nullptr ? std::strtoull(chosen, nullptr, 10) : std::random_device()();

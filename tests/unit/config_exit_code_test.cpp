@@ -6,14 +6,14 @@
 
 #include "config/exit_code.h"
 
-TEST_SUITE_BEGIN("cli.exit_code");
+TEST_SUITE_BEGIN("config.exit_code");
 
 namespace redlock::config {
 namespace {
 
 using core::Ending;
 
-TEST_CASE("each ending has the code of the contract") {
+TEST_CASE("each outcome has its documented exit status") {
   struct Row {
     Ending ending;
     int value;
@@ -52,7 +52,7 @@ TEST_CASE("each ending has the code of the contract") {
   }
 }
 
-TEST_CASE("every exit status of COMMAND is passed on, and every signal") {
+TEST_CASE("every exit status and signal of COMMAND is propagated") {
   for (int status = 0; status <= 255; ++status) {
     const ProcessEnd end = process_end({.ending = Ending::command_exited, .value = status}, 75);
     CHECK(end.code == status);
@@ -65,7 +65,7 @@ TEST_CASE("every exit status of COMMAND is passed on, and every signal") {
   }
 }
 
-TEST_CASE("-E changes what a held lock gives, and nothing else") {
+TEST_CASE("-E applies only to a held lock and to skipped runs") {
   for (const int code : {0, 1, 99, 255}) {
     CAPTURE(code);
     CHECK(process_end({.ending = Ending::held}, code).code == code);
@@ -78,7 +78,7 @@ TEST_CASE("-E changes what a held lock gives, and nothing else") {
   }
 }
 
-TEST_CASE("no two of our own codes are the same") {
+TEST_CASE("the exit statuses are distinct") {
   const std::set<int> codes = {kExitUsage,  kExitUnavailable, kExitInternal,      kExitOsError,
                                kExitHeld,   kExitDenied,      kExitConfig,        kExitLost,
                                kExitMaxRun, kExitSurvivors,   kExitNotExecutable, kExitNotFound};

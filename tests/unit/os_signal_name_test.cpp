@@ -6,14 +6,14 @@
 
 #include "os/signal_name.h"
 
-TEST_SUITE_BEGIN("cli.signal_name");
+TEST_SUITE_BEGIN("os.signal_name");
 
 namespace redlock::os {
 namespace {
 
 using namespace std::string_literals;
 
-TEST_CASE("a signal is read by name in any case, with and without SIG, and by number") {
+TEST_CASE("signals are parsed by number or case-insensitive name, with optional SIG prefix") {
   for (const char* const text : {"TERM", "SIGTERM", "term", "sigterm", "SigTerm", "15", "015"}) {
     CAPTURE(std::string(text));
     CHECK(parse_signal(text) == SIGTERM);
@@ -30,7 +30,7 @@ TEST_CASE("a signal is read by name in any case, with and without SIG, and by nu
   CHECK(parse_signal("rtmax-2") == SIGRTMAX - 2);
 }
 
-TEST_CASE("what names no signal is refused") {
+TEST_CASE("invalid signals are rejected") {
   for (const char* const text :
        {"",        " ",       "SIG",      "SIGSIGTERM", "TERM ",
         " TERM",   "TERMS",   "TER",      "0",          "-1",
@@ -44,10 +44,10 @@ TEST_CASE("what names no signal is refused") {
   CHECK(!parse_signal("TERM\0"s));
 }
 
-TEST_CASE("every name that is given is read back") {
+TEST_CASE("signal names round-trip") {
   for (int signal = 1; signal <= SIGRTMAX; ++signal) {
     CAPTURE(signal);
-    // The C library keeps those between for itself.
+    // The C library reserves the signals in between.
     if (signal < 32 || signal >= SIGRTMIN) CHECK(parse_signal(signal_name(signal)) == signal);
   }
   CHECK(signal_name(SIGTERM) == "SIGTERM");
