@@ -85,11 +85,12 @@ if(RR_STATIC OR private_hiredis)
   set_target_properties(PkgConfig::HIREDIS PROPERTIES INTERFACE_LINK_LIBRARIES "${archives}")
 endif()
 target_include_directories(PkgConfig::HIREDIS INTERFACE ${OPENSSL_INCLUDE_DIRS})
+set(openssl_libraries ${OPENSSL_LINK_LIBRARIES})
 if(static_libc)
-  target_link_libraries(PkgConfig::HIREDIS INTERFACE ${OPENSSL_STATIC_LDFLAGS})
-else()
-  target_link_libraries(PkgConfig::HIREDIS INTERFACE ${OPENSSL_LDFLAGS})
+  list(TRANSFORM openssl_libraries REPLACE "\\.so$" ".a")
+  list(APPEND openssl_libraries ${OPENSSL_STATIC_LIBRARIES} ${OPENSSL_STATIC_LDFLAGS_OTHER})
 endif()
+target_link_libraries(PkgConfig::HIREDIS INTERFACE ${openssl_libraries})
 
 # ---- The program. scripts/check-layers applies the same dependency rules to the includes.
 
@@ -126,6 +127,8 @@ set_source_files_properties(src/base/linkage.cpp PROPERTIES COMPILE_DEFINITIONS 
 if(static_libc)
   # src/base/linkage.h explains the linker's warnings.
   check_linker_flag(CXX -static-pie RR_HAVE_STATIC_PIE)
+  # An earlier dynamic configuration caches this, and its -pie would override -static-pie.
+  unset(CMAKE_CXX_LINK_PIE_SUPPORTED CACHE)
   target_link_options(redlock-run PRIVATE
     $<IF:$<AND:$<BOOL:${RR_HAVE_STATIC_PIE}>,$<BOOL:${CMAKE_POSITION_INDEPENDENT_CODE}>>,-static-pie,-static>)
 else()
