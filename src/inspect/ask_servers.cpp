@@ -15,8 +15,9 @@
 namespace redlock::inspect {
 namespace {
 
-/// What `visit` says of the key whose status is `reply`.
-LockView::Server server_of(const redis::Visit& visit, const redis::Reply* reply) {
+LockView::Server server_of(const JobTalk& visit, const LockKey& key) {
+  const auto entry = visit.locks.find(key.get());
+  const redis::Reply* const reply = entry == visit.locks.end() ? nullptr : &entry->second;
   LockView::Server server{.name = visit.server};
   if (reply != nullptr) server.seen = redis::parse_lock_status(*reply);
   if (server.seen) return server;
@@ -27,16 +28,13 @@ LockView::Server server_of(const redis::Visit& visit, const redis::Reply* reply)
   return server;
 }
 
-/// The names by which people know the slots, and what all servers say of each.
-std::vector<NamedView> views_of(const config::Config& config,
-                                const std::vector<redis::Visit>& visits) {
+std::vector<NamedView> views_of(const config::Config& config, const std::list<JobTalk>& visits) {
   std::vector<NamedView> slots;
   for (std::size_t i = 0; i < config.lock.slot_keys.size(); ++i) {
     std::vector<LockView::Server> servers;
-    for (const redis::Visit& visit : visits) {
-      const auto* const talk = visit.talk_as<JobTalk>();
-      const bool said = talk != nullptr && i < talk->locks.size();
-      servers.push_back(server_of(visit, said ? &talk->locks[i] : nullptr));
+    servers.reserve(visits.size());
+    for (const JobTalk& visit : visits) {
+      servers.push_back(server_of(visit, config.lock.slot_keys[i]));
     }
     const std::string number = config.lock.slot_keys.size() > 1 ? fmt::format("#{}", i + 1) : "";
     slots.push_back(
@@ -53,7 +51,7 @@ void print(const std::string& text) {
 }
 
 LockAnswers ask_for_lock(const config::Config& config, redis::Survey& survey) {
-  const std::vector<redis::Visit> visits = visit_jobs(config, survey);
+  const std::list<JobTalk> visits = visit_jobs(config, survey);
   LockAnswers answers{.slots = views_of(config, visits)};
   std::vector<NamedHistory> jobs = join_all(config, visits, os::wall_ms() / 1000);
   if (!jobs.empty()) answers.job = std::move(jobs.front().job);
@@ -65,24 +63,29 @@ bool has_state(const std::vector<NamedView>& slots, LockView::State state) {
                      [state](const NamedView& slot) { return slot.lock.state == state; });
 }
 
+const LockView& first_unknown(const std::vector<NamedView>& slots) {
+  const auto state = [](const NamedView& slot) { return slot.lock.state; };
+  return std::ranges::find(slots, LockView::State::unknown, state)->lock;
+}
+
 int unknown_code(const std::vector<NamedView>& slots) {
-  const std::vector<LockView::Server>& servers = slots.front().lock.servers;
+  const std::vector<LockView::Server>& servers = first_unknown(slots).servers;
   const bool refused = std::all_of(servers.begin(), servers.end(), [](const auto& server) {
     return server.seen || server.refused;
   });
   return refused ? config::kExitDenied : config::kExitUnavailable;
 }
 
-int judge_failures(const config::Config& config, const std::vector<redis::Visit>& visits,
+int judge_failures(const config::Config& config, const std::vector<redis::ServerResult>& visits,
                    Log& log) {
   std::vector<bool> reached(config.servers.urls.size(), true);
   int code = config::kExitUnavailable;
-  for (const redis::Visit& visit : visits) {
+  for (const redis::ServerResult& visit : visits) {
     if (visit.failure) reached[visit.deployment] = false;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   const bool enough = count >= core::quorum_of(reached.size());
-  for (const redis::Visit& visit : visits) {
+  for (const redis::ServerResult& visit : visits) {
     if (!visit.failure) continue;
     log.write(enough ? LogLevel::warning : LogLevel::error,
               visit.server + ": " + visit.failure->reason);

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -17,6 +16,7 @@
 #include "config/exit_code.h"
 #include "inspect/ask_servers.h"
 #include "inspect/lock_report.h"
+#include "inspect/pipeline.h"
 #include "os/clock.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
@@ -24,7 +24,6 @@
 namespace redlock::inspect {
 namespace {
 
-/// False unless the user answers yes.
 bool is_agreed(bool runs) {
   std::fflush(stdout);
   std::fputs(runs ? "Break the lock? Its holder stops COMMAND at the next renewal. [y/N] "
@@ -37,36 +36,46 @@ bool is_agreed(bool runs) {
   return answer == "y" || answer == "Y" || answer == "yes";
 }
 
-/// Has each server remove the lock, unless its holder there has changed since it was shown.
-std::vector<redis::Visit> remove_shown(const config::Config& config, redis::Survey& survey,
-                                       const std::vector<NamedView>& slots) {
-  return survey.ask(redis::Scope::one, [&](std::size_t deployment) {
-    redis::Query::Batch batch;
+/// Deletes each slot on one server, unless its holder there differs from the one in `slots`.
+class BreakQuery : public Pipeline {
+ public:
+  BreakQuery(const LockKey& base_key, const std::vector<NamedView>& slots, std::size_t index)
+      : Pipeline(Routing::sticky) {
     for (std::size_t i = 0; i < slots.size(); ++i) {
       const LockView& lock = slots[i].lock;
-      const std::optional<redis::LockStatus>& seen = lock.servers[deployment].seen;
+      const std::optional<redis::LockStatus>& seen = lock.servers[index].seen;
       if (!seen || !seen->exists) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
-      batch.push_back(redis::take_away(lock.key, config.lock.key, seen->holder, slot));
+      send_break(redis::take_away(lock.key, base_key, seen->holder, slot));
     }
-    return std::make_unique<redis::OneQuestion>(std::move(batch));
-  });
-}
+  }
 
-/// 0 if each server has removed it.
-int judge_removals(const std::vector<redis::Visit>& removals, Log& log) {
-  for (const redis::Visit& visit : removals) {
-    const auto* const talk = visit.talk_as<redis::OneQuestion>();
-    if (talk == nullptr) continue;
-    for (const redis::Reply& reply : talk->replies) {
+  std::vector<redis::Reply> replies;
+
+ private:
+  void send_break(const redis::Command& command) {
+    send(command, [this, command](const redis::Reply& reply) {
+      if (!redis::needs_fewer_keys(reply)) return replies.push_back(reply);
+      // Like a release during a slot migration, this does not notify the waiters.
+      send(redis::with_single_key(command, 0),
+           [this](const redis::Reply& retried) { replies.push_back(retried); });
+    });
+  }
+};
+
+/// Returns the exit status: 0 unless a server has rejected the deletion.
+int judge_removals(const std::list<BreakQuery>& removals, Log& log) {
+  for (const BreakQuery& visit : removals) {
+    for (const redis::Reply& reply : visit.replies) {
       const std::optional<redis::Removal> removal = redis::parse_removal(reply);
       if (removal == redis::Removal::changed) {
         log.error(visit.server + ": the holder has changed; the lock was left alone");
         return config::kExitHeld;
       }
       if (removal) continue;
-      log.error(visit.server + ": " + redis::judge_instead(reply).reason);
-      return config::kExitDenied;
+      const core::Outcome error = redis::judge_instead(reply);
+      log.error(visit.server + ": " + error.reason);
+      return error.answer == core::Answer::refused ? config::kExitDenied : config::kExitUnavailable;
     }
   }
   return 0;
@@ -75,7 +84,7 @@ int judge_removals(const std::vector<redis::Visit>& removals, Log& log) {
 int remove_if_agreed(const config::Config& config, redis::Survey& survey,
                      const std::vector<NamedView>& slots, Log& log) {
   const bool odd = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
-    // Of a longer text only the beginning is known, so it cannot be compared.
+    // A truncated value cannot be compared.
     const std::size_t size = slot.lock.holder ? slot.lock.holder->holder.size() : 1;
     return size == 0 || size >= redis::kShownMost;
   });
@@ -92,9 +101,9 @@ int remove_if_agreed(const config::Config& config, redis::Survey& survey,
     return slot.lock.holder && !(holder && holder->over);
   });
   if (!config.inspect.assume_yes && !is_agreed(runs)) return config::kExitHeld;
-  const std::vector<redis::Visit> removals = remove_shown(config, survey, slots);
+  const auto removals = survey.query<BreakQuery>(redis::Scope::one, config.lock.key, slots);
   const int code = judge_removals(removals, log);
-  return code == 0 ? judge_failures(config, removals, log) : code;
+  return code == 0 ? judge_failures(config, {removals.begin(), removals.end()}, log) : code;
 }
 
 }  // namespace
@@ -105,7 +114,7 @@ int take_lock_away(const config::Config& config, redis::Survey& survey, Log& log
     return slot.lock.holder.has_value();
   });
   if (has_state(slots, LockView::State::unknown)) {
-    for (const LockView::Server& server : slots.front().lock.servers) {
+    for (const LockView::Server& server : first_unknown(slots).servers) {
       if (!server.seen) log.error(server.name + ": " + server.problem);
     }
     return unknown_code(slots);

@@ -1,4 +1,4 @@
-// --break: takes a lock away from its holder.
+// --break: forcibly releases a lock.
 #pragma once
 
 #include "base/log.h"
@@ -7,9 +7,9 @@
 
 namespace redlock::inspect {
 
-/// Shows the lock, asks unless --yes was given, and removes the key if its holder has not changed
-/// since. Returns the exit status: 0 if the lock is free now, or was; 75 if the holder has changed,
-/// or the user said no; 64 if there is no terminal to ask at.
+/// Prints the lock, prompts unless --yes was given, and deletes the key if its holder is unchanged.
+/// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed or the
+/// user declined; 64 without a terminal for the prompt; 69 or 77 for server errors.
 int take_lock_away(const config::Config& config, redis::Survey& survey, Log& log);
 
 }  // namespace redlock::inspect

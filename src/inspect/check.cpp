@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <map>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "inspect/check_report.h"
 #include "inspect/failover.h"
 #include "inspect/findings.h"
+#include "inspect/pipeline.h"
 #include "os/clock.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
@@ -29,13 +29,9 @@ namespace {
 using redis::Reply;
 
 constexpr std::size_t kRoundTrips = 10;
+constexpr int kMaxScratchKeys = 4;
 
-/// A key that no lock has. Nothing is left under it.
-LockKey scratch_key(const config::Config& config) {
-  return LockKey(config.lock.prefix + "redlock-run --check");
-}
-
-/// How far the server's clock is ahead of ours, if it was read about half a round trip ago.
+/// The offset of the server's clock from ours, assuming that it was read half a round trip ago.
 std::optional<Duration> ahead_by(const Reply& time, Duration took) {
   if (time.elements.size() != 2) return std::nullopt;
   const std::int64_t ms = std::atoll(time.elements[0].text.c_str()) * 1000 +
@@ -43,19 +39,18 @@ std::optional<Duration> ahead_by(const Reply& time, Duration took) {
   return Duration::milliseconds(ms - os::wall_ms()) + took / 2;
 }
 
-std::string scratch_channel(const config::Config& config) {
-  return redis::wake_channel(scratch_key(config)) + "check";
+std::string scratch_channel(const LockKey& key) {
+  return redis::wake_channel(key) + "check";
 }
 
-redis::Command try_commands(const config::Config& config) {
-  const LockKey key = scratch_key(config);
+redis::Command try_commands(const LockKey& key) {
   return {"EVAL",
           redis::scripts::kTry,
           "3",
           key.get(),
           redis::fence_key(key),
           redis::waiters_key(key),
-          scratch_channel(config)};
+          scratch_channel(key)};
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {
@@ -65,12 +60,12 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
 
 /// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
 /// its clock: the first reply may be delayed while other connections are made.
-class ReplicaTalk : public redis::Talk {
+class ReplicaTalk : public redis::QueryHandler {
  public:
-  explicit ReplicaTalk(const config::Config& config) : config_(config) {}
+  ReplicaTalk(LockKey scratch_key, std::size_t /*deployment*/) : key_(std::move(scratch_key)) {}
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (replies.empty()) return {try_commands(config_)};
+    if (replies.empty()) return {try_commands(key_)};
     const Reply& reply = replies.front();
     if (std::exchange(tried_, true)) {
       ahead = ahead_by(reply, took);
@@ -92,21 +87,36 @@ class ReplicaTalk : public redis::Talk {
     }
   }
 
-  const config::Config& config_;
+  const LockKey key_;
   bool tried_ = false;
 };
 
-/// Asks one server for everything that --check wants to know.
-class CheckTalk : public redis::Talk {
+class SentinelCheck : public Pipeline {
  public:
-  CheckTalk(const config::Config& config, const redis::Url& url)
-      : config_(config), in_cluster_(url.kind == redis::Url::Kind::cluster), db_(url.db) {
+  SentinelCheck(const config::Config& config, std::size_t index) {
+    const redis::Url& url = config.servers.urls[index];
+    send(redis::master_address_request(url), [this](const Reply& reply) { address = reply; });
+    send(redis::master_state_request(url), [this](const Reply& reply) { state = reply; });
+  }
+
+  Reply address;
+  Reply state;
+};
+
+/// Collects the ServerFacts of one master. `scratch_key` must not belong to a lock.
+class CheckTalk : public redis::QueryHandler {
+ public:
+  CheckTalk(const config::Config& config, LockKey scratch_key, std::size_t index)
+      : key(std::move(scratch_key)),
+        config_(config),
+        in_cluster_(config.servers.urls[index].kind == redis::Url::Kind::cluster),
+        db_(config.servers.urls[index].db) {
     facts.in_cluster = in_cluster_;
   }
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
     const std::size_t step = step_++;
-    const std::string channel = scratch_channel(config_);
+    const std::string channel = scratch_channel(key);
     if (step == 0) return first_batch();
     if (step == 1) {
       note_first(replies);
@@ -118,19 +128,22 @@ class CheckTalk : public redis::Talk {
     if (step == 2) facts.ahead = ahead_by(replies.front(), took);
     if (step > 2 && step < kRoundTrips + 3) facts.round_trips.push_back(took);
     if (step < kRoundTrips + 2) return {{"PING"}};
-    // These come last: after a refused UNSUBSCRIBE the connection takes no other command.
+    // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
     if (step == kRoundTrips + 2) return {{"SUBSCRIBE", channel}, {"UNSUBSCRIBE", channel}};
     note_failure("subscribe", replies.front());
     note_failure("unsubscribe", replies.back());
     return {};
   }
 
+  const LockKey key;
+  /// The hash slot of `key` is being migrated, so the commands could not be tested.
+  bool migrating = false;
   ServerFacts facts;
   std::vector<redis::Endpoint> replicas;
   std::optional<Duration> cluster_node_timeout;
 
  private:
-  /// Each by address, port and more.
+  /// Parses the replicas in a ROLE reply: address, port, offset.
   void note_replicas(const Reply& all) {
     for (const Reply& one : all.elements) {
       const int port = one.elements.size() > 1 ? std::atoi(one.elements[1].text.c_str()) : 0;
@@ -141,7 +154,6 @@ class CheckTalk : public redis::Talk {
 
   /// A script that declares the keys of an acquire and does nothing.
   redis::Command declare_keys(redis::HistoryKey history) const {
-    const LockKey key = scratch_key(config_);
     const std::vector<LockKey> slots = redis::slot_keys(
         key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), in_cluster_);
     redis::Command command{"EVAL", "return 1", "", redis::fence_key(slots.front())};
@@ -155,14 +167,14 @@ class CheckTalk : public redis::Talk {
     redis::Query::Batch batch{{"INFO"},
                               {"ROLE"},
                               {"CONFIG", "GET", "save"},
-                              try_commands(config_),
+                              try_commands(key),
                               declare_keys(redis::HistoryKey::none),
                               declare_keys(redis::HistoryKey::standard),
                               declare_keys(redis::HistoryKey::tagged)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
     if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
-    // A sample shows whose keys they are. It comes last: KeyDB does not answer what follows a SCAN.
+    // Sample the keys. SCAN comes last: KeyDB does not reply to commands after it.
     batch.push_back({"SCAN", "0", "COUNT", "1000"});
     return batch;
   }
@@ -176,6 +188,12 @@ class CheckTalk : public redis::Talk {
     note_failure("role", replies[1]);
     facts.tried = !replies[3].text.starts_with("MOVED");
     note_failure("eval", replies[3]);
+    migrating = std::ranges::any_of(replies, [](const Reply& reply) {
+      return reply.text.starts_with("ASK ") || redis::needs_fewer_keys(reply);
+    });
+    if (migrating) facts.failures["eval"] = "the hash slot is being migrated; retry afterwards";
+    // Without a required password every command fails, so report only that.
+    if (replies[3].text.starts_with("NOAUTH")) failure = redis::judge_instead(replies[3]);
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
     if (in_cluster_) note_failure("cluster", replies[7]);
@@ -195,16 +213,16 @@ class CheckTalk : public redis::Talk {
     }
   }
 
-  /// Without a prefix nobody can tell a lock from another key.
+  /// Without a prefix, locks cannot be distinguished from other keys.
   void note_others(const Reply& scan) {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
     // An empty server may be a cache that has restarted.
     if (keys.empty() && !facts.info.has_others_than(db_)) return;
     facts.serves_others = facts.info.has_others_than(db_) ||
-                          std::any_of(keys.begin(), keys.end(), [this](const Reply& key) {
-                            return !key.text.starts_with(config_.lock.prefix) &&
-                                   !key.text.starts_with("{" + config_.lock.prefix);
+                          std::any_of(keys.begin(), keys.end(), [this](const Reply& sample) {
+                            return !sample.text.starts_with(config_.lock.prefix) &&
+                                   !sample.text.starts_with("{" + config_.lock.prefix);
                           });
   }
 
@@ -221,68 +239,63 @@ bool is_local(const redis::Url& url) {
   });
 }
 
-/// A server that wants a password, and gets none, refuses every command: that is all there is to
-/// say.
-void note_missing_password(redis::Visit& visit) {
-  const auto* const talk = visit.talk_as<CheckTalk>();
-  if (talk == nullptr || visit.failure) return;
-  const auto refusal = talk->facts.failures.find("eval");
-  if (refusal == talk->facts.failures.end() || !refusal->second.starts_with("NOAUTH")) return;
-  visit.failure = redis::judge_error(refusal->second).outcome;
+/// A script cannot create several keys in a migrating hash slot, so another key is tried then.
+std::list<CheckTalk> check_masters(const config::Config& config, redis::Survey& survey) {
+  std::string key = config.lock.prefix + "redlock-run --check";
+  for (int tries = 1;; ++tries) {
+    auto masters = survey.query<CheckTalk>(redis::Scope::masters, config, LockKey(key));
+    const bool migrating = std::ranges::any_of(masters, &CheckTalk::migrating);
+    if (!migrating || tries == kMaxScratchKeys) return masters;
+    key += '+';
+  }
 }
 
 /// Adds the permissions and clocks of its replicas to the facts about a master.
-void check_replicas(const config::Config& config, const redis::Visit& visit,
-                    redis::Survey& survey) {
-  auto* const talk = visit.talk_as<CheckTalk>();
-  if (talk == nullptr || visit.failure) return;
-  ServerFacts& facts = talk->facts;
+void check_replicas(const config::Config& config, CheckTalk& visit, redis::Survey& survey) {
+  if (visit.failure) return;
+  ServerFacts& facts = visit.facts;
   // Behind one fixed name, clients never connect to the addresses of the replicas.
   const bool direct = config.servers.urls[visit.deployment].kind != redis::Url::Kind::server;
-  const auto make_talk = [&config](std::size_t) { return std::make_unique<ReplicaTalk>(config); };
-  for (const redis::Visit& replica :
-       survey.ask_nodes(visit.deployment, talk->replicas, make_talk)) {
-    const ReplicaTalk& result = *replica.talk_as<ReplicaTalk>();
-    if (result.denial) {
-      facts.unusable_replicas.emplace_back(replica.server, *result.denial);
+  for (const ReplicaTalk& replica :
+       survey.query_nodes<ReplicaTalk>(visit.deployment, visit.replicas, visit.key)) {
+    if (replica.denial) {
+      facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
     } else if (replica.failure && (direct || redis::requires_login(replica.failure->reason))) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
     }
-    if (result.ahead && facts.ahead) {
-      facts.replicas_ahead.emplace_back(replica.server, *result.ahead - *facts.ahead);
+    if (replica.ahead && facts.ahead) {
+      facts.replicas_ahead.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     }
   }
 }
 
-Examined examine(const config::Config& config, const redis::Visit& visit) {
+Examined examine(const config::Config& config, const CheckTalk& visit) {
   Examined one{.server = visit.server};
-  const auto* const talk = visit.talk_as<CheckTalk>();
   if (visit.failure) {
     const bool refused = visit.failure->answer == core::Answer::refused;
     one.findings.push_back(
         {report::Tone::bad, refused ? "access" : "reachable", visit.failure->reason});
     return one;
   }
-  ServerFacts facts = talk->facts;
+  ServerFacts facts = visit.facts;
   facts.certificate_ends = visit.certificate_ends;
   facts.user = config.servers.urls[visit.deployment].user;
   facts.is_local = is_local(config.servers.urls[visit.deployment]);
   one.summary = summary_of(facts);
   one.findings = findings_of(facts, config, os::wall_ms() / 1000);
-  if (facts.in_cluster && (!talk->replicas.empty() || facts.role.empty())) {
-    one.findings.push_back(check_cluster_failover(talk->cluster_node_timeout, config.lock.timing));
+  if (facts.in_cluster && (!visit.replicas.empty() || facts.role.empty())) {
+    one.findings.push_back(check_cluster_failover(visit.cluster_node_timeout, config.lock.timing));
   }
   return one;
 }
 
-Examined examine_sentinel(const config::Config& config, const redis::Visit& visit) {
+Examined examine_sentinel(const config::Config& config, const SentinelCheck& visit) {
   Examined one{.server = visit.server, .summary = "Sentinel"};
   if (visit.failure) {
     one.findings.push_back({report::Tone::doubtful, "reachable", visit.failure->reason});
     return one;
   }
-  const std::vector<Reply>& replies = visit.talk_as<redis::OneQuestion>()->replies;
-  const Reply& answer = replies.front();
+  const Reply& answer = visit.address;
   if (answer.elements.size() != 2) {
     const std::string& words = answer.text;
     one.findings.push_back(
@@ -291,23 +304,22 @@ Examined examine_sentinel(const config::Config& config, const redis::Visit& visi
   } else {
     const std::string master = answer.elements[0].text + ":" + answer.elements[1].text;
     one.findings.push_back({report::Tone::good, "master", printable(master)});
-    const std::string down_after = redis::master_field(replies.back(), "down-after-milliseconds");
+    const std::string down_after = redis::master_field(visit.state, "down-after-milliseconds");
     one.findings.push_back(
         check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
   }
   return one;
 }
 
-/// What is wrong about the list as a whole.
 std::vector<Finding> examine_list(const config::Config& config,
-                                  const std::vector<redis::Visit>& visits) {
+                                  const std::list<CheckTalk>& visits) {
   std::vector<Finding> findings;
   const std::string advice = report::list_advice(config.servers.urls.size());
   if (!advice.empty()) findings.push_back({report::Tone::doubtful, "servers", advice});
-  std::map<std::string, const redis::Visit*> known;
-  for (const redis::Visit& visit : visits) {
-    if (visit.failure || !visit.talk) continue;
-    const std::string id = visit.talk_as<CheckTalk>()->facts.info.field("run_id");
+  std::map<std::string, const CheckTalk*> known;
+  for (const CheckTalk& visit : visits) {
+    if (visit.failure) continue;
+    const std::string id = visit.facts.info.field("run_id");
     if (id.empty()) continue;
     const auto [twin, is_new] = known.emplace(id, &visit);
     if (is_new) continue;
@@ -327,31 +339,22 @@ bool has_bad(const std::vector<Finding>& findings) {
 }  // namespace
 
 int check_servers(const config::Config& config, redis::Survey& survey, Log& log) {
-  std::vector<redis::Visit> visits =
-      survey.ask(redis::Scope::masters, [&config](std::size_t deployment) {
-        return std::make_unique<CheckTalk>(config, config.servers.urls[deployment]);
-      });
-  for (redis::Visit& visit : visits) note_missing_password(visit);
-  const std::vector<redis::Visit> sentinels =
-      survey.ask(redis::Scope::sentinels, [&config](std::size_t deployment) {
-        const redis::Url& url = config.servers.urls[deployment];
-        return std::make_unique<redis::OneQuestion>(redis::Query::Batch{
-            redis::master_address_request(url), redis::master_state_request(url)});
-      });
+  std::list<CheckTalk> visits = check_masters(config, survey);
+  const auto sentinels = survey.query<SentinelCheck>(redis::Scope::sentinels, config);
   std::vector<Examined> servers;
   servers.reserve(visits.size() + sentinels.size());
-  for (const redis::Visit& visit : visits) check_replicas(config, visit, survey);
-  for (const redis::Visit& visit : visits) servers.push_back(examine(config, visit));
-  for (const redis::Visit& visit : sentinels) servers.push_back(examine_sentinel(config, visit));
+  for (CheckTalk& visit : visits) check_replicas(config, visit, survey);
+  for (const CheckTalk& visit : visits) servers.push_back(examine(config, visit));
+  for (const SentinelCheck& visit : sentinels) servers.push_back(examine_sentinel(config, visit));
   const std::vector<Finding> list = examine_list(config, visits);
   print_findings(config, servers, list);
   std::vector<bool> reached(config.servers.urls.size(), false);
-  for (const redis::Visit& visit : visits) {
+  for (const CheckTalk& visit : visits) {
     if (!visit.failure) reached[visit.deployment] = true;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {
-    const bool refused = std::any_of(visits.begin(), visits.end(), [](const redis::Visit& visit) {
+    const bool refused = std::any_of(visits.begin(), visits.end(), [](const CheckTalk& visit) {
       return visit.failure && visit.failure->answer == core::Answer::refused;
     });
     log.error("too few servers can be used for any lock");

@@ -1,4 +1,4 @@
-// --check: examines every server of the list, and the list as a whole.
+// --check: checks each configured server, and the server list as a whole.
 #pragma once
 
 #include "base/log.h"
@@ -7,8 +7,8 @@
 
 namespace redlock::inspect {
 
-/// Shows on stdout what is good, doubtful and wrong, with the remedy. Returns the exit status: 0 if
-/// nothing is wrong, 78 otherwise, 69 if there is no quorum. Leaves nothing on the servers.
+/// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69 or 77 without a
+/// quorum, otherwise 78. Leaves no keys on the servers.
 int check_servers(const config::Config& config, redis::Survey& survey, Log& log);
 
 }  // namespace redlock::inspect

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 
+#include "base/duration.h"
 #include "base/printable.h"
 #include "core/validity.h"
 
@@ -41,7 +42,7 @@ Finding check_failover(const char* setting, bool known, Duration detection,
                        const core::Timing& timing) {
   const Duration failover = detection + kElection;
   const std::string estimate =
-      fmt::format("takes up to about {} ({}{})", printable(failover), setting,
+      fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
                   known ? "" : " cannot be read; assuming its default");
   if (outlasts(timing, failover)) {
     return {known ? report::Tone::good : report::Tone::doubtful, "failover",

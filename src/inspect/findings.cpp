@@ -15,7 +15,7 @@
 namespace redlock::inspect {
 namespace {
 
-/// Rights that the lock can do without, and what is worse without them.
+/// Optional permissions, and the effect of missing them.
 struct Comfort {
   const char* commands;
   const char* otherwise;
@@ -27,8 +27,8 @@ constexpr Comfort kComforts[] = {
     {"info", "nobody knows how long it has been up, nor whether it is listed twice"},
     {"cluster", "no other node is known when those of the URL are gone"},
 };
-/// To be done on a running server: one that reads appendonly from its file when it starts would
-/// load the empty log that goes with it, and not its data.
+/// AOF must be enabled at run time. If it is first enabled in the configuration file, the server
+/// loads an empty AOF instead of its snapshot.
 constexpr const char* kAppendOnly =
     "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
     "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, CONFIG REWRITE (written into its file "
@@ -94,15 +94,15 @@ class Examination {
     }
   }
 
-  /// The one mistake that nothing else shows: every host has a server of its own, and a lock on it.
+  /// If each host uses its own server, nothing fails but there is no mutual exclusion.
   void look_at_address() {
     if (!facts_.is_local) return;
     add(report::Tone::doubtful, "address",
         "this host's own: other hosts must reach the same server, by its name");
   }
 
-  /// The right that is missing if `command` failed with `words`, as ACL SETUSER takes it. What the
-  /// user has already is left out: Redis refuses a pattern that a wider one covers.
+  /// The ACL SETUSER rule that fixes this error of `command`. It omits permissions that the user
+  /// has, because Redis rejects a pattern that a wider one covers.
   std::string right_for(const std::string& command, const std::string& words) const {
     const std::string locks = redis::pattern_of(config_.lock.prefix);
     if (words.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);

@@ -1,4 +1,4 @@
-// What is good, doubtful and wrong about a server for locks, by the facts alone.
+// Evaluates whether a server is suitable for locks. Performs no I/O.
 #pragma once
 
 #include <cstdint>
@@ -15,31 +15,29 @@
 
 namespace redlock::inspect {
 
-/// What a server let us see.
 struct ServerFacts {
-  /// Empty when INFO is forbidden.
+  /// Empty if INFO is denied.
   redis::ServerInfo info;
-  /// Our user there; empty: the server's default user.
+  /// Empty for the default user.
   std::string user;
-  /// Its address, such as localhost, means another server on each host.
+  /// The address, such as localhost, refers to a different server on each host.
   bool is_local = false;
-  /// The URL says that it is a node of a cluster.
+  /// The URL is a cluster URL.
   bool in_cluster = false;
-  /// As ROLE calls it; empty when that is forbidden.
+  /// From ROLE; empty if that is denied.
   std::string role;
-  /// What CONFIG GET save says; nullopt when that is forbidden.
+  /// From CONFIG GET save; nullopt if that is denied.
   std::optional<std::string> snapshots;
-  /// Whether keys that are no locks live there; nullopt when that cannot be seen.
+  /// Whether the server stores keys other than locks; nullopt if unknown.
   std::optional<bool> serves_others;
-  /// Commands that the lock uses and that failed, with the server's words.
+  /// The error for each tested command that failed.
   std::map<std::string, std::string> failures;
-  /// The error by which it rejects the keys of a run, and that for the key of the history alone;
-  /// empty if it accepts them.
+  /// The errors for the keys of a run without and with the history key; empty if accepted.
   std::string keys_error;
   std::string history_error;
-  /// It does not answer as a server for locks does.
+  /// The replies are not those of a Redis server.
   bool is_odd = false;
-  /// Whether the lock's commands could be tried: in a cluster only one node has the keys for that.
+  /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
   bool tried = true;
   /// How far its clock is ahead of ours.
   std::optional<Duration> ahead;
@@ -54,13 +52,13 @@ struct ServerFacts {
 
 struct Finding {
   report::Tone tone = report::Tone::good;
-  /// One word or two.
+  /// The category. These values are part of the JSON output.
   std::string about;
-  /// What was found and, if it is not good, what to do about it.
+  /// The result and, for a warning or failure, the remedy.
   std::string text;
 };
 
-/// Whether no lock can be held without this command, which is in lower case.
+/// Whether locking requires this command, given in lower case.
 bool is_required(std::string_view command);
 
 /// `now`: seconds since the epoch.

@@ -29,7 +29,7 @@ std::string text_of(const config::Config& config, const std::vector<NamedHistory
   if (!config.inspect.within) return one ? runs_text(jobs.front().job) : jobs_text(jobs);
   std::string text;
   for (const NamedHistory& job : jobs) {
-    // With -q nothing is said as long as all is well.
+    // -q prints only the jobs without a recent success.
     const bool well = has_succeeded(job.job, *config.inspect.within) == Succeeded::yes;
     if (!well || config.output.log_level > LogLevel::error) {
       text += success_text(job, *config.inspect.within) + '\n';
@@ -38,7 +38,7 @@ std::string text_of(const config::Config& config, const std::vector<NamedHistory
   return text;
 }
 
-/// `code`: the exit status if the servers that are silent may know of a success.
+/// A non-zero `code` replaces status 1, because a failed server may have recorded a success.
 int judge_successes(const std::vector<NamedHistory>& jobs, Duration within, int code) {
   const auto any = [&](Succeeded answer) {
     return std::any_of(jobs.begin(), jobs.end(), [&](const NamedHistory& one) {
@@ -53,25 +53,25 @@ int judge_successes(const std::vector<NamedHistory>& jobs, Duration within, int 
 
 int show_history(const config::Config& config, redis::Survey& survey, Log& log) {
   const bool one = !config.lock.name.get().empty();
-  std::vector<redis::Visit> visits = visit_jobs(config, survey);
-  for (redis::Visit& visit : visits) {
-    const auto* const talk = visit.talk_as<JobTalk>();
-    if (talk != nullptr && !visit.failure) visit.failure = talk->refusal;
+  std::list<JobTalk> visits = visit_jobs(config, survey);
+  for (JobTalk& visit : visits) {
+    if (!visit.failure) visit.failure = visit.refusal;
   }
-  const int code = judge_scans(visits, "--history", judge_failures(config, visits, log), log);
+  int code = judge_failures(config, {visits.begin(), visits.end()}, log);
+  for (const JobTalk& visit : visits) code = visit.report_errors("--history", code, log);
   const std::int64_t now = os::wall_ms() / 1000;
   std::vector<NamedHistory> jobs = join_all(config, visits, now);
   if (jobs.empty() && one) jobs.push_back({config.lock.name.get(), config.lock.key, {}});
   const int status =
       config.inspect.within ? judge_successes(jobs, *config.inspect.within, code) : code;
-  // What is wrong with the servers has been said, and is no news about the jobs.
+  // Server errors are already logged and must not be presented as a missing success.
   const bool unasked = config.inspect.within && code != 0 && status == code;
   if (!unasked || config.output.json) print(text_of(config, jobs, now));
   const bool known = std::any_of(jobs.begin(), jobs.end(),
                                  [](const NamedHistory& job) { return !job.job.runs.empty(); });
   if (known || code != 0 || config.output.json || (one && config.inspect.within)) return status;
   const bool all = one || config.inspect.glob == "*";
-  // For a monitor this is as bad as a failure.
+  // For monitoring, a job without runs counts as failed.
   log.write(
       config.inspect.within ? LogLevel::error : LogLevel::warning,
       all ? "no run is known"

@@ -7,9 +7,9 @@
 
 namespace redlock::inspect {
 
-/// Prints the runs of the lock of `options`, or the jobs that match their `glob`. Returns the exit
-/// status: 0, or 69 or 77 if too few servers tell. With `options.inspect.within`: 0 if each job has
-/// succeeded in that time, 1 if one has not, 69 or 77 if nobody can tell.
+/// Prints the runs of the configured lock, or the jobs that match the glob. Returns the exit
+/// status: 0, or 69 or 77 without a quorum of replies. With --within: 0 if every job has succeeded
+/// in that time, 1 if one has not, 69 or 77 if that cannot be determined.
 int show_history(const config::Config& config, redis::Survey& survey, Log& log);
 
 }  // namespace redlock::inspect

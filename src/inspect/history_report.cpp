@@ -76,7 +76,7 @@ std::optional<std::int64_t> last_success(const JobHistory& job, std::int64_t now
     const bool later = run.outcome == "success" && (last == nullptr || run.ago < last->ago);
     if (later) last = &run;
   }
-  // The same at every look, whatever a rounding does.
+  // Independent of `now`, so rounding cannot change the value between invocations.
   if (last != nullptr) return last->started + last->took.value_or(Duration()).ms() / 1000;
   return now - job.success_ago->ms() / 1000;
 }

@@ -1,4 +1,4 @@
-// What --history shows, and --status in one line.
+// Formats the output of --history, and the last run for --status.
 #pragma once
 
 #include <cstdint>
@@ -10,18 +10,18 @@
 
 namespace redlock::inspect {
 
-/// A table of the runs of one job, and the last success if it is none of them.
+/// A table of the runs of one job, followed by the last success if that is older.
 std::string runs_text(const JobHistory& job);
 /// A table of jobs with their last runs.
 std::string jobs_text(const std::vector<NamedHistory>& jobs);
-/// When and where the last run that has ended was, and how it went; empty if none is known.
+/// The time, host and result of the last finished run; empty if there is none.
 std::string last_end_text(const JobHistory& job);
 /// Whether there was a success `within` this time, and what happened instead.
 std::string success_text(const NamedHistory& job, Duration within);
 
 /// One object; `now`: seconds since the epoch.
 std::string history_json(const NamedHistory& job, std::int64_t now);
-/// The same run as an object, or null.
+/// The last finished run as an object, or null.
 std::string last_end_json(const JobHistory& job);
 
 }  // namespace redlock::inspect

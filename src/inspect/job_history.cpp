@@ -11,23 +11,23 @@ namespace redlock::inspect {
 namespace {
 
 constexpr std::size_t kRunsMost = 20;
-/// A clock that is so far ahead of the server's notes, or behind them, is wrong. A note may be
-/// late: a server that hangs writes it down when it goes on.
+/// A host clock that differs from the server's record by more seconds than this is wrong. The
+/// limits are asymmetric because a stalled server writes the record late.
 constexpr std::int64_t kAheadMost = 5;
 constexpr std::int64_t kBehindMost = 60;
 constexpr std::int64_t kDay = 86'400;
 
-/// A run, and how many servers know of it.
+/// A run, and the number of servers that recorded it.
 struct Remembered {
   redis::PastRun run;
   std::size_t servers = 0;
 };
-/// By the beginning of the run-id.
+/// By run ID prefix.
 using Runs = std::map<std::string, Remembered>;
 
 constexpr std::size_t kIdDigits = 8;
 
-/// Since the run began.
+/// The time since the start of the run.
 Duration age(const redis::PastRun& run) {
   return run.ago + run.took.value_or(Duration());
 }
@@ -42,7 +42,7 @@ Runs remembered(const std::vector<JobMemory>& memories) {
     for (redis::PastRun run : memory.history.runs) {
       run.ago = run.ago + memory.since;
       Remembered& known = runs[run.id];
-      // The end may not have reached all servers, and a server may have got its key back late.
+      // Some servers may have missed the end, or recorded a late start when the key was restored.
       const bool better =
           known.servers++ == 0 || (run.took && !known.run.took) ||
           (run.took.has_value() == known.run.took.has_value() && age(run) > age(known.run));
@@ -52,7 +52,7 @@ Runs remembered(const std::vector<JobMemory>& memories) {
   return runs;
 }
 
-/// Who has the lock, or a slot of it, and on how many servers; by the beginning of the run-id.
+/// The holders of the lock or its slots, and their server counts, by run ID prefix.
 std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
     const std::vector<JobMemory>& memories) {
   std::map<std::string, std::pair<redis::Holder, std::size_t>> found;
@@ -72,20 +72,19 @@ std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
 std::int64_t started(const redis::PastRun& run, std::int64_t now) {
   const std::int64_t reckoned = now - age(run).ms() / 1000;
   const std::int64_t ahead = run.who.since - reckoned;
-  // A server that got the key back later has noted that, and not the beginning.
+  // If the key was restored during the run, the server recorded that time as the start.
   const bool late = !run.took && ahead < 0;
   return late || (ahead <= kAheadMost && ahead >= -kBehindMost) ? run.who.since : reckoned;
 }
 
-/// A run that has left nothing but a higher fencing token, which tells the time when it was given
-/// out.
+/// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
 std::optional<redis::PastRun> traceless_run(const std::vector<JobMemory>& memories,
                                             std::size_t quorum, std::int64_t now) {
   std::uint64_t noted = 0;
   for (const JobMemory& memory : memories) {
     const redis::History& history = memory.history;
     noted = std::max(noted, history.fence);
-    // One that was lost and begun anew knows no token.
+    // A history that was lost and recreated has no token to compare.
     if (!history.runs.empty() && history.fence == 0) return std::nullopt;
   }
   std::size_t servers = 0;
@@ -107,8 +106,8 @@ std::optional<redis::PastRun> traceless_run(const std::vector<JobMemory>& memori
   return run;
 }
 
-/// Since a run has succeeded. What all servers say of the runs that they remember is more exact
-/// than the word of one, which may have heard of a success late.
+/// The time since the last success. Merged runs are more accurate than the summary of one server,
+/// which may have recorded the success late.
 std::optional<Duration> success_ago(const std::vector<JobRun>& runs,
                                     const std::vector<JobMemory>& memories) {
   std::optional<Duration> least;

@@ -1,4 +1,4 @@
-// What the servers together remember of the runs of a job, whichever hosts they were on.
+// Merges the run histories of a job from all servers.
 #pragma once
 
 #include <cstddef>
@@ -14,27 +14,26 @@
 
 namespace redlock::inspect {
 
-/// What one server says of a job.
+/// The data of one job on one server.
 struct JobMemory {
   redis::History history;
-  /// The lock, or those of its slots that a run without an end had.
+  /// The lock, or the slots of the runs without a recorded end.
   std::vector<redis::LockStatus> locks = {};
-  /// How long ago it said so.
+  /// The age of the reply.
   Duration since = {};
 };
 
-/// A run for which PastRun::outcome may also be `unknown`, when it has ended and nobody knows how,
-/// or `unrecorded`, when a redlock-run that keeps no history had the lock.
+/// Adds two outcomes: `unknown` if the run ended without recording a result, and `unrecorded` if
+/// the holder did not write a history.
 struct JobRun : redis::PastRun {
-  /// When it began, in seconds since the epoch: as the clock of its host says or, if that is
-  /// certainly wrong, by ours.
+  /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
   std::int64_t started = 0;
 };
 
 struct JobHistory {
   /// The latest first, 20 at most.
   std::vector<JobRun> runs;
-  /// Since a run has succeeded.
+  /// The time since the last success.
   std::optional<Duration> success_ago;
 };
 
@@ -45,13 +44,13 @@ struct NamedHistory {
   JobHistory job;
 };
 
-/// `memories`: of those of the `servers` that know the job; `silent`: how many did not answer;
-/// `now`: seconds since the epoch.
+/// `records` come from those of the `servers` that have data for the job; `failed` servers did not
+/// reply. `now` is in seconds since the epoch.
 JobHistory join(const std::vector<JobMemory>& memories, std::size_t servers, std::size_t silent,
                 std::int64_t now);
 
 enum class Succeeded { yes, no, unknown };
-/// Whether a run has ended with success no longer than `span` ago.
+/// Whether a run has ended successfully within the last `span`.
 Succeeded has_succeeded(const JobHistory& job, Duration span);
 
 }  // namespace redlock::inspect

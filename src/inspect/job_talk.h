@@ -1,4 +1,4 @@
-// Asks a server about jobs: who has the lock, and what is remembered of the runs.
+// Reads the lock status and the run history of jobs from a server.
 #pragma once
 
 #include <cstdint>
@@ -15,31 +15,31 @@
 
 namespace redlock::inspect {
 
-/// About the lock of the options or, without a name, about all that match their glob.
+/// Covers the configured lock or, without a name, all locks that match the glob.
 class JobTalk : public KeyScan {
  public:
-  JobTalk(const config::Config& config, bool in_cluster);
+  JobTalk(const config::Config& config, std::size_t index);
 
   struct Job {
     LockKey key;
     JobMemory memory = {};
     TimePoint heard = {};
-    /// The history is that of a job with several slots, of which this is one.
+    /// The name refers to one slot of a job with several.
     bool is_slot = false;
   };
   /// By name.
   std::map<std::string, Job> jobs;
-  /// With a name: what was said of the lock, or of each slot.
-  std::vector<redis::Reply> locks;
-  /// Why there is no history.
+  /// With a name: the status reply for each slot, by key.
+  std::map<std::string, redis::Reply> locks;
+  /// Why the history could not be read or interpreted.
   std::optional<core::Outcome> refusal;
 
  private:
-  void note_key(const std::string& key) override;
+  bool note_key(const std::string& key) override;
   void look_up(const std::string& name, const LockKey& key);
   void look_up_slot(Job& job, const LockKey& whole, std::uint32_t slot);
-  void recall(const LockKey& key, const std::function<void(redis::History)>& take);
-  void look_at(Job& job, const LockKey& key);
+  void read_history(const LockKey& key, const std::function<void(redis::History)>& take);
+  void read_lock(Job& job, const LockKey& key);
 
   const config::Config& config_;
   const bool in_cluster_;
@@ -47,11 +47,11 @@ class JobTalk : public KeyScan {
   std::vector<LockKey> slots_;
 };
 
-/// Talks with one server of each deployment or, without a name, with all masters.
-std::vector<redis::Visit> visit_jobs(const config::Config& config, redis::Survey& survey);
+/// Queries one server of each deployment or, without a name, all masters.
+std::list<JobTalk> visit_jobs(const config::Config& config, redis::Survey& survey);
 
-/// The jobs of which a run is known, by name. `now`: seconds since the epoch.
-std::vector<NamedHistory> join_all(const config::Config& config,
-                                   const std::vector<redis::Visit>& visits, std::int64_t now);
+/// The jobs with at least one run, sorted by name. `now` is in seconds since the epoch.
+std::vector<NamedHistory> join_all(const config::Config& config, const std::list<JobTalk>& visits,
+                                   std::int64_t now);
 
 }  // namespace redlock::inspect

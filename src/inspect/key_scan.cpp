@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "config/exit_code.h"
@@ -12,63 +13,86 @@
 namespace redlock::inspect {
 namespace {
 
-/// Each scan covers a thousand places.
+/// Each SCAN covers about 1,000 keys.
 constexpr std::size_t kScansMost = 200'000;
-/// How much memory the keys that were asked about may take.
+/// Limits the memory for results. An entry takes three copies of its key and a fixed overhead.
 constexpr std::size_t kBytesMost = 256'000'000;
+constexpr std::size_t kEntryOverhead = 80;
+
+bool same_reply(const redis::Reply& a, const redis::Reply& b) {
+  return a.integer == b.integer && a.text == b.text &&
+         std::ranges::equal(a.elements, b.elements, same_reply);
+}
 
 }  // namespace
 
-void KeyScan::ask(redis::Command question, std::function<void(const redis::Reply&)> take) {
-  for (std::size_t i = 2; i < question.size(); ++i) bytes_ += question[i].size();
-  bytes_ += sizeof(Question);
-  fresh_.push_back({std::move(question), std::move(take)});
+KeyScan::KeyScan(std::vector<std::string> patterns, bool in_cluster)
+    : Pipeline(patterns.empty() ? Routing::sticky : Routing::follow),
+      patterns_(std::move(patterns)) {
+  if (patterns_.empty()) return;
+  if (!in_cluster) {
+    send({"INFO", "cluster"}, [this](const redis::Reply& reply) {
+      is_partial_ = redis::ServerInfo(reply).number("cluster_enabled") == 1;
+    });
+    return;
+  }
+  send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
+    slots_before_ = reply;
+    if (!redis::is_denied_by_acl(reply.text)) return;
+    // The other masters are unknown.
+    error_ = redis::judge_instead(reply);
+    permission_ = "+scan +cluster|slots";
+  });
 }
 
-redis::Query::Batch KeyScan::next(const std::vector<redis::Reply>& replies, Duration) {
-  std::size_t at = 0;
-  for (const Question& asked : std::exchange(pending_, {})) {
-    if (at < replies.size()) asked.take(replies[at++]);
-  }
-  if (asks_for_cluster_ && !replies.empty()) {
-    shows_a_part = redis::ServerInfo(replies[at]).number("cluster_enabled") == 1;
-    asks_for_cluster_ = false;
-  }
-  if (scans_ && !replies.empty()) note_scan(replies.back());
-  pending_ = std::exchange(fresh_, {});
-  scans_ = !patterns_.empty();
-  redis::Query::Batch batch;
-  for (Question& asked : pending_) batch.push_back(std::move(asked.command));
-  if (asks_for_cluster_) batch.push_back({"INFO", "cluster"});
-  // SCAN comes last: KeyDB does not answer what follows it until more is sent.
-  if (scans_) batch.push_back({"SCAN", cursor_, "MATCH", patterns_.back(), "COUNT", "1000"});
-  return batch;
+/// SCAN comes last: KeyDB does not reply to commands after it until it receives more data.
+void KeyScan::finish_batch() {
+  if (patterns_.empty()) return;
+  send({"SCAN", cursor_, "MATCH", patterns_.back(), "COUNT", "1000"},
+       [this](const redis::Reply& reply) { note_scan(reply); });
 }
 
-void KeyScan::give_up(core::Outcome why) {
-  problem = std::move(why);
+void KeyScan::fail(core::Outcome error) {
+  error_ = std::move(error);
   patterns_.clear();
 }
 
 void KeyScan::note_scan(const redis::Reply& reply) {
   if (reply.kind != redis::Reply::Kind::array || reply.elements.size() != 2) {
-    return give_up(redis::judge_instead(reply));
+    return fail(redis::judge_instead(reply));
   }
   cursor_ = reply.elements[0].text;
   const bool over = cursor_ == "0";
   if (!over && (!cursors_.insert(cursor_).second || cursors_.size() > kScansMost)) {
-    return give_up(redis::with_reason(core::Answer::misconfigured,
-                                      "it goes through its keys without an end (SCAN)"));
+    return fail(redis::with_reason(core::Answer::misconfigured,
+                                   "it goes through its keys without an end (SCAN)"));
   }
   if (over) patterns_.pop_back();
   if (over) cursors_.clear();
   for (const redis::Reply& key : reply.elements[1].elements) {
     if (bytes_ > kBytesMost) {
-      return give_up(
+      return fail(
           redis::with_reason(core::Answer::failed,
                              "it has too many locks for one list; name some, as in --list 'a*'"));
     }
-    note_key(key.text);
+    if (note_key(key.text)) bytes_ += 3 * key.text.size() + kEntryOverhead;
+  }
+  if (!patterns_.empty() || slots_before_.elements.empty()) return;
+  // In this order, a migration that ends between the two commands is still detected.
+  send({"CLUSTER", "NODES"}, [this](const redis::Reply& nodes) { nodes_after_ = nodes; });
+  send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& slots) { slots_after_ = slots; });
+}
+
+void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
+                               std::vector<redis::Endpoint>& nodes) const {
+  auto targets = redis::parse_migration_targets(nodes_after_, slots_after_, endpoint);
+  const bool changed = !same_reply(slots_before_, slots_after_);
+  for (const redis::Endpoint& master : redis::parse_masters(slots_after_, endpoint)) {
+    if (master == endpoint) continue;
+    if (changed || std::ranges::count(scanned, master) == 0) targets.push_back(master);
+  }
+  for (const redis::Endpoint& target : targets) {
+    if (std::ranges::count(nodes, target) == 0) nodes.push_back(target);
   }
 }
 
@@ -83,21 +107,23 @@ std::string redis_glob(std::string glob) {
   return glob;
 }
 
-int judge_scans(const std::vector<redis::Visit>& visits, const char* option, int code, Log& log) {
-  for (const redis::Visit& visit : visits) {
-    const auto* const scan = visit.talk_as<KeyScan>();
-    if (scan != nullptr && scan->shows_a_part) {
-      log.warning(visit.server +
-                  ": it is a node of a Redis Cluster and lists its own locks only; write "
-                  "redis+cluster://HOST:PORT to see all");
-    }
-    if (scan == nullptr || !scan->problem) continue;
-    const bool refused = scan->problem->answer == core::Answer::refused;
-    log.error(visit.server + ": " + scan->problem->reason +
-              (refused ? fmt::format(" ({} needs +scan)", option) : ""));
-    if (code == 0) code = refused ? config::kExitDenied : config::kExitUnavailable;
+int KeyScan::report_errors(const char* option, int code, Log& log) const {
+  if (is_partial_) {
+    log.warning(server +
+                ": only the locks on this Redis Cluster node are listed; write "
+                "redis+cluster://HOST:PORT to list all");
   }
-  return code;
+  if (redis::is_denied_by_acl(nodes_after_.text)) {
+    log.warning(server +
+                ": CLUSTER NODES is denied, so locks in migrating hash slots may be missing; allow "
+                "it by ACL (+cluster|nodes)");
+  }
+  if (!error_) return code;
+  const bool denied = error_->answer == core::Answer::refused;
+  const std::string hint = denied ? fmt::format(" ({} needs {})", option, permission_) : "";
+  log.error(fmt::format("{}: {}{}", server, error_->reason, hint));
+  if (code != 0) return code;
+  return denied ? config::kExitDenied : config::kExitUnavailable;
 }
 
 }  // namespace redlock::inspect

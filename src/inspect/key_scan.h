@@ -1,65 +1,78 @@
-// Goes through all keys of a server, and asks about those that matter.
+// Iterates over the keys of all masters with SCAN.
 #pragma once
 
 #include <cstddef>
-#include <functional>
+#include <list>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "config/config.h"
+#include "inspect/pipeline.h"
 #include "redis/survey.h"
 
 namespace redlock::inspect {
 
-class KeyScan : public redis::Talk {
+class KeyScan : public Pipeline {
  public:
-  redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took) override;
-
-  /// Why it ended early.
-  std::optional<core::Outcome> problem;
-  /// It is a node of a cluster, and the URL does not say so.
-  bool shows_a_part = false;
+  /// Adds to `nodes` the masters that may have received keys from this one and are not among the
+  /// `scanned`, or were scanned too early.
+  void add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
+                        std::vector<redis::Endpoint>& nodes) const;
+  /// Logs why the scan for `option` is incomplete. Returns the exit status: `code`, unless that is
+  /// 0 and the scan has failed.
+  int report_errors(const char* option, int code, Log& log) const;
 
  protected:
-  /// Goes through the keys that match one of `patterns`, as Redis writes them; through none if
-  /// there are no patterns.
-  KeyScan(std::vector<std::string> patterns, bool in_cluster)
-      : patterns_(std::move(patterns)), asks_for_cluster_(!patterns_.empty() && !in_cluster) {}
+  /// `patterns` use the syntax of SCAN MATCH. If there are none, nothing is scanned.
+  KeyScan(std::vector<std::string> patterns, bool in_cluster);
 
-  /// Called for each key, perhaps more than once.
-  virtual void note_key(const std::string& key) = 0;
-  /// Sends `question` with the next batch; `take` gets the reply, whatever it is.
-  void ask(redis::Command question, std::function<void(const redis::Reply&)> take);
+  /// May be called repeatedly for a key. Returns whether it has stored a new entry.
+  virtual bool note_key(const std::string& key) = 0;
 
  private:
-  struct Question {
-    redis::Command command;
-    std::function<void(const redis::Reply&)> take;
-  };
-
-  void give_up(core::Outcome why);
+  void finish_batch() final;
+  void fail(core::Outcome error);
   void note_scan(const redis::Reply& reply);
 
-  /// The patterns that are still to be scanned for, the current one last.
+  /// The remaining patterns, the current one last.
   std::vector<std::string> patterns_;
-  bool asks_for_cluster_;
   std::string cursor_ = "0";
-  /// The cursors of this pattern's scan. None comes twice, or the scan would have no end.
+  /// The cursors seen for this pattern; a repeated one means an endless scan.
   std::set<std::string> cursors_;
-  bool scans_ = false;
   std::size_t bytes_ = 0;
-  /// Those to be asked next, and those that were asked.
-  std::vector<Question> fresh_;
-  std::vector<Question> pending_;
+  std::optional<core::Outcome> error_;
+  const char* permission_ = "+scan";
+  /// The server is a cluster node, but the URL is not a cluster URL.
+  bool is_partial_ = false;
+  /// CLUSTER SLOTS and CLUSTER NODES, before and after the scan.
+  redis::Reply slots_before_;
+  redis::Reply slots_after_;
+  redis::Reply nodes_after_;
 };
 
-/// A glob as Redis wants it: there a negated set of characters begins with ^ and not with !.
-std::string redis_glob(std::string glob);
+/// Runs a `Scan(config, deployment)` on all masters. A migrated key can be missed on both nodes, so
+/// the target is scanned again after the source. A deployment can therefore report a key twice.
+template <class Scan>
+std::list<Scan> scan_masters(const config::Config& config, redis::Survey& survey) {
+  std::list<Scan> scans = survey.query<Scan>(redis::Scope::masters, config);
+  std::vector<redis::Endpoint> scanned;
+  scanned.reserve(scans.size());
+  for (const Scan& scan : scans) scanned.push_back(scan.endpoint);
+  std::vector<std::vector<redis::Endpoint>> rescan(config.servers.urls.size());
+  for (const Scan& scan : scans) scan.add_rescan_nodes(scanned, rescan[scan.deployment]);
+  for (std::size_t i = 0; i < rescan.size(); ++i) {
+    scans.splice(scans.end(), survey.query_nodes<Scan>(i, rescan[i], config));
+  }
+  return scans;
+}
 
-/// Logs why scans ended early or show a part only, `option` being what asked for them. Returns the
-/// exit status: `code`, unless that is 0 and a scan has failed.
-int judge_scans(const std::vector<redis::Visit>& visits, const char* option, int code, Log& log);
+inline bool is_cluster(const config::Config& config, std::size_t deployment) {
+  return config.servers.urls[deployment].kind == redis::Url::Kind::cluster;
+}
+
+/// Converts a shell glob for Redis, where a negated set starts with ^ instead of !.
+std::string redis_glob(std::string glob);
 
 }  // namespace redlock::inspect

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 #include <map>
-#include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -25,7 +25,7 @@
 namespace redlock::inspect {
 namespace {
 
-/// Looks at all locks of one server.
+/// Reads all matching locks of one server.
 class ListTalk : public KeyScan {
  public:
   struct Found {
@@ -33,8 +33,9 @@ class ListTalk : public KeyScan {
     std::optional<redis::LockStatus> seen = {};
   };
 
-  ListTalk(const config::Config& config, bool in_cluster)
-      : KeyScan(patterns(config, in_cluster), in_cluster), config_(config) {}
+  ListTalk(const config::Config& config, std::size_t index)
+      : KeyScan(patterns(config, is_cluster(config, index)), is_cluster(config, index)),
+        config_(config) {}
 
   /// By key.
   std::map<std::string, Found> locks;
@@ -49,36 +50,38 @@ class ListTalk : public KeyScan {
     return patterns;
   }
 
-  void note_key(const std::string& key) override {
+  bool note_key(const std::string& key) override {
     const std::optional<std::string> name = redis::name_of(key, config_.lock.prefix);
     const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
-    if (!wanted || !locks.emplace(key, Found{*name}).second) return;
-    ask(redis::look_at(LockKey(key), LockKey(key)), [this, key](const redis::Reply& reply) {
+    if (!wanted || !locks.emplace(key, Found{*name}).second) return false;
+    read_status(LockKey(key), LockKey(key), [this, key](const redis::Reply& reply) {
       locks[key].seen = redis::parse_lock_status(reply);
+      if (locks[key].seen || failure) return;
+      failure = redis::judge_instead(reply);
+      failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
     });
+    return true;
   }
 
   const config::Config& config_;
 };
 
-/// Without a prefix every key in the database looks like a lock: one that never expires is taken
-/// for a lock only if it has a holder of ours.
+/// Without a prefix every key matches, so one without an expiry counts only if it holds a token.
 bool is_lock(const config::Config& config, const redis::LockStatus& seen) {
   return !config.lock.prefix.empty() || !seen.remaining.is_infinite() ||
          redis::parse_holder(seen.holder).has_value();
 }
 
-std::vector<NamedView> all_locks(const config::Config& config,
-                                 const std::vector<redis::Visit>& visits) {
+std::vector<NamedView> all_locks(const config::Config& config, const std::list<ListTalk>& scans) {
   std::map<std::string, std::string> names;
   std::map<std::string, std::vector<LockView::Server>> locks;
-  for (const redis::Visit& visit : visits) {
-    const auto* const talk = visit.talk_as<ListTalk>();
-    if (talk == nullptr) continue;
-    for (const auto& [key, found] : talk->locks) {
+  std::set<std::pair<std::size_t, std::string>> counted;
+  for (const ListTalk& scan : scans) {
+    for (const auto& [key, found] : scan.locks) {
       if (!found.seen || !found.seen->exists || !is_lock(config, *found.seen)) continue;
+      if (!counted.emplace(scan.deployment, key).second) continue;
       names[key] = found.name;
-      locks[key].push_back({.name = visit.server, .seen = found.seen});
+      locks[key].push_back({.name = scan.server, .seen = found.seen});
     }
   }
   std::vector<NamedView> views;
@@ -92,7 +95,6 @@ std::vector<NamedView> all_locks(const config::Config& config,
   return views;
 }
 
-/// A table of locks.
 std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) {
   using Row = std::vector<std::string>;
   std::vector<Row> rows{{"NAME", "HOLDER", "PID", "SINCE", "ENDS IN"}};
@@ -117,13 +119,10 @@ std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) 
 }  // namespace
 
 int list_locks(const config::Config& config, redis::Survey& survey, Log& log) {
-  const std::vector<redis::Visit> visits =
-      survey.ask(redis::Scope::masters, [&config](std::size_t deployment) {
-        const bool in_cluster = config.servers.urls[deployment].kind == redis::Url::Kind::cluster;
-        return std::make_unique<ListTalk>(config, in_cluster);
-      });
-  const int code = judge_scans(visits, "--list", judge_failures(config, visits, log), log);
-  const std::vector<NamedView> locks = all_locks(config, visits);
+  const std::list<ListTalk> scans = scan_masters<ListTalk>(config, survey);
+  int code = judge_failures(config, {scans.begin(), scans.end()}, log);
+  for (const ListTalk& scan : scans) code = scan.report_errors("--list", code, log);
+  const std::vector<NamedView> locks = all_locks(config, scans);
   if (config.output.json) {
     print(list_json(locks));
   } else if (!locks.empty()) {

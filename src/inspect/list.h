@@ -7,8 +7,7 @@
 
 namespace redlock::inspect {
 
-/// Shows them on stdout, and says on `log` what went wrong. Returns the exit status: 0 however many
-/// there are.
+/// Prints the locks to stdout. Returns the exit status: 0 if the list is complete, even if empty.
 int list_locks(const config::Config& config, redis::Survey& survey, Log& log);
 
 }  // namespace redlock::inspect

@@ -38,11 +38,9 @@ std::string words_for(const LockView& lock, TimePoint now) {
     case LockView::State::unknown:
       return "unknown: too few servers have answered";
   }
-  RR_ASSERT(false);
-  return {};
+  RR_UNREACHABLE();
 }
 
-/// What the headline has no room for.
 std::string more_about(const redis::LockStatus& seen) {
   std::vector<std::string> facts;
   if (const auto holder = redis::parse_holder(seen.holder); holder && !holder->over) {

@@ -1,4 +1,4 @@
-// How locks are shown: lines for people, objects for programs.
+// Formats locks as text and JSON.
 #pragma once
 
 #include <string>
@@ -10,23 +10,23 @@
 
 namespace redlock::inspect {
 
-/// A lock and the name by which people know it.
+/// A lock and its display name.
 struct NamedView {
   std::string name;
   LockView lock;
 };
 
-/// One line without its end: `nightly: held by web-07 (pid 4242) for 12m03s, lease ends in 21.3s`.
+/// Without a newline: `nightly: held by web-07 (pid 4242) for 12m03s, lease ends in 21.3s`.
 std::string headline(const NamedView& view, TimePoint now);
 
-/// The headline of the lock, what else is known and, if there are several servers, what each says.
-/// For several slots, a summary and a line for each.
+/// The headline, details and, with several servers, the state on each. For several slots, a summary
+/// and one line per slot.
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,
                         TimePoint now);
 
-/// The same as JSON, to which more can be added.
+/// The same as an open JSON object.
 JsonObject status_json(const std::string& name, const std::vector<NamedView>& slots);
-/// An array with a line end.
+/// A JSON array followed by a newline.
 std::string list_json(const std::vector<NamedView>& locks);
 
 }  // namespace redlock::inspect

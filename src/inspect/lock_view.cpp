@@ -23,7 +23,7 @@ LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std:
     view.agreeing = count;
     view.holder = server.seen;
   }
-  // Servers with the same holder may differ in the rest: the largest values count.
+  // Servers with the same holder may differ in the other fields; use the maximum.
   for (const LockView::Server& server : view.servers) {
     const bool same =
         server.seen && server.seen->exists && server.seen->holder == view.holder->holder;

@@ -1,4 +1,4 @@
-// What the servers together say of one lock.
+// The state of one lock, combined from all servers.
 #pragma once
 
 #include <cstddef>
@@ -15,27 +15,27 @@ struct LockView {
   enum class State {
     free,     ///< a majority has no such key
     held,     ///< a majority has it, with the same holder
-    split,    ///< neither, though enough have answered: nobody can get it at the moment
-    unknown,  ///< too few have answered
+    split,    ///< a quorum has replied but disagrees, so the lock cannot be acquired now
+    unknown,  ///< no quorum has replied
   };
   struct Server {
     std::string name;
-    /// nullopt: it has not answered, for the reason in `problem`.
+    /// nullopt if the query failed; see `error`.
     std::optional<redis::LockStatus> seen = {};
     std::string problem = {};
-    /// Another try would give the same.
+    /// The error is an authentication or permission error.
     bool refused = false;
   };
 
   LockKey key;
   std::vector<Server> servers;
   State state = State::unknown;
-  /// The holder that most servers show, if any shows one, and how many do.
+  /// The holder on the most servers, if any, and the number of those servers.
   std::optional<redis::LockStatus> holder = {};
   std::size_t agreeing = 0;
 };
 
-/// `of`: how many servers there are; those that are not in `servers` have not answered.
+/// `total` is the number of deployments; those missing from `servers` count as failed.
 LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t of);
 
 }  // namespace redlock::inspect

@@ -1,4 +1,4 @@
-// --status: who has a lock.
+// --status: the state and the holder of a lock.
 #pragma once
 
 #include "config/config.h"
@@ -6,8 +6,8 @@
 
 namespace redlock::inspect {
 
-/// Shows the lock on stdout. Returns the exit status: 0 if it is free, or a slot is; 75 if it is
-/// held; 69 or 77 if too few servers have answered.
+/// Prints the lock to stdout. Returns the exit status: 0 if it or one of its slots is free; 75 if
+/// it is held; 69 or 77 without a quorum of replies.
 int show_status(const config::Config& config, redis::Survey& survey);
 
 }  // namespace redlock::inspect

@@ -1,5 +1,7 @@
 #include "redis/cluster.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
@@ -18,8 +20,7 @@ std::optional<std::uint16_t> port_from(std::string_view digits) {
   return port == 0 ? std::nullopt : port;
 }
 
-/// A node that does not know a host leaves it out, or writes '?'. Then the host at which we reached
-/// that node is used.
+/// An empty host or '?' means unknown; the host of the replying node is used instead.
 std::string host_or(std::string host, const Endpoint& from) {
   if (host.size() > 2 && host.front() == '[') host = host.substr(1, host.size() - 2);
   return host.empty() || host == "?" ? from.host : host;
@@ -36,7 +37,7 @@ std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from)
   const std::string_view error = reply.text;
   const bool once = error.starts_with("ASK ");
   if (!once && !error.starts_with("MOVED ")) return std::nullopt;
-  // MOVED SLOT HOST:PORT, and an IPv6 address has colons of its own.
+  // MOVED SLOT HOST:PORT, where HOST may contain colons.
   const std::size_t blank = error.find(' ', error.find(' ') + 1);
   const std::size_t colon = error.rfind(':');
   if (blank == std::string_view::npos || colon == std::string_view::npos || colon <= blank) {
@@ -59,8 +60,7 @@ bool has_address(const Reply& node) {
          node.elements[1].integer <= 65'535;
 }
 
-/// A node in the reply to CLUSTER SLOTS: host, port, id and, from Redis 7 on, more about it by
-/// pairs.
+/// A node in a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata.
 Endpoint node_from(const Reply& node, const Endpoint& from) {
   std::string host = node.elements[0].text;
   if (host == "?" && node.elements.size() > 3) {
@@ -73,7 +73,7 @@ Endpoint node_from(const Reply& node, const Endpoint& from) {
           .port = static_cast<std::uint16_t>(node.elements[1].integer)};
 }
 
-/// The first `most` nodes of each range of slots.
+/// The first `max` nodes of each slot range.
 std::vector<Endpoint> nodes_in(const Reply& reply, const Endpoint& from, std::size_t most) {
   std::vector<Endpoint> nodes;
   for (const Reply& range : reply.elements) {
@@ -85,6 +85,30 @@ std::vector<Endpoint> nodes_in(const Reply& reply, const Endpoint& from, std::si
     }
   }
   return nodes;
+}
+
+/// Finds a node in a CLUSTER NODES reply, whose lines start with ID HOST:PORT@BUSPORT.
+std::optional<Endpoint> node_by_id(std::string_view text, const std::string& id,
+                                   const Endpoint& from) {
+  const std::size_t line = text.starts_with(id + " ") ? 0 : text.find("\n" + id + " ");
+  if (line == std::string_view::npos) return std::nullopt;
+  std::string_view address = text.substr(text.find(' ', line) + 1);
+  address = address.substr(0, address.find('@'));
+  const std::size_t colon = address.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  const std::optional<std::uint16_t> port = port_from(address.substr(colon + 1));
+  if (!port) return std::nullopt;
+  return Endpoint{.host = host_or(std::string(address.substr(0, colon)), from), .port = *port};
+}
+
+/// CLUSTER NODES shows a migration as [SLOT->-ID]. Returns the IDs that follow `marker`.
+std::vector<std::string> target_ids(std::string_view text, const std::string& marker) {
+  std::vector<std::string> ids;
+  for (std::size_t at = text.find(marker); at != std::string_view::npos; at = text.find(marker)) {
+    text.remove_prefix(at + marker.size());
+    ids.emplace_back(text.substr(0, text.find(']')));
+  }
+  return ids;
 }
 
 }  // namespace
@@ -103,23 +127,25 @@ std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const
 }
 
 std::optional<Endpoint> parse_heir(const Reply& reply, std::int64_t slot, const Endpoint& from) {
-  const std::string_view text = reply.text;
-  // The line of the node that gives the slot away contains [SLOT->-ID].
-  const std::string mark = "[" + std::to_string(slot) + "->-";
-  const std::size_t found = text.find(mark);
-  if (found == std::string_view::npos) return std::nullopt;
-  const std::size_t begin = found + mark.size();
-  const std::string id(text.substr(begin, text.find(']', begin) - begin));
-  // Each line begins: ID HOST:PORT@BUSPORT, and an IPv6 address has colons of its own.
-  std::size_t line = text.starts_with(id + " ") ? 0 : text.find("\n" + id + " ");
-  if (line == std::string_view::npos) return std::nullopt;
-  std::string_view address = text.substr(text.find(' ', line) + 1);
-  address = address.substr(0, address.find('@'));
-  const std::size_t colon = address.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  const std::optional<std::uint16_t> port = port_from(address.substr(colon + 1));
-  if (!port) return std::nullopt;
-  return Endpoint{.host = host_or(std::string(address.substr(0, colon)), from), .port = *port};
+  const std::vector<std::string> ids = target_ids(reply.text, fmt::format("[{}->-", slot));
+  return ids.empty() ? std::nullopt : node_by_id(reply.text, ids.front(), from);
+}
+
+std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& slots,
+                                              const Endpoint& from) {
+  std::vector<Endpoint> targets;
+  for (const std::string& id : target_ids(nodes.text, "->-")) {
+    std::optional<Endpoint> target = node_by_id(nodes.text, id, from);
+    // CLUSTER SLOTS has the preferred endpoint, but omits a master without slots.
+    for (const Reply& range : slots.elements) {
+      for (const Reply& node : range.elements) {
+        const bool matches = node.elements.size() > 2 && node.elements[2].text == id;
+        if (matches && has_address(node)) target = node_from(node, from);
+      }
+    }
+    if (target) add(targets, *target);
+  }
+  return targets;
 }
 
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from) {

@@ -16,8 +16,8 @@
 namespace redlock::redis {
 namespace {
 
-/// Limits for one reply; we ask for none that is larger. A cluster has 16,384 slots, and at most as
-/// many ranges of slots, each with some nodes.
+/// Limits for one reply. The largest valid one is CLUSTER SLOTS, with up to 16,384 ranges of
+/// several nodes each.
 constexpr long long kElementsMost = 20'000;
 constexpr std::size_t kAllElementsMost = 1'000'000;
 constexpr int kDepthMost = 7;
@@ -35,7 +35,20 @@ void* create_array(const redisReadTask* task, std::size_t elements) {
   return create_any_array(task, elements);
 }
 
-/// The system's words as they read in the middle of a line.
+/// Limits the size and depth of replies. hiredis has no API for this, so this function, and no
+/// other, modifies its reader. `elements` must be reset after each reply.
+void limit_replies(redisReader& reader, std::size_t& elements) {
+  static redisReplyObjectFunctions functions = [&reader] {
+    redisReplyObjectFunctions limited = *reader.fn;
+    create_any_array = std::exchange(limited.createArray, create_array);
+    return limited;
+  }();
+  reader.fn = &functions;
+  reader.privdata = &elements;
+  reader.maxelements = kElementsMost;
+}
+
+/// Lowercases the first letter of an error, for use inside a message.
 std::string system_words(std::string words) {
   const bool acronym = words.size() > 1 && std::isupper(static_cast<unsigned char>(words[1])) != 0;
   if (!words.empty() && !acronym) {
@@ -76,13 +89,13 @@ Reply to_reply(const redisReply& from) {
         reply.elements.push_back(to_reply(*from.element[i]));
       }
       break;
-    default:  // types of RESP3, which nobody asked for
+    default:  // RESP3 is never negotiated
       reply.kind = Reply::Kind::other;
   }
   return reply;
 }
 
-/// What a subscriber is sent: "message", the channel, the text. No command gets such a reply.
+/// A Pub/Sub message is ["message", channel, payload]. No command gets such a reply.
 bool is_message(const Reply& reply) {
   return reply.kind == Reply::Kind::array && reply.elements.size() == 3 &&
          reply.elements[0].kind == Reply::Kind::text && reply.elements[0].text == "message";
@@ -122,7 +135,10 @@ Connection::Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSess
 Connection::~Connection() {
   flush();
   loop_.forget(fd_);
-  if (context_ != nullptr) redisFree(context_);
+}
+
+void Connection::ContextDeleter::operator()(redisContext* context) const {
+  redisFree(context);
 }
 
 void Connection::set_interest(os::Readiness interest) {
@@ -144,9 +160,9 @@ void Connection::finish_connecting() {
   options.type = REDIS_CONN_USERFD;
   options.endpoint.fd = connecting_.release();
   options.options = REDIS_OPT_NONBLOCK;
-  context_ = redisConnectWithOptions(&options);
+  context_.reset(redisConnectWithOptions(&options));
   RR_ASSERT(context_ != nullptr && context_->err == 0);
-  limit_replies();
+  limit_replies(*context_->reader, elements_);
   if (!tls_) {
     set_interest({true, false});
     news_.connected = true;
@@ -158,17 +174,6 @@ void Connection::finish_connecting() {
   } else {
     note_breakdown();
   }
-}
-
-void Connection::limit_replies() {
-  static redisReplyObjectFunctions functions = [this] {
-    redisReplyObjectFunctions limited = *context_->reader->fn;
-    create_any_array = std::exchange(limited.createArray, create_array);
-    return limited;
-  }();
-  context_->reader->fn = &functions;
-  context_->reader->privdata = &elements_;
-  context_->reader->maxelements = kElementsMost;
 }
 
 void Connection::shake_hands() {
@@ -185,8 +190,7 @@ void Connection::shake_hands() {
       set_interest({false, true});
       return;
     case TlsSession::Step::failed:
-      context_->err = REDIS_ERR_IO;
-      note_breakdown();
+      note_breakdown(/*handshake_failed=*/true);
   }
 }
 
@@ -216,9 +220,9 @@ void Connection::read() {
   do {
     if (context_->err != 0) return;
     if (tls_) tls_->forget_errors();
-    if (redisBufferRead(context_) != REDIS_OK) return;
+    if (redisBufferRead(context_.get()) != REDIS_OK) return;
     void* found = nullptr;
-    while (!news_.breakdown && redisGetReplyFromReader(context_, &found) == REDIS_OK &&
+    while (!news_.breakdown && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
            found != nullptr) {
       const std::unique_ptr<void, decltype(&freeReplyObject)> reply(found, freeReplyObject);
       elements_ = 0;
@@ -235,7 +239,7 @@ void Connection::note(Reply reply) {
   if (is_message(reply)) {
     news_.messages.push_back(std::move(reply.elements[2].text));
   } else if (unanswered_ == 0 && reply.kind == Reply::Kind::error) {
-    // For example, because it has too many clients.
+    // For example, when maxclients is reached.
     news_.breakdown = Breakdown{End::dismissed, std::move(reply.text)};
   } else if (unanswered_ == 0) {
     news_.breakdown = Breakdown{End::not_redis, "a reply to nothing that was asked"};
@@ -245,8 +249,9 @@ void Connection::note(Reply reply) {
   }
 }
 
-void Connection::note_breakdown() {
-  if (context_->err == 0 || news_.breakdown) return;
+/// The TLS handshake bypasses hiredis, so its failure does not set the context's error.
+void Connection::note_breakdown(bool handshake_failed) {
+  if ((context_->err == 0 && !handshake_failed) || news_.breakdown) return;
   if (tls_) {
     TlsSession::Failure failure = tls_->failure(heard_);
     if (!failure.reason.empty()) {
@@ -278,18 +283,18 @@ void Connection::command(const std::vector<std::string>& arguments) {
     texts.push_back(argument.data());
     lengths.push_back(argument.size());
   }
-  // Fails only after a breakdown.
-  const int queued = redisAppendCommandArgv(context_, static_cast<int>(texts.size()), texts.data(),
-                                            lengths.data());
+  // Fails only after a connection error.
+  const int queued = redisAppendCommandArgv(context_.get(), static_cast<int>(texts.size()),
+                                            texts.data(), lengths.data());
   if (queued == REDIS_OK) ++unanswered_;
 }
 
 void Connection::flush() {
   if (over_ || context_ == nullptr || shaking_hands_) return;
   int done = 1;
-  // If this fails, the loop finds the socket ready, and on_ready() reports the breakdown.
+  // If this fails, the socket becomes ready and on_ready() reports the error.
   if (tls_ && context_->err == 0) tls_->forget_errors();
-  const bool broken = context_->err != 0 || redisBufferWrite(context_, &done) != REDIS_OK;
+  const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
   set_interest({true, broken || done == 0});
 }
 

@@ -1,6 +1,7 @@
 #include "redis/endpoint.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 #include <netinet/in.h>
 #include <sys/un.h>
 
@@ -45,8 +46,7 @@ Address socket_address(const std::string& path) {
   return to_address(address);
 }
 
-/// One text for all spellings of a host: numeric addresses in their shortest form, names in lower
-/// case without the dot of the root.
+/// Numeric addresses get their shortest form; names are lowercased and lose a trailing dot.
 std::string host_identity(std::string host) {
   std::transform(host.begin(), host.end(), host.begin(),
                  [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
@@ -63,7 +63,7 @@ std::string host_identity(std::string host) {
 std::string Endpoint::display() const {
   if (!socket_path.empty()) return "unix:" + printable(socket_path);
   const bool v6 = host.find(':') != std::string::npos;
-  return (v6 ? "[" + host + "]" : printable(host, 255)) + ":" + std::to_string(port);
+  return fmt::format("{}:{}", v6 ? "[" + host + "]" : printable(host, 255), port);
 }
 
 bool is_numeric(const std::string& host) {

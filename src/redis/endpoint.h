@@ -1,4 +1,4 @@
-// One place where a server listens, and those of its addresses that need no name server.
+// The host and port, or the Unix socket, of a server.
 #pragma once
 
 #include <cstdint>
@@ -21,10 +21,10 @@ struct Endpoint {
   std::string display() const;
 };
 
-/// Whether `host` is an IPv4 or IPv6 address and no name.
+/// Whether `host` is an IPv4 or IPv6 address rather than a name.
 bool is_numeric(const std::string& host);
 
-/// Whether both are the same server, as far as the text alone tells.
+/// Whether both are the same server, without resolving names.
 bool certainly_same(const Endpoint& a, const Endpoint& b);
 
 /// The addresses of a socket, a numeric host or localhost; none for other names.

@@ -20,7 +20,7 @@
 namespace redlock::redis {
 namespace {
 
-/// One child process. When it has ended, `done` gets what it wrote; nothing if it never started.
+/// One child process. `done` receives its output, which is empty if it could not be started.
 class ForkedLookup : public Lookups::Lookup {
  public:
   using Work = std::function<std::string()>;
@@ -40,7 +40,7 @@ class ForkedLookup : public Lookups::Lookup {
     if (child_ == 0) run(work, out.get(), parent);
     out.reset();
     if (child_ > 0) children_.push_back(child_);
-    // A failed fork shows as an answer that ends at once.
+    // A failed fork appears as an immediate EOF.
     loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
   }
 
@@ -49,20 +49,19 @@ class ForkedLookup : public Lookups::Lookup {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (::getppid() != parent) ::_exit(0);
     ::prctl(PR_SET_NAME, "redlock-lookup");
-    // So that it can be killed with all that it starts.
+    // Allows killing it together with its descendants.
     ::setpgid(0, 0);
     // The guard must notice when the runner dies, so no child may hold the runner's socket open.
     int kept[] = {out};
     os::close_all_but(kept);
-    // Less than a pipe holds, so one write takes all of it.
+    // The result fits into the pipe buffer, so one write is enough.
     const std::string text = work();
     const bool written = ::write(out, text.data(), text.size()) >= 0;
     ::_exit(written ? 0 : 1);
   }
 
   void fail_later() {
-    // Something that is readable at once, so that the answer does not come before the caller has
-    // the lookup.
+    // An immediate EOF reports the failure from the event loop rather than synchronously.
     answer_.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (answer_) {
       loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
@@ -132,7 +131,7 @@ Result<std::vector<os::Address>> parse_addresses(const std::string& host, const 
   return addresses;
 }
 
-/// For a host that is known already.
+/// Delivers addresses from the hosts file asynchronously.
 class KnownAddresses : public Lookups::Lookup {
  public:
   KnownAddresses(os::EventLoop& loop, std::vector<os::Address> addresses, Lookups::Addresses done)
@@ -156,7 +155,7 @@ class KnownAddresses : public Lookups::Lookup {
 
 std::string fetch(const PasswordSource& source, const os::InheritedSignals& signals) {
   os::restore_signals(signals);
-  ::signal(SIGCHLD, SIG_DFL);  // else nobody learns how the command ended
+  ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // stdin belongs to COMMAND.
   os::let_go_of_surroundings(false);
   if (::chdir(source.directory.c_str()) != 0) {

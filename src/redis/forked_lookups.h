@@ -1,5 +1,5 @@
-// Does lookups that may block in short-lived child processes, so that a dead name server, a hung
-// disk or a slow command holds up nothing but such a child.
+// Runs lookups in short-lived child processes, so that an unresponsive name server, a hung disk or
+// a slow command cannot block the event loop.
 #pragma once
 
 #include <sys/types.h>
@@ -22,13 +22,13 @@ class ForkedLookups : public Lookups {
   ForkedLookups(os::EventLoop& loop, PasswordSource password, const os::InheritedSignals& signals)
       : loop_(loop), password_(std::move(password)), signals_(signals) {}
 
-  /// Each forks, but for names that need no question. Destroying a lookup kills its child with all
-  /// that it has started, and reaps it.
+  /// Both fork, except for names in the hosts file. Destroying a lookup kills the child's process
+  /// group and reaps the child.
   std::unique_ptr<Lookup> resolve(const std::string& host, std::uint16_t port,
                                   Addresses done) override;
   std::unique_ptr<Lookup> fetch_password(Password done) override;
 
-  /// The child processes of the lookups that are under way.
+  /// The child processes of the running lookups.
   const std::vector<pid_t>& children() const { return children_; }
 
  private:

@@ -1,5 +1,7 @@
 #include "redis/lookup_cache.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -69,13 +71,16 @@ SharedLookup<std::vector<Address>>& LookupCache::addresses(const Endpoint& endpo
 }
 
 std::string dns_timeout_text(const std::string& host) {
-  return "cannot resolve '" + printable(host) +
-         "': the DNS lookup timed out (check the name servers in /etc/resolv.conf)";
+  return fmt::format(
+      "cannot resolve '{}': the DNS lookup timed out (check the name servers in /etc/resolv.conf)",
+      printable(host));
 }
 
 std::string password_timeout_text(Duration waited) {
-  return "no password within " + printable(waited) +
-         " (--password-command or --password-file timed out; see --connect-timeout)";
+  return fmt::format(
+      "no password within {} (--password-command or --password-file timed out; see "
+      "--connect-timeout)",
+      printable(waited));
 }
 
 }  // namespace redlock::redis

@@ -15,10 +15,10 @@ namespace redlock::redis {
 
 using os::Address;
 
-/// Never blocks. Each `done` is called from the event loop, never from here, and at most once.
+/// Never blocks. Each `done` is called at most once, from the event loop and never synchronously.
 class Lookups {
  public:
-  /// A lookup under way. Destroying it, which `done` may do, cancels it.
+  /// A running lookup. Destroying it, which `done` may do, cancels it.
   class Lookup {
    public:
     Lookup() = default;
@@ -38,7 +38,7 @@ class Lookups {
   /// the host.
   virtual std::unique_ptr<Lookup> resolve(const std::string& host, std::uint16_t port,
                                           Addresses done) = 0;
-  /// Fetches the current password. An error says why there is none, without any part of it.
+  /// Fetches the current password. An error never contains any part of it.
   virtual std::unique_ptr<Lookup> fetch_password(Password done) = 0;
 };
 

@@ -21,8 +21,7 @@ constexpr const char* kNoSlots =
 
 constexpr Duration kFirstWait = Duration::milliseconds(50);
 
-/// What a release publishes to a waiting run: the turns until it may come, as one digit; then `:`
-/// and the slot, if there are several.
+/// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
 Node::Call parse_call(const std::string& message) {
   Node::Call call;
   const char* const end = message.data() + message.size();
@@ -47,9 +46,8 @@ Node::Node(Url url, SentinelLogin sentinel_login, NodeLimits limits, const Outsi
       sinks_(std::move(sinks)),
       name_(url_.display()),
       commands_(identity),
-      sentinels_(outside, url_, std::move(sentinel_login),
-                 [this](const Sentinels::Found& found) { on_found(found); }),
-      cluster_(url_.endpoints),
+      router_(outside, url_, std::move(sentinel_login),
+              [this](const Sentinels::Found& found) { on_found(found); }),
       alarm_(outside.loop, [this] { on_alarm(); }) {}
 
 Node::~Node() = default;
@@ -60,18 +58,19 @@ void Node::send(const core::Request& request) {
     nothing_to_do.answer = core::Answer::granted;
     return sinks_.outcome(request.id, std::move(nothing_to_do));
   }
-  // A failover may have happened while we waited. Until the old master learns of it, it may grant a
-  // lock that the new one has already granted.
+  // After a failover during the wait, the old master could grant a lock that the new one has
+  // already granted.
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready &&
       request.kind == core::RequestKind::acquire) {
     give_up(transient("left to ask the Sentinels again"));
   }
-  // A master that is cut off from its replicas does not know that it has been replaced.
+  // A partitioned master keeps accepting writes after it has been replaced.
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + identity_.wait_limit / 2;
-    if (!sentinels_.asking()) sentinels_.start(limits_.connect, Sentinels::Need::any);
+    if (!router_.sentinels().in_progress())
+      router_.sentinels().start(limits_.connect, Sentinels::Need::any);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
   const bool blocked = !expected_.empty() && expected_.front().question == Question::wait;
@@ -99,7 +98,7 @@ void Node::ask(const Request& request) {
   const bool lasting =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
   if (url_.kind == Url::Kind::cluster && lasting && !std::exchange(knows_hash_slots_, true)) {
-    // This helps if this node and those of the URL disappear one day; short jobs do without it.
+    // Learn fallback nodes in case this one and the seeds fail. Short jobs skip the request.
     session_->command({"CLUSTER", "SLOTS"});
     expect(Question::hash_slots, {});
   }
@@ -116,7 +115,7 @@ void Node::ask(const Request& request) {
   session_->command(commands_.script(sent));
   expect(Question::script, sent);
   if (request.kind != core::RequestKind::queue) return;
-  // Sent in one piece with the script, so that hardly any release comes between the two.
+  // Pipelined with the script, to minimize the window in which a notification is missed.
   session_->command({"SUBSCRIBE", commands_.channel()});
   expect(Question::subscribe, request);
   subscribed_ = true;
@@ -142,8 +141,7 @@ bool Node::Expected::settles() const {
     case Question::memory:
       return false;
   }
-  RR_ASSERT(false);
-  return false;
+  RR_UNREACHABLE();
 }
 
 void Node::on_news(const Session::News& news) {
@@ -207,17 +205,10 @@ void Node::on_reply(const Reply& reply) {
     }
     case Question::hash_slots:
       note_missing_right(reply, kNoSlots);
-      cluster_.note_all(parse_hash_slots(reply, session_->endpoint()));
-      if (redirect_ && redirect_->nameless_hash_slot) {
-        const auto owner = parse_owner(reply, *redirect_->nameless_hash_slot, session_->endpoint());
-        redirect_->to = owner.value_or(redirect_->to);
-      }
-      return;
+      router_.cluster().note_all(parse_hash_slots(reply, session_->endpoint()));
+      [[fallthrough]];
     case Question::heir:
-      if (redirect_ && redirect_->nameless_hash_slot) {
-        const auto heir = parse_heir(reply, *redirect_->nameless_hash_slot, session_->endpoint());
-        redirect_->to = heir.value_or(redirect_->to);
-      }
+      if (redirect_) resolve_address(*redirect_, reply, session_->endpoint());
       return;
     case Question::memory:
       if (!ServerInfo(reply).may_evict() || !sinks_.notice) return;
@@ -230,8 +221,8 @@ void Node::on_reply(const Reply& reply) {
   }
 }
 
-/// Asks in short pieces, because no release gets through during a WAIT, and it would be lost if we
-/// exited. The pieces grow: up to Redis 7.0 each begins anew, and distant replicas take long.
+/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
+/// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
 void Node::ask_wait(Expected expected) {
   expected.patience = expected.patience - expected.piece;
   session_->command(
@@ -260,14 +251,13 @@ bool Node::simplify(Request& request, const Judgement& verdict, const Reply& rep
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
       history_ = fallback;
-      // Behind a release that was sent already, it would leave its key.
+      // Resending it after a release that is already in flight would leave the key behind.
       return std::exchange(request.history, fallback) != HistoryKey::none && expected_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
       return false;
   }
-  RR_ASSERT(false);
-  return false;
+  RR_UNREACHABLE();
 }
 
 void Node::on_script_reply(const Request& request, const Reply& reply) {
@@ -276,7 +266,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
                                                request.kind == core::RequestKind::heal);
   Judgement verdict =
       joins ? judge_join(reply, *identity_.outer_fence) : judge(request.kind, reply);
-  // The login succeeded, so its token has expired since.
+  // AUTH succeeded earlier, so the credentials have expired.
   if (url_.has_password() && requires_login(reply.text)) {
     verdict = {with_reason(core::Answer::failed, server_words(reply.text)), FollowUp::reconnect};
   }
@@ -290,7 +280,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
   }
   if (verdict.outcome.answer == core::Answer::granted && identity_.wait_replicas > 0 &&
       request.kind != core::RequestKind::release) {
-    // A renewal, too, must reach the replicas, or it does not help after a failover.
+    // A renewal must also reach the replicas to survive a failover.
     return ask_wait({.request = request,
                      .claim = std::move(verdict),
                      .piece = std::min(kFirstWait, identity_.wait_limit),
@@ -313,7 +303,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
 void Node::settle(const Request& request, Judgement verdict) {
   redirections_ = 0;
   unreachable_ = {};
-  useless_.clear();
+  router_.on_request_completed();
   if (verdict.follow_up == FollowUp::reconnect) {
     drop_reason_ = "connection dropped after: " + verdict.outcome.reason;
   }
@@ -324,9 +314,9 @@ void Node::settle(const Request& request, Judgement verdict) {
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
   if (ends_run) {
     confirm_until_ = TimePoint::never();
-    sentinels_.start(limits_.connect, Sentinels::Need::all);
+    router_.sentinels().start(limits_.connect, Sentinels::Need::all);
   }
-  if ((renewed || ends_run) && sentinels_.asking()) {
+  if ((renewed || ends_run) && router_.sentinels().in_progress()) {
     unconfirmed_.emplace_back(request.id, std::move(verdict.outcome));
     return;
   }
@@ -339,7 +329,6 @@ void Node::report_unconfirmed() {
   }
 }
 
-/// Closes the connection, which is of no use any more.
 void Node::leave() {
   for (const auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
     sinks_.outcome(id,
@@ -347,7 +336,7 @@ void Node::leave() {
   }
   const bool stood = std::exchange(state_, State::idle) == State::ready;
   session_.reset();
-  sentinels_.stop();
+  router_.sentinels().stop();
   peer_.reset();
   deadline_ = TimePoint::never();
   alarm_.set(TimePoint::never());
@@ -357,7 +346,7 @@ void Node::leave() {
   if (stood && sinks_.link) sinks_.link(Link::down);
 }
 
-/// Ends everything unanswered with `outcome` and starts afresh at the next send().
+/// Completes all pending requests with `outcome`. The next send() reconnects.
 void Node::give_up(const core::Outcome& outcome) {
   for (const Expected& one : std::exchange(expected_, {})) {
     if (one.settles()) sinks_.outcome(one.request.id, outcome);
@@ -372,8 +361,6 @@ void Node::give_up(const core::Outcome& outcome) {
   visiting_ = false;
   leave();
 }
-
-// --- time ----------------------------------------------------------------------------------------
 
 void Node::set_limits(NodeLimits limits) {
   if (std::exchange(limits_, limits) == limits || state_ == State::idle) return;
@@ -394,10 +381,10 @@ void Node::on_alarm() {
   if (state_ == State::pausing && now < deadline_) return look();
   if (state_ == State::pausing) return give_up(failure_);
   if (!expected_.empty() && now >= expected_.front().since + limits_.silence) {
-    cluster_.avoid(session_->endpoint());
+    router_.cluster().avoid(session_->endpoint());
     return give_up(transient("no answer for " + printable(limits_.silence)));
   }
-  // If the Sentinels do not answer in time, the renewals count, so that a held lease goes on.
+  // If the Sentinels time out, the renewals count, so that the lease continues.
   if (now >= confirm_until_) report_unconfirmed();
   set_alarm();
 }

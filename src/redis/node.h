@@ -1,7 +1,6 @@
-// One deployment, which the lock sees as one server: takes requests and gives exactly one outcome
-// for each. Finds out where the server is now (a fixed address, what the Sentinels say, the owner
-// of the key's slot in a cluster), keeps one connection as long as it works, and then searches
-// again. Decides nothing about the lock, and never repeats a request that may have been executed.
+// The lock client for one deployment, which has one vote. It reports exactly one outcome for each
+// request, keeps one connection while it works, and uses the Router to find the server again. It
+// makes no locking decisions and never repeats a request that may have been executed.
 #pragma once
 
 #include <deque>
@@ -13,24 +12,21 @@
 
 #include "base/time.h"
 #include "core/node_io.h"
-#include "redis/cluster.h"
 #include "redis/commands.h"
 #include "redis/lock_text.h"
 #include "redis/peer.h"
 #include "redis/reply.h"
-#include "redis/sentinel.h"
+#include "redis/router.h"
 #include "redis/session.h"
 #include "redis/url.h"
 
 namespace redlock::redis {
 
-/// How long a server is given.
 struct NodeLimits {
-  /// From the first request without a connection until the server is ready for it: finding it,
-  /// connecting, logging in.
+  /// Covers discovery, connecting and authentication, from the first request without a connection.
   Duration connect;
-  /// For the oldest unanswered request on a ready connection; beyond it the connection is dropped
-  /// as dead. Not the time that the lock waits for a vote, which is shorter.
+  /// The connection is dropped when its oldest request has had no reply for this long. The lease's
+  /// timeout for a vote is separate and shorter.
   Duration silence;
 
   friend bool operator==(const NodeLimits&, const NodeLimits&) = default;
@@ -38,29 +34,26 @@ struct NodeLimits {
 
 class Node {
  public:
-  /// Takes the outcome of one request. Called from within send() or the event loop; must only note
-  /// it down, not call back into the node.
+  /// Receives the outcome of a request. All sinks are called from send() or the event loop, and
+  /// must not call back into the node.
   using Sink = std::function<void(core::RequestId, core::Outcome)>;
 
-  /// Called when the connection comes up, goes down or turns out doubtful. While it is up, every
-  /// unanswered request is on its way. May be called wherever a Sink may.
+  /// The connection state. While it is up, every pending request counts as sent.
   enum class Link {
     down,
     up,
-    doubtful,  ///< up, but its answers so far are not those of a server for locks
+    doubtful,  ///< up, but the replies suggest that the server cannot hold locks
   };
   using LinkSink = std::function<void(Link)>;
 
-  /// Called when the server says that our turn in the waiting line has come, or when it will
-  /// (core::Called). May be called wherever a Sink may.
+  /// A wait queue notification: try to acquire `slot` after this many turns.
   struct Call {
     std::uint32_t turns = 0;
     std::uint32_t slot = 0;
   };
   using CallSink = std::function<void(const Call& call)>;
 
-  /// Called with a line for the user: what works less well because we lack a right, or that the
-  /// server may evict locks. May be called wherever a Sink may, and again with the same text.
+  /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
   using NoticeSink = std::function<void(const std::string& text)>;
 
   struct Sinks {
@@ -70,35 +63,34 @@ class Node {
     NoticeSink notice = {};
   };
 
-  /// `identity` must outlive it. Destroying it hands what is queued on a ready connection to the
-  /// kernel, closes, and reports nothing more.
+  /// `identity` must outlive the node. The destructor flushes a ready connection without blocking,
+  /// closes it and calls no sink.
   Node(Url url, SentinelLogin sentinel_login, NodeLimits limits, const Outside& outside,
        const LockIdentity& identity, Sinks sinks);
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
   ~Node();
 
-  /// Queues one request behind all earlier ones. Requests are executed in the order in which they
-  /// are sent as long as the connection lives; when it breaks, all that are unanswered end as
-  /// `unknown`.
+  /// Queues a request. Requests on one connection execute in order; if it fails, all pending
+  /// requests complete as `unknown`.
   void send(const core::Request& request);
-  /// Replaces the limits, also for a connection or a reply that is pending.
+  /// Also applies to a pending connection attempt or reply.
   void set_limits(NodeLimits limits);
-  /// Why there is no usable connection yet, as the text of a timeout; empty if none is being made.
+  /// The timeout message for the current connection attempt; empty if there is none.
   std::string pending() const;
   /// The connection's peer; nullopt without a connection, and if the lock has only one server.
   const std::optional<Peer>& peer() const { return peer_; }
-  /// How messages name the server; never contains a password.
+  /// The name for messages; never contains a password.
   const std::string& name() const { return name_; }
 
  private:
   enum class State {
-    idle,      ///< no connection, nothing asked
-    asking,    ///< waits for the answer of the Sentinels
-    pausing,   ///< before the next try to connect
-    opening,   ///< waits for a session to be ready
-    doubting,  ///< it is, but the Sentinels must confirm that its server is still the master
-    ready,     ///< requests go out as they come
+    idle,         ///< no connection and no request
+    discovering,  ///< waiting for the Sentinels
+    pausing,      ///< waiting before the next connection attempt
+    opening,      ///< waiting for the session to become ready
+    doubting,     ///< waiting for the Sentinels to confirm that the server is still the master
+    ready,        ///< requests are sent immediately
   };
   enum class Question {
     script,
@@ -111,17 +103,16 @@ class Node {
     heir,
     memory
   };
-  /// One reply that is still to come.
   struct Expected {
     Question question = Question::script;
     /// script, role, wait, subscribe: the request whose outcome depends on it.
     Request request = {};
-    /// role, wait, subscribe: what the script's reply said.
+    /// role, wait, subscribe: the provisional result from the script's reply.
     Judgement claim = {};
     TimePoint since = {};
     /// subscribe: the script before it was not executed here.
     bool redirected = false;
-    /// wait: the time limit of the next WAIT, what is left for all, and the last reply.
+    /// wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
     Duration piece = {};
     Duration patience = {};
     Reply heard = {.kind = Reply::Kind::integer};
@@ -130,10 +121,10 @@ class Node {
     bool settles() const;
   };
 
-  // Finding the server (node_connect.cpp).
+  // Discovery and connection setup (node_connect.cpp).
   void look();
   void open_next();
-  void ask_sentinels();
+  Sentinels::Need required_sentinels() const;
   void confirm_master(const Sentinels::Found& found);
   void on_found(const Sentinels::Found& found);
   void try_on(core::Outcome failure);
@@ -141,7 +132,7 @@ class Node {
   void on_ready();
   void become_ready();
 
-  // Asking and being answered (node.cpp).
+  // Requests and replies (node.cpp, node_redirect.cpp).
   void ask(const Request& request);
   void expect(Question question, const Request& request);
   void on_news(const Session::News& news);
@@ -150,7 +141,6 @@ class Node {
   bool simplify(Request& request, const Judgement& verdict, const Reply& reply);
   void on_script_reply(const Request& request, const Reply& reply);
   void ask_wait(Expected expected);
-  std::optional<Redirect> way_out(const Reply& reply);
   bool is_redirected(Request request, const Reply& reply);
   void reroute(const Request& request);
   void settle(const Request& request, Judgement verdict);
@@ -169,20 +159,18 @@ class Node {
   const Sinks sinks_;
   const std::string name_;
   const Commands commands_;
-  Sentinels sentinels_;
-  ClusterNodes cluster_;
+  Router router_;
 
   State state_ = State::idle;
-  /// Places still to be tried, and why the first one failed.
+  /// The servers not yet tried, and the first failure.
   std::deque<Endpoint> leads_;
   core::Outcome failure_;
-  /// Why a node could not be reached to which a request was redirected; until one is answered.
+  /// Why the target of a redirect was unreachable; cleared when a request completes.
   core::Outcome unreachable_;
-  /// When the session was begun.
   TimePoint opened_at_;
   /// By when the server must be ready; never() while no request needs a connection.
   TimePoint deadline_ = TimePoint::never();
-  /// pausing: when to search again; ready: when an answer is overdue.
+  /// backoff: the next discovery attempt; ready: the reply timeout.
   os::Alarm alarm_;
   std::unique_ptr<Session> session_;
   bool password_used_ = false;
@@ -192,24 +180,22 @@ class Node {
   std::deque<Request> waiting_;
   std::deque<Expected> expected_;
   /// Sentinel: outcomes of renewals and releases whose server may no longer be the master. They are
-  /// held back until the Sentinels have named the master, or until this time.
+  /// deferred until the Sentinels reply, or until `confirm_until_`.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;
   /// The first history key that the server has not rejected.
   HistoryKey history_ = HistoryKey::standard;
-  /// The connection listens on a channel, and takes no other command before UNSUBSCRIBE.
+  /// A subscribed connection accepts no other command before UNSUBSCRIBE.
   bool subscribed_ = false;
-  /// Set by a reply after which this connection is not to be used any more.
+  /// Set by a reply that makes the connection unusable.
   std::optional<std::string> drop_reason_;
 
   // Redis Cluster.
-  /// Where to go once all replies are in, and the requests to send there before all others.
+  /// The redirect to follow once no reply is pending, and the requests to send there first.
   std::optional<Redirect> redirect_;
   std::deque<Request> redirected_;
   int redirections_ = 0;
-  /// Nodes that cannot serve, and do not know which one can.
-  std::vector<Endpoint> useless_;
-  /// The server was named for the redirected requests alone (ASK).
+  /// The connection follows an ASK and is used only for the redirected requests.
   bool visiting_ = false;
   bool knows_hash_slots_ = false;
 };

@@ -1,4 +1,4 @@
-// The node's way from a request without a connection to a server that takes it.
+// Server discovery and connection setup for Node.
 #include <algorithm>
 #include <utility>
 
@@ -7,9 +7,9 @@
 namespace redlock::redis {
 namespace {
 
-/// Between two searches: short, since a failover and the time to connect last only seconds.
+/// The delay between discovery attempts. It is short, because the connect timeout is only seconds.
 constexpr Duration kPause = Duration::milliseconds(100);
-/// No failover is faster: what became ready within this time is still the master.
+/// No failover is faster, so a server that became ready within this time is still the master.
 constexpr Duration kQuick = Duration::milliseconds(250);
 
 }  // namespace
@@ -17,21 +17,11 @@ constexpr Duration kQuick = Duration::milliseconds(250);
 void Node::look() {
   if (deadline_.is_never()) deadline_ = os::EventLoop::now() + limits_.connect;
   visiting_ = false;
-  switch (url_.kind) {
-    case Url::Kind::server:
-      leads_.assign(url_.endpoints.begin(), url_.endpoints.end());
-      break;
-    case Url::Kind::cluster:
-      leads_ = cluster_.in_order();
-      break;
-    case Url::Kind::sentinel:
-      state_ = State::asking;
-      return ask_sentinels();
-  }
-  open_next();
+  state_ = State::discovering;
+  leads_ = router_.discover(limits_.connect, required_sentinels());
+  if (!leads_.empty()) open_next();
 }
 
-/// A new lock needs a majority of Sentinels: a minority may be cut off with an old master.
 bool Node::wants_new_lock() const {
   return !identity_.outer_fence &&
          std::any_of(waiting_.begin(), waiting_.end(), [](const auto& request) {
@@ -39,17 +29,17 @@ bool Node::wants_new_lock() const {
          });
 }
 
-void Node::ask_sentinels() {
-  sentinels_.start(limits_.connect,
-                   wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any);
+/// A new lock needs a majority, because a minority may be partitioned together with an old master.
+Sentinels::Need Node::required_sentinels() const {
+  return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
 }
 
-/// A renewal is invalid only if a majority names another master: a minority may be cut off with an
-/// old one. A release is repeated at any sign of a failover, since no later request would notice.
+/// A renewal is invalid only if a majority reports another master. A release is repeated at any
+/// sign of a failover, because no later request would detect it.
 void Node::confirm_master(const Sentinels::Found& found) {
   const Endpoint& here = session_->endpoint();
   const bool counts =
-      sentinels_.need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
+      router_.sentinels().need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
   if (counts && found.masters.front() != here) {
     return give_up(transient("the Sentinels call " + found.masters.front().display() +
                              " the master now, not " + here.display()));
@@ -76,7 +66,7 @@ void Node::on_found(const Sentinels::Found& found) {
   if (state_ == State::doubting && found.masters.front() == session_->endpoint()) {
     return become_ready();
   }
-  // Slow Sentinels must not leave the master without time, and get it blamed for the timeout.
+  // Restart the timeout, so that a delay of the Sentinels is not reported as the master's.
   if (failure_.reason.empty()) deadline_ = os::EventLoop::now() + limits_.connect;
   session_.reset();
   leads_.assign(found.masters.begin(), found.masters.end());
@@ -100,27 +90,26 @@ void Node::open_next() {
                                        [this](const Session::News& news) { on_news(news); });
   password_used_ = true;
   state_ = State::opening;
-  // This place and those not yet tried get equal shares of the time that is left.
+  // The remaining candidates get equal shares of the remaining time.
   const auto shares = static_cast<std::int64_t>(leads_.size()) + 1;
-  // With the name servers away a lease goes on where it is; a new lock may belong elsewhere by now.
+  // If DNS fails, a lease continues at the cached address; a new lock needs the current one.
   session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
 }
 
-/// If connecting took long, the master may have been replaced since the Sentinels named it, and may
-/// not know that yet.
+/// After a slow connect, the master may have been replaced and not yet reconfigured.
 void Node::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kQuick) return become_ready();
   state_ = State::doubting;
-  ask_sentinels();
+  router_.sentinels().start(limits_.connect, required_sentinels());
 }
 
-/// Goes on after a place that failed. A server that can move is searched for until the deadline.
+/// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
 void Node::try_on(core::Outcome failure) {
   if (url_.kind == Url::Kind::server) return give_up(failure);
   const bool hopeless =
       failure.answer != core::Answer::unknown && failure.answer != core::Answer::failed;
-  cluster_.avoid(session_->endpoint());
+  router_.cluster().avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
   // Unless a node of the cluster has redirected a request, there is no failover to wait for.
   const bool lost = url_.kind == Url::Kind::cluster && redirected_.empty();
@@ -131,7 +120,7 @@ void Node::try_on(core::Outcome failure) {
   const TimePoint now = os::EventLoop::now();
   if (now >= deadline_ || (leads_.empty() && (hopeless || lost))) return give_up(failure_);
   session_.reset();
-  sentinels_.stop();
+  router_.sentinels().stop();
   if (!leads_.empty()) return open_next();
   state_ = State::pausing;
   alarm_.set(std::min(now + kPause, deadline_));
@@ -140,7 +129,7 @@ void Node::try_on(core::Outcome failure) {
 std::string Node::pending() const {
   if (state_ == State::idle || state_ == State::ready) return {};
   if (!failure_.reason.empty()) return failure_.reason;
-  if (state_ != State::opening) return sentinels_.pending();
+  if (state_ != State::opening) return router_.sentinels().pending();
   if (url_.kind == Url::Kind::server) return session_->pending();
   return session_->endpoint().display() + ": " + session_->pending();
 }

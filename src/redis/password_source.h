@@ -1,4 +1,4 @@
-// Passwords that stand in a file or that a command prints: tokens that expire, secrets that rotate.
+// Reads a password from a file or a command, to support expiring tokens and rotated secrets.
 #pragma once
 
 #include <string>
@@ -7,19 +7,18 @@
 
 namespace redlock::redis {
 
-/// At most one of them is set.
+/// At most one of `file` and `command` is set.
 struct PasswordSource {
   std::string file = {};
   std::string command = {};  ///< for /bin/sh
-  /// Where both are looked for; empty: here.
+  /// The working directory for both; empty for the current one.
   std::string directory = {};
 
   bool exists() const { return !file.empty() || !command.empty(); }
 };
 
-/// The first line of what is there now. Blocks for as long as that takes, but no longer than 5 s
-/// for somebody who is to write into a pipe. The error says what is wrong with which file, or how
-/// the command ended.
+/// Returns the first line. Blocks without a timeout, except that it waits at most 5 s for the
+/// writer of a pipe. The error names the file or gives the command's exit status.
 Result<std::string> read_password(const PasswordSource& source);
 
 }  // namespace redlock::redis

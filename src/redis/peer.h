@@ -1,4 +1,4 @@
-// Whom a connection has reached, as far as the system can tell without asking the server.
+// The remote address of a connection, used to detect a server that is listed twice.
 #pragma once
 
 #include <cstdint>
@@ -9,16 +9,16 @@ namespace redlock::redis {
 struct Peer {
   /// The bytes of a numeric address or the path of a socket.
   std::string address;
-  /// 0 for a socket.
+  /// 0 for a Unix socket.
   std::uint16_t port = 0;
   bool this_host = false;
 };
 
-/// Of a connected socket; an empty Peer when the system does not say.
+/// `fd` is a connected socket. Returns an empty Peer on error.
 Peer peer_of(int fd);
 
-/// Whether both may be one server under two names: the same address and port, or this host twice
-/// with one port or a socket beside a port. Only their answers can settle it.
+/// Whether both may be the same server: they have the same address and port, or both are local and
+/// have the same port or one is a Unix socket. Only their run IDs can confirm it.
 bool may_be_one(const Peer& a, const Peer& b);
 
 }  // namespace redlock::redis

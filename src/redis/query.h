@@ -1,5 +1,5 @@
-// A conversation with one server, for looking at it and not for locking: each batch of commands is
-// decided by the replies to the one before.
+// Sends batches of commands to one server, each depending on the replies to the previous one. Used
+// for discovery and inspection, not for locking.
 #pragma once
 
 #include <cstdint>
@@ -22,25 +22,24 @@ namespace redlock::redis {
 class Query {
  public:
   using Batch = std::vector<Command>;
-  /// Returns the next batch, given the replies to the last one (none at first) and the time from
-  /// sending that to its last reply. An empty batch ends the query.
+  /// Returns the next batch, given the replies to the previous one (none at first) and its
+  /// round-trip time. An empty batch ends the query.
   using Next = std::function<Batch(const std::vector<Reply>& replies, Duration took)>;
-  /// Called once, from the event loop, when it is over. May destroy the query.
+  /// Called once, from the event loop, when the query has ended. May destroy the query.
   using Done = std::function<void()>;
 
   Query(const Outside& outside, const Endpoint& server, Login login, Next next, Done done);
 
-  /// `limit`: for becoming ready, and again for each batch.
-  /// `allows_stale`: as for Session::start().
+  /// `timeout` applies to connecting, and to each batch. For `allows_stale` see Session::start().
   void start(Duration limit, bool allows_stale = false);
-  /// Lowers the limit of start(), also for the current step.
+  /// Lowers the timeout, also for the current step.
   void limit_to(Duration limit);
-  /// What it is waiting for, as the text of a timeout.
+  /// The timeout message for the current step.
   std::string pending() const;
   /// Why it ended early, if it did.
   const std::optional<core::Outcome>& failure() const { return failure_; }
   const Endpoint& server() const { return server_; }
-  /// When its certificate expires, in seconds since the epoch; nullopt without TLS.
+  /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_ends() const { return certificate_ends_; }
 
  private:
@@ -53,9 +52,9 @@ class Query {
   const Endpoint server_;
   const Next next_;
   const Done done_;
-  /// None when it is over.
+  /// Null once the query has ended.
   std::unique_ptr<Session> session_;
-  /// The time limit of the current batch; when the query is over, it calls `done`.
+  /// The timeout of the current batch; after the end of the query, it calls `done_`.
   os::Alarm alarm_;
   Duration limit_;
   TimePoint asked_;

@@ -1,5 +1,7 @@
 #include "redis/sentinel.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -10,9 +12,9 @@
 namespace redlock::redis {
 namespace {
 
-/// How long the other Sentinels are waited for, once one has named a master.
+/// How long to wait for the other Sentinels once one has reported a master.
 constexpr Duration kPatience = Duration::milliseconds(200);
-/// After a majority has agreed, they get the time that this took, and at least this.
+/// After a majority has agreed, the grace period is the time that took, with this minimum.
 constexpr Duration kMinPatience = Duration::milliseconds(20);
 
 std::optional<Endpoint> master_in(const Reply& reply) {
@@ -116,7 +118,7 @@ void Sentinels::note(Inquiry& inquiry, const Reply& answer) const {
 
 void Sentinels::parse_state(Inquiry& inquiry, const Reply& state) {
   inquiry.epoch = whole_number<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
-  // In the last two states it already names the new master.
+  // In the last two states the Sentinel already reports the new master.
   const std::string failover = master_field(state, "failover-state");
   inquiry.promotes =
       !failover.empty() && !failover.starts_with("reconf_") && failover != "update_config";
@@ -132,13 +134,13 @@ bool Sentinels::is_superseded(const Endpoint& master) const {
   });
 }
 
-/// The masters that were named: the one with most votes, then the others in the URL's order.
+/// Orders the masters: the one with the most votes, then the others in the URL's order.
 Sentinels::Found Sentinels::found() const {
   std::vector<std::pair<std::ptrdiff_t, Endpoint>> votes;
   Found found;
   for (const auto& inquiry : inquiries_) {
     if (!inquiry->master) {
-      // If the failure of one Sentinel may pass, another try may help.
+      // One retryable failure makes the whole result retryable.
       const core::Answer answer = inquiry->failure.answer;
       const bool may_pass = answer == core::Answer::unknown || answer == core::Answer::failed;
       std::string& all = found.failure.reason;
@@ -146,8 +148,9 @@ Sentinels::Found Sentinels::found() const {
       if (may_pass) found.failure.answer = core::Answer::unknown;
       if (inquiry->failure.transient) found.failure.transient = true;
       const std::string& reason = inquiry->failure.reason;
-      all += (all.empty() ? "" : ", ") + ("Sentinel " + inquiry->query->server().display()) + ": " +
-             (reason.empty() ? inquiry->query->pending() : reason);
+      all += fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ",
+                         inquiry->query->server().display(),
+                         reason.empty() ? inquiry->query->pending() : reason);
       continue;
     }
     const auto known = std::find_if(votes.begin(), votes.end(), [&](const auto& vote) {

@@ -1,5 +1,5 @@
-// Asks all Sentinels at once where a master is now, so that dead ones cost no time. Believes the
-// majority, since a Sentinel that is cut off may name an old master.
+// Queries all Sentinels in parallel for the master's address, so that failed ones cause no delay.
+// The majority decides, because a partitioned Sentinel may report an old master.
 // https://redis.io/docs/latest/develop/reference/sentinel-clients/
 #pragma once
 
@@ -21,8 +21,8 @@
 
 namespace redlock::redis {
 
-/// Credentials for the Sentinels themselves. If there are none and a Sentinel wants some, it gets
-/// those of the URL.
+/// Credentials for the Sentinels. If there are none and a Sentinel requires authentication, those
+/// of the URL are used.
 struct SentinelLogin {
   std::string user;
   std::optional<std::string> password;
@@ -41,38 +41,37 @@ class Sentinels {
  public:
   /// Which replies are waited for.
   enum class Need {
-    any,       ///< the others get a moment after the first, unless a majority agrees
-    majority,  ///< a majority that agrees and then briefly the others, or all
-    all,       ///< the others always get a moment, because only its leader knows of a new failover
+    any,       ///< a majority that agrees, or the first reply and a grace period
+    majority,  ///< a majority that agrees and a grace period, or all replies
+    all,       ///< always a grace period, because only the leader knows of a new failover
   };
   struct Found {
-    /// The one that most Sentinels name comes first; if there is none, see `failure`.
+    /// The one with the most votes comes first; if there is none, see `failure`.
     std::vector<Endpoint> masters = {};
-    /// A majority of all Sentinels names the first one.
+    /// A majority of all Sentinels reports the first one.
     bool agreed = false;
     /// Some Sentinel is replacing the first one, or has replaced it. Not read for Need::any.
     bool superseded = false;
     core::Outcome failure = {};
   };
-  /// Called from the event loop, as the last thing it does.
+  /// Called from the event loop, after the query has been reset.
   using Done = std::function<void(const Found&)>;
 
   /// `url` must outlive it.
   Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done);
   ~Sentinels();
 
-  /// Asks all of them again, with `limit` for each step.
+  /// Starts a new query. The timeout applies to each step.
   void start(Duration limit, Need need);
   /// Of the last start().
   Need need() const { return need_; }
-  /// Ends without a result.
+  /// Cancels the query without calling `done`.
   void stop();
-  bool asking() const { return !inquiries_.empty(); }
-  /// Why those that have not named a master have not, so far.
+  bool in_progress() const { return !inquiries_.empty(); }
+  /// The errors or timeout messages of the Sentinels that have not reported a master.
   std::string pending() const { return found().failure.reason; }
 
  private:
-  /// What one of them says.
   struct Inquiry {
     std::unique_ptr<Query> query;
     bool over = false;
@@ -80,7 +79,7 @@ class Sentinels {
     /// The version of its configuration, and whether it is promoting a replica.
     std::uint64_t epoch = 0;
     bool promotes = false;
-    /// Why it has not named one.
+    /// Why `master` is not set.
     core::Outcome failure = {};
   };
 
@@ -97,7 +96,7 @@ class Sentinels {
   const Done done_;
   Need need_ = Need::any;
   TimePoint started_at_;
-  /// Set when the first Sentinel has named a master: how long the others are waited for.
+  /// The end of the grace period for the remaining Sentinels.
   os::Alarm patience_;
   std::vector<std::unique_ptr<Inquiry>> inquiries_;
 };

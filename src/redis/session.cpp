@@ -21,7 +21,7 @@ Login login_to(const Url& url) {
               .password = url.password,
               .password_changes = url.password_changes,
               .db = url.db};
-  // A cluster may name its nodes by address, while all their certificates are for a common name.
+  // A cluster may announce its nodes by address while their certificates are for a common name.
   for (const Endpoint& seed : url.endpoints) {
     const bool named = url.kind == Url::Kind::cluster && !is_numeric(seed.host);
     if (named) login.names.push_back(seed.host);
@@ -97,8 +97,6 @@ void Session::fail_address(core::Outcome failure) {
   connection_.reset();
   connect_next();
 }
-
-// --- logging in ----------------------------------------------------------------------------------
 
 void Session::log_in() {
   login_.on_demand = false;
@@ -182,8 +180,7 @@ void Session::greet() {
     connection_->command({"WAIT", "0", "0"});
     greetings_.push_back(Greeting::wait);
   }
-  // Nothing may be sent before these have succeeded: after a refused SELECT we would lock in the
-  // wrong database.
+  // No request may be pipelined with these: after a failed SELECT it would use the wrong database.
   if (!greetings_.empty()) return connection_->flush();
   become_ready();
   report({.ready = true});
@@ -212,11 +209,8 @@ std::optional<core::Outcome> Session::judge(Greeting greeting, const Reply& repl
     case Greeting::wait:
       return judge_right_to_wait(reply);
   }
-  RR_ASSERT(false);
-  return std::nullopt;
+  RR_UNREACHABLE();
 }
-
-// --- news ----------------------------------------------------------------------------------------
 
 void Session::on_news(const Connection::News& news) {
   if (news.connected) return on_connected();
@@ -260,7 +254,7 @@ core::Outcome Session::outcome_of(const Connection::Breakdown& breakdown) const 
     case Connection::End::lost:
       break;
   }
-  // A port for TLS hangs up on what is not TLS, mostly without a word.
+  // A TLS port usually closes a plain-text connection without an error message.
   if (heard_ || login_.tls) return transient(reason);
   return transient(reason + " before any answer (is this a port for TLS? then write rediss://)");
 }
@@ -275,8 +269,6 @@ void Session::end(core::Outcome outcome) {
   lookup_.reset();
   report({.end = std::move(outcome)});
 }
-
-// --- time ----------------------------------------------------------------------------------------
 
 void Session::limit_to(TimePoint deadline) {
   if (state_ == State::ready || deadline >= deadline_) return;

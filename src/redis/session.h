@@ -1,6 +1,6 @@
-// Turns an endpoint into a server that takes commands: finds its addresses, tries one after the
-// other, shakes hands, logs in. Then commands go out in order and replies come back in that order.
-// Knows nothing of locks, and does not reconnect once it is ready.
+// Sets up a connection to an endpoint: resolves it, tries each address, performs the TLS handshake
+// and authenticates. Replies arrive in the order of the commands. A session is independent of locks
+// and does not reconnect once it is ready.
 #pragma once
 
 #include <deque>
@@ -22,18 +22,18 @@
 
 namespace redlock::redis {
 
-/// What all sessions of a run share. All of it must outlive them.
+/// Services shared by all sessions, which they must outlive.
 struct Outside {
   os::EventLoop& loop;
   LookupCache& lookups;
-  /// nullptr if no server is reached by TLS.
+  /// nullptr if no server uses TLS.
   Tls* tls = nullptr;
 };
 
-/// What to tell a server before anything else, and what it must be.
+/// Credentials, and the checks that a server must pass before the session is ready.
 struct Login {
   bool tls = false;
-  /// TLS: other host names that the server's certificate may be for.
+  /// TLS: additional host names to accept in the server's certificate.
   std::vector<std::string> names = {};
   std::string user = {};
   std::optional<std::string> password = {};
@@ -42,34 +42,33 @@ struct Login {
   bool password_changes = false;
   /// It is also fetched before the first AUTH.
   bool refreshes_password = false;
-  /// The credentials are sent only after Session::log_in().
+  /// The credentials are sent only after Session::authenticate().
   bool on_demand = false;
   std::uint32_t db = 0;
-  /// It is a Sentinel.
   bool sentinel = false;
-  /// It must be a master (ROLE); if it refuses to say, it is taken for one.
+  /// Require a master. The check passes if ROLE is denied.
   bool master = false;
-  /// It must be a node of a cluster.
+  /// Require cluster mode.
   bool cluster = false;
-  /// We must have the right to WAIT.
+  /// Require the permission for WAIT.
   bool waits = false;
 };
 
-/// For the server of `url`, or one that was found by it.
+/// For a data server of `url`, whether listed or discovered.
 Login login_to(const Url& url);
 
-/// Calls the listener from start() or the event loop, each time as the last step: the listener may
-/// destroy the session. That hands what is queued to the kernel, closes, and reports nothing.
+/// Calls the listener from start() or the event loop, always last, so the listener may destroy the
+/// session. The destructor flushes without blocking, closes the connection and reports nothing.
 class Session {
  public:
   struct News {
     bool ready = false;
     std::vector<Reply> replies = {};
-    /// What was published on channels that were subscribed to.
+    /// Pub/Sub messages.
     std::vector<std::string> messages = {};
-    /// ready: ROLE was refused, so it may be a replica.
+    /// With `ready`: ROLE was denied, so the server may be a replica.
     bool hides_role = false;
-    /// The outcome of everything that is unanswered; nothing follows it.
+    /// The outcome of all pending commands. This is the last event.
     std::optional<core::Outcome> end = {};
   };
   using Listener = std::function<void(const News&)>;
@@ -77,9 +76,8 @@ class Session {
   Session(const Outside& outside, Endpoint endpoint, Login login, Listener listener);
   ~Session();
 
-  /// Begins. Ends by itself if it is not ready by `deadline`; waiting for a password has its own
-  /// timeout. `allows_stale`: the last known addresses are used if the DNS lookup fails, or takes
-  /// more than half of the time.
+  /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
+  /// `allows_stale`, cached addresses are used if DNS fails or takes more than half of the time.
   void start(TimePoint deadline, bool allows_stale = false);
   /// Moves the deadline of start() forward to `deadline`, unless it is earlier already.
   void limit_to(TimePoint deadline);
@@ -87,7 +85,7 @@ class Session {
   bool can_log_in() const { return login_.on_demand; }
   /// Sends them, and reports `ready` again. Only when it is ready and no reply is due.
   void log_in();
-  /// What it is waiting for, as the text of a timeout.
+  /// The timeout message for the current step.
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
   /// Queues one command; only when it is ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
@@ -95,16 +93,16 @@ class Session {
   void flush() { connection_->flush(); }
 
   const Endpoint& endpoint() const { return endpoint_; }
-  /// Only when it is ready, like the next one.
+  /// These two require a ready session.
   int fd() const { return connection_->fd(); }
   std::optional<std::int64_t> certificate_ends() const { return connection_->certificate_ends(); }
 
  private:
   enum class State {
-    resolving,   ///< waits for addresses
-    connecting,  ///< waits for the socket to one of them, and for TLS
-    fetching,    ///< waits for the password
-    greeting,    ///< waits for the answers to AUTH, SELECT and other questions
+    resolving,
+    connecting,  ///< includes the TLS handshake
+    fetching,
+    greeting,  ///< waiting for the replies to AUTH, SELECT and the checks
     ready,
   };
   enum class Greeting { auth, select, role, cluster, wait };
@@ -151,7 +149,7 @@ class Session {
   Duration limit_;
   TimePoint started_at_;
   TimePoint deadline_;
-  /// At the deadline; while it connects, when the next address gets its turn.
+  /// The deadline; while connecting, the time to try the next address.
   os::Alarm alarm_;
 };
 

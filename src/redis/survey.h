@@ -1,103 +1,62 @@
-// Asks all servers at once what --status, --list, --break or --check wants, and waits for answers.
+// A blocking client for inspection: queries all deployments in parallel.
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <functional>
-#include <memory>
-#include <optional>
-#include <string>
-#include <utility>
+#include <list>
 #include <vector>
 
-#include "core/node_io.h"
 #include "core/timing.h"
 #include "os/event_loop.h"
 #include "os/signals.h"
 #include "redis/forked_lookups.h"
-#include "redis/query.h"
+#include "redis/routed_query.h"
 #include "redis/server_config.h"
 #include "redis/tls.h"
 
 namespace redlock::redis {
 
-/// The questions for one server, and what is made of its answers.
-class Talk {
- public:
-  Talk() = default;
-  Talk(const Talk&) = delete;
-  Talk& operator=(const Talk&) = delete;
-  virtual ~Talk() = default;
-
-  /// As Query::Next.
-  virtual Query::Batch next(const std::vector<Reply>& replies, Duration took) = 0;
-};
-
-/// One server, and how the talk with it went.
-struct Visit {
-  /// The index of its URL in the list.
-  std::size_t deployment = 0;
-  /// As messages call it; the name of the URL when no server was found.
-  std::string server;
-  /// Why it could not be reached, or was lost before the talk had ended.
-  std::optional<core::Outcome> failure = {};
-  /// nullptr when no server was found.
-  std::unique_ptr<Talk> talk = {};
-  /// The talk, as the kind that was made for this visit.
-  template <class Kind>
-  Kind* talk_as() const {
-    return static_cast<Kind*>(talk.get());
-  }
-  /// When its certificate expires, in seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_ends = {};
-};
-
-/// One batch of commands, and what came back.
-class OneQuestion : public Talk {
- public:
-  explicit OneQuestion(Query::Batch batch) : batch_(std::move(batch)) {}
-
-  Query::Batch next(const std::vector<Reply>& answers, Duration) override {
-    replies = answers;
-    return std::exchange(batch_, {});
-  }
-  /// One for each command, or none when they were not answered.
-  std::vector<Reply> replies;
-
- private:
-  Query::Batch batch_;
-};
-
 enum class Scope {
-  /// One server of each deployment; in a cluster the one that has the key of the last command.
-  one,
-  /// The same, but all masters of a cluster.
-  masters,
-  /// All Sentinels, and no other server.
-  sentinels,
+  one,        ///< one server of each deployment; in a cluster, the first seed that replies
+  masters,    ///< like `one`, but all masters of a cluster that own a hash slot
+  sentinels,  ///< only the Sentinels
 };
 
 class Survey {
  public:
-  /// For a server of the deployment with this index.
-  using MakeTalk = std::function<std::unique_ptr<Talk>(std::size_t deployment)>;
-
-  /// `servers` must outlive it; `tls` may be nullptr if no server is reached by TLS.
+  /// `servers` must outlive the client. `tls` may be nullptr if no server uses TLS.
   Survey(const ServerConfig& servers, const core::Timing& timing, Tls* tls,
          const os::InheritedSignals& signals);
   ~Survey();
 
-  /// Talks with all servers of the scope at once; returns them in the order of the list. A server
-  /// that does not answer takes twice --connect-timeout at most; a cluster's seeds are tried in
-  /// turn.
-  std::vector<Visit> ask(Scope scope, const MakeTalk& make_talk);
-  /// The same for exactly these nodes of one deployment, without following redirections.
-  std::vector<Visit> ask_nodes(std::size_t deployment, const std::vector<Endpoint>& nodes,
-                               const MakeTalk& make_talk);
+  /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
+  /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
+  /// takes at most twice --connect-timeout; cluster seeds are tried in turn.
+  template <class Handler, class... Args>
+  std::list<Handler> query(Scope scope, const Args&... args) {
+    std::list<Handler> results;
+    run(scope, [&](std::size_t index) { return &results.emplace_back(args..., index); });
+    results.sort([](const Handler& a, const Handler& b) { return a.deployment < b.deployment; });
+    return results;
+  }
+
+  /// Like query(), for the given nodes of one deployment.
+  template <class Handler, class... Args>
+  std::list<Handler> query_nodes(std::size_t deployment, const std::vector<Endpoint>& nodes,
+                                 const Args&... args) {
+    std::list<Handler> results;
+    run(deployment, nodes,
+        [&](std::size_t index) { return &results.emplace_back(args..., index); });
+    return results;
+  }
 
  private:
   class Deployment;
+  /// The caller owns the handler.
+  using AddHandler = std::function<QueryHandler*(std::size_t deployment)>;
 
+  void run(Scope scope, const AddHandler& add_handler);
+  void run(std::size_t index, const std::vector<Endpoint>& nodes, const AddHandler& add_handler);
   Outside outside() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
 
   const ServerConfig& servers_;

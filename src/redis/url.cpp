@@ -1,6 +1,7 @@
 #include "redis/url.h"
 
 #include <arpa/inet.h>
+#include <fmt/format.h>
 #include <sys/un.h>
 
 #include <algorithm>
@@ -82,7 +83,7 @@ bool has_control_characters(std::string_view text) {
   });
 }
 
-/// Everything below returns what is wrong, or nothing.
+/// nullopt on success.
 using Complaint = std::optional<std::string_view>;
 
 constexpr std::string_view kBadPercent =
@@ -157,7 +158,6 @@ Complaint read_hosts(std::string_view text, Url& url) {
   }
 }
 
-/// What stands behind the hosts.
 Complaint read_path(std::string_view path, Url& url) {
   if (path.find_first_of("?#") != std::string_view::npos) {
     return "no '?' and no '#' can stand behind the host";
@@ -237,7 +237,7 @@ std::string Url::display() const {
     case Kind::server:
       break;
     case Kind::sentinel:
-      return "master " + printable(master, 255) + " of Sentinel " + first;
+      return fmt::format("master {} of Sentinel {}", printable(master, 255), first);
     case Kind::cluster:
       return "cluster of " + first;
   }
@@ -259,7 +259,7 @@ bool is_url(std::string_view text) {
 }
 
 Result<Url> parse_url(std::string_view text) {
-  // Lists of URLs are separated by blanks, and the code that hides passwords relies on that.
+  // Lists of URLs are separated by spaces, and password redaction relies on that.
   const std::size_t blank = text.find(' ');
   if (blank != std::string_view::npos) {
     const bool several = text.find("://", blank) != std::string_view::npos;

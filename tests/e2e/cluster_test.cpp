@@ -1,6 +1,7 @@
-// A Redis Cluster: the key's slot is found, and followed when it moves or its owner dies.
+// Runs and inspection on a real Redis Cluster: redirects, slot migrations and failovers.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,7 @@ Launch run_at(const std::string& url, const std::vector<std::string>& args) {
   return redlock(words);
 }
 
-/// Every name that has a slot can be locked, from every node.
+/// Every name whose keys share a hash slot can be locked through every node.
 void check_names(Cluster& cluster) {
   const std::vector<std::string> names{
       "job",     "a b",         "{user:1}:mail", "a{b",
@@ -41,7 +42,7 @@ void check_names(Cluster& cluster) {
   }
 }
 
-/// A node given as a server of its own says how to write a cluster.
+/// A redis:// URL for a cluster node fails and suggests redis+cluster://.
 void check_single_node(Cluster& cluster) {
   const Ending ending = run_at(cluster.stranger(kJobKey).url(), {"job", "true"}).run();
   CHECK_ENDING(ending, exit_with(78));
@@ -51,7 +52,7 @@ void check_single_node(Cluster& cluster) {
   CHECK(contains(check.out, "redis+cluster://"));
 }
 
-/// The slot moves under a job, its keys one after the other: the lease is kept.
+/// The lease survives while its keys are migrated one by one.
 void check_moving_slot(Cluster& cluster) {
   const TempDir dir;
   const std::string go = dir.file("go");
@@ -67,7 +68,7 @@ void check_moving_slot(Cluster& cluster) {
   };
   cluster.begin_move(kJobKey, to);
   await_renewal(from);
-  cluster.move_key(kJobFence, to);  // now they stand apart for a moment
+  cluster.move_key(kJobFence, to);  // the keys are now on different nodes
   cluster.move_key(kJobHistory, to);
   cluster.move_key(kJobKey, to);
   await_renewal(to);
@@ -80,7 +81,7 @@ void check_moving_slot(Cluster& cluster) {
   CHECK(!from.exists(kJobKey));
 }
 
-/// A job that ends while its slot is being moved leaves no key behind.
+/// A job that ends during a migration leaves no lock behind.
 void check_end_on_the_move(Cluster& cluster) {
   const TempDir dir;
   const std::string go = dir.file("go");
@@ -99,7 +100,7 @@ void check_end_on_the_move(Cluster& cluster) {
   CHECK(only_records_left(from));
 }
 
-/// Waiting for the lock and handing it over work as with one server.
+/// Waiting and handoff work as on a single server.
 void check_waiting(Cluster& cluster) {
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -113,7 +114,7 @@ void check_waiting(Cluster& cluster) {
   CHECK(overlap(read_log(log)) == "");
 }
 
-TEST_CASE("names, waiting, and slots that move: a lock in a cluster is as good as on one server") {
+TEST_CASE("a cluster lock supports all names, waiting and slot migration") {
   Cluster cluster(3);
   check_names(cluster);
   check_single_node(cluster);
@@ -122,15 +123,14 @@ TEST_CASE("names, waiting, and slots that move: a lock in a cluster is as good a
   check_end_on_the_move(cluster);
 }
 
-TEST_CASE("nodes without a name to be called by: a slot that moves under a job is followed") {
+TEST_CASE("a run follows a slot migration when redirects have no host name") {
   Cluster cluster(3, 0, [](std::size_t) {
     return RedisServer::Options{.arguments = {"--cluster-preferred-endpoint-type", "hostname"}};
   });
   check_moving_slot(cluster);
 }
 
-TEST_CASE(
-    "the owner dies under a job, and was the only node that we were given: the lease is kept") {
+TEST_CASE("the lease survives the failure of the slot owner, even if it is the only seed") {
   Cluster cluster(3, 1);
   RedisServer& owner = cluster.owner(kJobKey);
   const TempDir dir;
@@ -138,7 +138,7 @@ TEST_CASE(
   Run run = run_at("redis+cluster://" + owner.name(),
                    {"-vv", "--ttl", "12s", "job", probe(), "await", go, "exit", "2"})
                 .start();
-  // With the first renewal it has learned of the others, and the replica has the lock.
+  // After the first renewal the runner knows the other nodes, and the replica has the lock.
   REQUIRE(wait_until([&run] { return contains(run.err(), "#2 granted"); }));
   owner.kill9();
   RedisServer& next = cluster.next_owner(kJobKey, owner);
@@ -150,7 +150,7 @@ TEST_CASE(
   CHECK(!next.exists(kJobKey));
 }
 
-TEST_CASE("the owner hangs under a job, and so does the first node of the URL: others are asked") {
+TEST_CASE("other nodes are tried when the slot owner, which is the first seed, hangs") {
   Cluster cluster(3, 1);
   RedisServer& owner = cluster.owner(kJobKey);
   const std::string url =
@@ -161,7 +161,7 @@ TEST_CASE("the owner hangs under a job, and so does the first node of the URL: o
   Run run =
       run_at(url, {"--ttl", "12s", "job", probe(), "touch", in, "await", go, "exit", "4"}).start();
   REQUIRE(wait_until([&in] { return exists(in); }));
-  // Its replica has it, too, with the counter.
+  // Wait until the replica has the lock, the counter and the history.
   RedisServer* heir = nullptr;
   REQUIRE(wait_until([&] {
     for (std::size_t i = 3; i < 6; ++i) {
@@ -171,7 +171,7 @@ TEST_CASE("the owner hangs under a job, and so does the first node of the URL: o
   }));
   owner.pause();
   REQUIRE(wait_until([heir] { return heir->info("replication", "role") == "master"; }));
-  // By its next renewal the holder has to find out and move.
+  // The holder must switch to the new master at its next renewal.
   REQUIRE_MESSAGE(wait_until([heir] { return heir->script_calls() > 0; }, milliseconds(25'000)),
                   run.err());
   CHECK_ENDING(run_at(url, {"job", "true"}).run(), exit_with(75));
@@ -181,7 +181,7 @@ TEST_CASE("the owner hangs under a job, and so does the first node of the URL: o
   owner.resume();
 }
 
-TEST_CASE("a server outside of a cluster is refused as one") {
+TEST_CASE("a cluster URL for a server without cluster mode is rejected") {
   RedisServer server;
   const Ending ending = run_at("redis+cluster://" + server.name(), {"job", "true"}).run();
   CHECK_ENDING(ending, exit_with(78));
@@ -189,7 +189,7 @@ TEST_CASE("a server outside of a cluster is refused as one") {
   CHECK(server.keys().empty());
 }
 
-TEST_CASE("a cluster without one of its parts: 69, and it says why") {
+TEST_CASE("a cluster with a failed master exits 69 and reports CLUSTERDOWN") {
   Cluster cluster(3);
   cluster.owner(kJobKey).kill9();
   RedisServer& alive = cluster.node(0).pid() > 0 ? cluster.node(0) : cluster.node(1);
@@ -219,9 +219,7 @@ TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
     touch(dir.file("go"));
     CHECK_ENDING(run.wait(), exit_with(0));
     CHECK(run.err() == "");
-    // Meanwhile a monitor may get "unknown", but not "no success".
-    CHECK(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run().how !=
-          exit_with(1));
+    CHECK_ENDING(run_at(cluster.url(), {"--history", name, "--within", "1h"}).run(), exit_with(0));
     for (const std::string& rest : cluster.owner(key).keys()) {
       if (contains(rest, key)) cluster.move_key(rest, target);
     }
@@ -230,6 +228,113 @@ TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
     CHECK_ENDING(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run(),
                  exit_with(0));
   }
+}
+
+/// Returns stdout and stderr of an invocation that must exit with `status`.
+std::string output_at(const std::string& url, const std::vector<std::string>& args, int status) {
+  CAPTURE(args);
+  const Ending ending = run_at(url, args).run();
+  CHECK_ENDING(ending, exit_with(status));
+  return ending.out + ending.err;
+}
+
+/// Inspects and breaks a running job. The bits of `stage` select the keys that have been migrated.
+void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
+  CAPTURE(stage);
+  const TempDir dir;
+  const std::string url = cluster.url(stage / 2 % 2);
+  const std::string name = "job" + std::to_string(stage);
+  const std::string key = "lock:" + name;
+  const std::string tag = "{" + key + "}";
+  const std::vector<std::string> keys{key, tag + ":fence", tag + ":history{}:fence",
+                                      tag + ":waiters"};
+  Run run = run_at(url, {name, probe(), "touch", dir.file("in"), "await", "/never"}).start();
+  run.reach([&] { return exists(dir.file("in")); });
+  RedisServer& source = cluster.owner(key);
+  RedisServer& target = cluster.stranger(key);
+  const std::string fence = source.get(keys[1]).value_or("missing");
+  // From stage 16 on, the wait queue does not exist.
+  const std::string waiting = stage < 16 ? "1" : "0";
+  if (stage < 16) source.command({"ZADD", keys[3], "1", "waiter"});
+  cluster.begin_move(key, target);
+  for (std::size_t i = 0; i < keys.size(); ++i) {
+    if ((stage >> i & 1U) != 0) cluster.move_key(keys[i], target);
+  }
+  const std::string details =
+      "\"fencing_token\":" + fence + ",\"waiting\":" + waiting + ",\"servers_agreeing\":1";
+  const std::string status = output_at(url, {"--status", name, "--json"}, 75);
+  CHECK_MESSAGE(contains(status, details), status);
+  CHECK_MESSAGE(contains(status, "\"last_run\":null"), status);
+  CHECK(contains(output_at(url, {"--list", "--json"}, 0), details));
+  CHECK(output_at(url, {"--history", name}, 0).ends_with("running\n"));
+  const std::string jobs = output_at(url, {"--history"}, 0);
+  CHECK_MESSAGE(contains(jobs, "running\n"), jobs);
+  CHECK(std::ranges::count(jobs, '\n') == 2);
+  output_at(url, {"--break", name, "--yes"}, 0);
+  CHECK(output_at(url, {"--status", name}, 0).starts_with(name + ": free\n"));
+  CHECK(output_at(url, {"--list", "--json"}, 0) == "[]\n");
+  for (RedisServer* node : {&source, &target}) {
+    CHECK(std::ranges::count(node->keys(), key) == 0);
+    node->command({"FLUSHALL"});
+  }
+}
+
+TEST_CASE("inspection reports the true state at every stage of a slot migration") {
+  Cluster cluster(2);
+  for (unsigned stage = 0; stage < 24; ++stage) check_inspection_at_stage(cluster, stage);
+}
+
+TEST_CASE("inspection follows redirects without a host name") {
+  Cluster cluster(2, 0, [](std::size_t) {
+    return RedisServer::Options{.arguments = {"--cluster-preferred-endpoint-type", "hostname"}};
+  });
+  for (const unsigned stage : {1U, 6U}) check_inspection_at_stage(cluster, stage);
+}
+
+TEST_CASE("inspection finds a lock that was migrated to a master without slots") {
+  Cluster cluster(1, 1);
+  REQUIRE(cluster.node(1).command({"CLUSTER", "RESET", "HARD"}).text == "OK");
+  const Reply bus = cluster.node(0).command({"CONFIG", "GET", "cluster-port"});
+  cluster.node(1).command({"CLUSTER", "MEET", "127.0.0.1", std::to_string(cluster.node(0).port()),
+                           bus.elements.at(1).text});
+  const std::string id = cluster.node(1).command({"CLUSTER", "MYID"}).text;
+  REQUIRE(wait_until([&] {
+    return contains(cluster.node(0).command({"CLUSTER", "NODES"}).text, id) &&
+           !cluster.node(1).command({"CLUSTER", "SLOTS"}).elements.empty() &&
+           contains(cluster.node(1).command({"CLUSTER", "INFO"}).text, "cluster_state:ok");
+  }));
+  check_inspection_at_stage(cluster, 15);
+}
+
+TEST_CASE("inspection names the missing permission instead of reporting no locks") {
+  Cluster cluster(2);
+  const auto deny = [&](const std::string& command) {
+    for (std::size_t i = 0; i < cluster.size(); ++i) {
+      cluster.node(i).command({"ACL", "SETUSER", "u", "on", ">pw", "~*", "+@all", "-" + command});
+    }
+    return cluster.url(0, "u:pw");
+  };
+  RedisServer& source = cluster.owner(kJobKey);
+  source.set_px(kJobKey, "other", 600'000);
+  CHECK(contains(output_at(deny("eval"), {"--list"}, 77), "'lock:job': NOPERM"));
+  CHECK(contains(output_at(source.url("u:pw"), {"--list"}, 77), "'lock:job': NOPERM"));
+  CHECK(contains(output_at(deny("cluster"), {"--list"}, 77), "+cluster|slots"));
+  CHECK(contains(output_at(deny("cluster|nodes"), {"--list"}, 0), "+cluster|nodes"));
+  cluster.begin_move(kJobKey, cluster.stranger(kJobKey));
+  for (const char* action : {"--status", "--list", "--history", "--break"}) {
+    CHECK(contains(output_at(deny("asking"), {action, "job"}, 77), "'asking'"));
+  }
+}
+
+TEST_CASE("--check tests the permissions while the slot of its scratch key is migrating") {
+  Cluster cluster(2);
+  for (const char* key : {"lock:redlock-run --check", "{tag}"}) {
+    cluster.begin_move(key, cluster.stranger(key));
+  }
+  CHECK(contains(output_at(cluster.url(), {"--check"}, 0), "OK    rights"));
+  // With a hash tag in the prefix, every key is in the migrating slot.
+  CHECK(contains(output_at(cluster.url(), {"--check", "--json", "--prefix", "{tag}"}, 78),
+                 "is being migrated"));
 }
 
 TEST_CASE("--wait-replicas works whichever node the URL names, replicas included") {
@@ -263,6 +368,7 @@ TEST_CASE("--check names the ttl that outlasts a failover of the cluster") {
   CHECK_ENDING(ending, exit_with(0));
   CHECK(
       contains(ending.out, "(cluster-node-timeout), which can stop a running job; use --ttl 60s"));
+  CHECK(contains(ending.out, "about 25.5s"));
   CHECK(!contains(ending.out, "a failover to it"));
 }
 

@@ -1,5 +1,5 @@
 // Drives one redis::Node against a server as the runtime would, and collects the outcomes.
-// Headers only, so that the support library itself needs none of the program's layers.
+// Header-only, so that the support library does not depend on the program's layers.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -20,7 +20,7 @@
 
 namespace redlock::test {
 
-/// Answers from a table, when told to; keeps silent about names that are not in it.
+/// Completes lookups from a table on demand. Lookups of other names stay pending.
 class FakeLookups : public redis::Lookups {
  public:
   std::map<std::string, Result<std::vector<redis::Address>>> answers;
@@ -142,7 +142,7 @@ class NodeDriver {
   core::RequestId send(core::RequestKind kind, std::uint32_t attempt = 1, std::uint64_t fence = 0) {
     return send({.kind = kind, .attempt = core::Attempt(attempt), .fence = FencingToken(fence)});
   }
-  /// Gives it an id.
+  /// Assigns the request ID.
   core::RequestId send(core::Request request) {
     request.id = core::RequestId(next_id_++);
     sent_[request.id] = request.kind;
@@ -162,14 +162,14 @@ class NodeDriver {
   core::RequestId queue(std::uint64_t place = 0) {
     return send({.kind = core::RequestKind::queue, .attempt = core::Attempt(1), .place = place});
   }
-  /// A release that leaves the line and calls the next.
+  /// A release that leaves the wait queue and notifies the next waiter.
   core::RequestId hand_over(std::uint32_t attempt = 1) {
     return send(
         {.kind = core::RequestKind::release, .attempt = core::Attempt(attempt), .hand_over = true});
   }
 
   bool answered(core::RequestId id) const { return outcomes_.contains(id); }
-  /// Runs the loop until the outcome is there.
+  /// Runs the loop until the request completes.
   core::Outcome outcome(core::RequestId id) {
     REQUIRE(turn_until([this, id] { return answered(id); }));
     return outcomes_.at(id);
@@ -189,16 +189,16 @@ class NodeDriver {
   }
 
   redis::Node& node() { return *node_; }
-  /// When the node has something to do if nothing else happens before.
+  /// The time of the next alarm.
   TimePoint wakeup() const { return loop_.next_alarm(); }
   void destroy_node() { node_.reset(); }
   static TimePoint now() { return TimePoint::from_ns(boottime_ns()); }
 
   FakeLookups lookups;
   std::size_t turns = 0;
-  /// What the node told of its connection.
+  /// The reported connection states: true for up.
   std::vector<bool> links;
-  /// "go" and "stand by TURNS".
+  /// The notifications received: "go" or "stand by TURNS".
   std::vector<std::string> calls;
 
  private:

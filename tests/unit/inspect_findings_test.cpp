@@ -24,7 +24,7 @@ redis::ServerInfo info(const std::string& text) {
   return redis::ServerInfo({.kind = redis::Reply::Kind::text, .text = text});
 }
 
-/// A server with which nothing is wrong.
+/// A server that passes every check.
 ServerFacts good_server() {
   ServerFacts facts;
   facts.info = info(
@@ -36,7 +36,7 @@ ServerFacts good_server() {
   return facts;
 }
 
-/// What is not good, each as "about: text".
+/// The warnings and failures, each as "category: text".
 std::vector<std::string> faults(const ServerFacts& facts,
                                 const config::Config& config = some_options()) {
   std::vector<std::string> texts;
@@ -46,13 +46,13 @@ std::vector<std::string> faults(const ServerFacts& facts,
   return texts;
 }
 
-TEST_CASE("a good server has no fault, and is summed up in a line") {
+TEST_CASE("a correctly configured server has no warnings and a one-line summary") {
   CHECK(faults(good_server()).empty());
   CHECK(summary_of(good_server()) == "redis 7.0.15, master, up for 1d01h");
   CHECK(summary_of(ServerFacts()).empty());
 }
 
-TEST_CASE("each fault is found alone, and says what to do") {
+TEST_CASE("each fault produces exactly one finding") {
   struct Row {
     std::string name;
     void (*spoil)(ServerFacts&);
@@ -91,7 +91,7 @@ TEST_CASE("each fault is found alone, and says what to do") {
   }
 }
 
-TEST_CASE("what a restart may forget matters only to those who would vote at once") {
+TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl") {
   ServerFacts facts = good_server();
   facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   REQUIRE(faults(facts).size() == 1);

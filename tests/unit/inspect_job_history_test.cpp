@@ -16,7 +16,7 @@ Duration seconds(std::int64_t count) {
   return Duration::seconds(count);
 }
 
-/// A run that began so long ago, by its host's clock as well; with `took` it has ended.
+/// A run on a host with a correct clock. It has ended if `took` is set.
 redis::PastRun run_of(const std::string& id, std::int64_t began_ago,
                       std::optional<std::int64_t> took = {}) {
   redis::PastRun run;
@@ -54,7 +54,7 @@ std::string shown(const JobHistory& job) {
   return text;
 }
 
-TEST_CASE("a run without an end runs while it has the lock; afterwards nobody knows") {
+TEST_CASE("a run without a recorded end is running while it holds the lock, then unknown") {
   const redis::PastRun run = run_of("aaaaaaaa", 5);
   CHECK(shown(join({memory({run}, lock_of("aaaaaaaa", kToday - 5))}, 1, 0, kToday)) ==
         "aaaaaaaa running;");
@@ -63,26 +63,26 @@ TEST_CASE("a run without an end runs while it has the lock; afterwards nobody kn
   CHECK(shown(join({memory({run})}, 1, 0, kToday)) == "aaaaaaaa unknown;");
 }
 
-TEST_CASE("the latest run comes first, whatever order the servers remember") {
+TEST_CASE("runs are sorted latest first, regardless of the stored order") {
   const auto job =
       join({memory({run_of("aaaaaaaa", 90, 80), run_of("bbbbbbbb", 20, 5)})}, 1, 0, kToday);
   CHECK(shown(job) == "bbbbbbbb success;aaaaaaaa success;");
 }
 
-TEST_CASE("an end that one server knows counts for all") {
+TEST_CASE("an end recorded on one server is sufficient") {
   const std::vector<JobMemory> memories = {memory({run_of("aaaaaaaa", 9)}),
                                            memory({run_of("aaaaaaaa", 9, 2)}),
                                            memory({run_of("aaaaaaaa", 9)})};
   CHECK(shown(join(memories, 3, 0, kToday)) == "aaaaaaaa success;");
 }
 
-TEST_CASE("an attempt that got a minority of the servers is no run, unless the others are silent") {
+TEST_CASE("an attempt on a minority of servers is omitted, unless other servers failed") {
   const std::vector<JobMemory> memories = {memory({run_of("aaaaaaaa", 9)}), memory({})};
   CHECK(shown(join(memories, 3, 0, kToday)).empty());
   CHECK(shown(join(memories, 3, 1, kToday)) == "aaaaaaaa unknown;");
 }
 
-TEST_CASE("a run that began by a wrong clock is shown by ours; one that was noted late is not") {
+TEST_CASE("the start time is corrected for a wrong host clock, but not for a late record") {
   const auto started = [](redis::PastRun run, std::int64_t ahead) {
     run.who.since += ahead;
     return join({memory({run})}, 1, 0, kToday).runs[0].started;
@@ -92,11 +92,11 @@ TEST_CASE("a run that began by a wrong clock is shown by ours; one that was note
   CHECK(started(ended, 3600) == kToday - 60);
   CHECK(started(ended, -3600) == kToday - 60);
   CHECK(started(ended, -12) == kToday - 72);
-  // A server that has lost its data got this one back under way.
+  // The key was restored during the run, after the server lost its data.
   CHECK(started(run_of("aaaaaaaa", 60), -3600) == kToday - 3660);
 }
 
-TEST_CASE("a success of which one server heard late is as old as the others say") {
+TEST_CASE("a success that one server recorded late gets its time from the others") {
   JobMemory late = memory({run_of("aaaaaaaa", 12, 10)});
   late.history.success_ago = seconds(2);
   JobMemory other = memory({run_of("aaaaaaaa", 60, 10)});
@@ -104,7 +104,7 @@ TEST_CASE("a success of which one server heard late is as old as the others say"
   CHECK(join({late, other, other}, 3, 0, kToday).success_ago == seconds(50));
 }
 
-TEST_CASE("what a server said a while ago is that much older") {
+TEST_CASE("the age of a reply is added to the times in it") {
   JobMemory early = memory({run_of("aaaaaaaa", 60, 10)});
   early.history.success_ago = seconds(50);
   early.since = seconds(7);
@@ -113,7 +113,7 @@ TEST_CASE("what a server said a while ago is that much older") {
   CHECK(job.success_ago == seconds(57));
 }
 
-TEST_CASE("a run that keeps no history shows by its lock, or by its fencing token") {
+TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   const auto counter = static_cast<std::uint64_t>(kToday - 60) * 1000;
   const redis::PastRun before = run_of("aaaaaaaa", 900, 10);
   SUBCASE("while it runs") {
@@ -121,7 +121,7 @@ TEST_CASE("a run that keeps no history shows by its lock, or by its fencing toke
     CHECK(shown(job) == "bbbbbbbb running;aaaaaaaa success;");
     CHECK(job.runs[0].who.host == "old");
   }
-  SUBCASE("while its lock stays taken") {
+  SUBCASE("while its lock is retained") {
     const auto job = join({memory({before}, lock_of("bbbbbbbb", kToday - 60, "+"))}, 1, 0, kToday);
     CHECK(shown(job) == "bbbbbbbb unrecorded;aaaaaaaa success;");
   }
@@ -131,16 +131,16 @@ TEST_CASE("a run that keeps no history shows by its lock, or by its fencing toke
     CHECK(job.runs[0].started == kToday - 60);
     CHECK(job.runs[0].who.host.empty());
   }
-  SUBCASE("not when the token is that of a run that is remembered") {
+  SUBCASE("not if the token belongs to a recorded run") {
     CHECK(shown(join({memory({before}, free_lock(counter), counter)}, 1, 0, kToday)) ==
           "aaaaaaaa success;");
   }
-  SUBCASE("not when a minority has given it out") {
+  SUBCASE("not if only a minority issued the token") {
     const JobMemory other = memory({before}, free_lock(counter - 9), counter - 9);
     const JobMemory one = memory({before}, free_lock(counter), counter - 9);
     CHECK(shown(join({one, other, other}, 3, 0, kToday)) == "aaaaaaaa success;");
   }
-  SUBCASE("not when a history was lost and begun anew") {
+  SUBCASE("not if the history was lost and recreated") {
     CHECK(shown(join({memory({before}, free_lock(counter), 0)}, 1, 0, kToday)) ==
           "aaaaaaaa success;");
   }
@@ -150,7 +150,7 @@ TEST_CASE("a run that keeps no history shows by its lock, or by its fencing toke
   }
 }
 
-TEST_CASE("a success counts from its end; a later run that left no history may have been one") {
+TEST_CASE("a success counts from its end, and a later unrecorded run makes the result unknown") {
   JobMemory known = memory({run_of("aaaaaaaa", 900, 10)});
   known.history.success_ago = seconds(890);
   const JobHistory job = join({known, memory({})}, 2, 0, kToday);

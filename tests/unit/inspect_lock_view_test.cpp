@@ -12,7 +12,7 @@ namespace {
 
 using State = LockView::State;
 
-/// One server for each letter: `-` has no key, `?` has not answered, any other has that one's.
+/// One server per character: `-` has no key, `?` has failed, and a letter is the holder.
 State state_of(const std::string& servers) {
   std::vector<LockView::Server> all;
   for (const char c : servers) {
@@ -27,7 +27,7 @@ State state_of(const std::string& servers) {
   return view_of(LockKey("lock:job"), all, servers.size()).state;
 }
 
-TEST_CASE("a majority says whether a lock is free or held, and without one nobody knows") {
+TEST_CASE("the state of a lock is determined by a quorum") {
   CHECK(state_of("-") == State::free);
   CHECK(state_of("a") == State::held);
   CHECK(state_of("?") == State::unknown);
@@ -41,7 +41,7 @@ TEST_CASE("a majority says whether a lock is free or held, and without one nobod
   CHECK(state_of("--???") == State::unknown);
 }
 
-TEST_CASE("of those that agree the one with the longest lease is shown") {
+TEST_CASE("the longest remaining lease among the agreeing servers is reported") {
   redis::LockStatus brief;
   brief.exists = true;
   brief.holder = "a";

@@ -24,7 +24,7 @@ std::string target(const std::string& error) {
   return redirect ? redirect->to.display() + (redirect->once ? " once" : "") : "none";
 }
 
-TEST_CASE("a redirection names host and port, in every form that there is") {
+TEST_CASE("all address forms of MOVED and ASK are parsed") {
   CHECK(target("MOVED 3999 10.0.0.1:6381") == "10.0.0.1:6381");
   CHECK(target("ASK 3999 10.0.0.1:6381") == "10.0.0.1:6381 once");
   CHECK(target("MOVED 1 ::1:6381") == "[::1]:6381");
@@ -58,7 +58,7 @@ std::string listed(const std::vector<Endpoint>& nodes) {
   return all;
 }
 
-TEST_CASE("a node whose name nobody knows is told of, and not that the nodes disagree") {
+TEST_CASE("an unresolvable redirect target is reported instead of a redirect loop") {
   FakeRedis seed([](const FakeRedis::Command& command) {
     if (command[0] == "EVAL") return Reaction{test::resp::error("MOVED 1 node-2.example:6379")};
     return Reaction{test::resp::ok()};
@@ -70,7 +70,7 @@ TEST_CASE("a node whose name nobody knows is told of, and not that the nodes dis
   CHECK(outcome.reason == "node-2.example:6379: no such host");
 }
 
-TEST_CASE("CLUSTER SLOTS gives each node once, and other replies none") {
+TEST_CASE("CLUSTER SLOTS yields each node once, and other replies yield none") {
   const Reply a = list({text("10.0.0.1"), number(1), text("id")});
   const Reply b = list({text(""), number(2), text("id"), list({})});
   const Reply slots =
@@ -101,7 +101,7 @@ std::string cluster_url(const FakeRedis& server) {
   return "redis+cluster://127.0.0.1:" + std::to_string(server.port());
 }
 
-/// Answers to anything but a script are those of a node of a cluster.
+/// Replies OK to every command except EVAL.
 FakeRedis::Script node(const FakeRedis::Script& script) {
   return [script](const FakeRedis::Command& command) {
     return command[0] == "EVAL" ? script(command) : Reaction{test::resp::ok()};
@@ -115,7 +115,7 @@ FakeRedis::Script grants() {
   });
 }
 
-TEST_CASE("nodes that send each other's clients around end in an outcome, not in a loop") {
+TEST_CASE("a redirect loop fails after a bounded number of redirects") {
   std::string ports[2];
   const auto sends_to = [&ports](int other) {
     return node([&ports, other](const FakeRedis::Command&) {
@@ -134,7 +134,7 @@ TEST_CASE("nodes that send each other's clients around end in an outcome, not in
   CHECK(first.connections() + second.connections() <= 7);
 }
 
-TEST_CASE("a node without a name is found by what CLUSTER SLOTS tells of its slot") {
+TEST_CASE("a redirect without a host is resolved with CLUSTER SLOTS") {
   const Reply named =
       list({text("?"), number(1), text("id"), list({text("ip"), text("10.0.0.9")})});
   CHECK(listed(parse_hash_slots(list({list({number(0), number(99), named})}), kFrom)) ==
@@ -153,8 +153,7 @@ TEST_CASE("a node without a name is found by what CLUSTER SLOTS tells of its slo
   CHECK_MESSAGE(outcome.answer == Answer::granted, outcome.reason);
 }
 
-TEST_CASE(
-    "while a slot is moved, a user without the right to the history gives the lock back, too") {
+TEST_CASE("a user without permission for the history can release during a slot migration") {
   FakeRedis owner(node([](const FakeRedis::Command& command) {
     using namespace test::resp;
     if (command[4].find("history") != std::string::npos) {
@@ -171,7 +170,7 @@ TEST_CASE(
   CHECK(driver.outcome(driver.hand_over()).answer == Answer::granted);
 }
 
-TEST_CASE("what was sent behind a redirected request follows it in order") {
+TEST_CASE("requests behind a redirected request follow it in order") {
   std::string port;
   FakeRedis owner(node([](const FakeRedis::Command& command) {
     if (command[2] != "3") return Reaction{test::resp::array({test::resp::integer(1)})};
@@ -192,7 +191,7 @@ TEST_CASE("what was sent behind a redirected request follows it in order") {
   CHECK(owner.commands()[1][0] == "READWRITE");
   CHECK(owner.commands()[2][2] == "3");  // acquire has three keys
   CHECK(owner.commands()[3][2] == "2");
-  // The next one goes there at once.
+  // Later requests go directly to the owner.
   CHECK(driver.outcome(driver.release()).answer == Answer::granted);
   CHECK(other.commands().size() == 4);
 }
@@ -201,7 +200,7 @@ std::string cluster_url(const FakeRedis& first, const FakeRedis& second) {
   return cluster_url(first) + ",127.0.0.1:" + std::to_string(second.port());
 }
 
-TEST_CASE("a node that is silent, cut off or refuses us leads to the next one") {
+TEST_CASE("the next node is tried if one is unresponsive, partitioned or denies access") {
   const std::vector<FakeRedis::Script> useless = {
       [](const FakeRedis::Command&) { return Reaction{""}; },
       node([](const FakeRedis::Command&) {
@@ -225,7 +224,7 @@ TEST_CASE("a node that is silent, cut off or refuses us leads to the next one") 
   }
 }
 
-TEST_CASE("a cluster that is down says so, by whichever node") {
+TEST_CASE("CLUSTERDOWN is reported if all nodes return it") {
   const auto down = node([](const FakeRedis::Command&) {
     return Reaction{test::resp::error("CLUSTERDOWN The cluster is down")};
   });
@@ -237,7 +236,7 @@ TEST_CASE("a cluster that is down says so, by whichever node") {
   CHECK(outcome.reason.starts_with("CLUSTERDOWN"));
 }
 
-TEST_CASE("a server outside of a cluster is not taken for one: two of them would grant one lock") {
+TEST_CASE("a server without cluster mode is rejected, because two of them could grant one lock") {
   FakeRedis single([](const FakeRedis::Command&) {
     return Reaction{test::resp::error("ERR This instance has cluster support disabled")};
   });

@@ -1,5 +1,4 @@
-// How a node finds its server: which addresses it tries, for how long, and what it says when there
-// is none.
+// Connection setup of a node: address order, timeouts and error messages.
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
 #include <netinet/in.h>
@@ -33,7 +32,7 @@ redis::Address address_of(const char* ip, std::uint16_t port) {
   return address;
 }
 
-TEST_CASE("nobody listens: unknown, with the system's words, every time") {
+TEST_CASE("a refused connection yields unknown with the system error, on every attempt") {
   const ReservedPort port;
   NodeDriver driver("redis://127.0.0.1:" + std::to_string(port.number()));
   for (int i = 0; i < 2; ++i) {
@@ -47,7 +46,7 @@ TEST_CASE("nobody listens: unknown, with the system's words, every time") {
   CHECK(driver.links.empty());
 }
 
-TEST_CASE("an unreachable unix socket is told at once") {
+TEST_CASE("an unreachable Unix socket is reported immediately") {
   NodeDriver driver("unix:///nonexistent/redis.sock");
   const RequestId request = driver.acquire();
   CHECK(driver.answered(request));
@@ -63,7 +62,7 @@ TEST_CASE("localhost needs no resolver") {
   CHECK(driver.lookups.questions == 0);
 }
 
-TEST_CASE("names are resolved afresh for every connection") {
+TEST_CASE("names are resolved again for every connection") {
   FakeRedis first([](const FakeRedis::Command&) {
     return Reaction{resp::error("READONLY You can't write against a read only replica.")};
   });
@@ -78,7 +77,7 @@ TEST_CASE("names are resolved afresh for every connection") {
   CHECK(driver.lookups.questions == 2);
 }
 
-TEST_CASE("with the name servers away a lease goes on at the old address, and no lock is taken") {
+TEST_CASE("when DNS fails, renewals use the cached address but acquires do not") {
   std::size_t renewals = 0;  // by the server's thread only
   FakeRedis server([&renewals](const FakeRedis::Command& command) {
     const bool renews = command[0] == "EVAL" && command[1].find("PEXPIRE") != std::string::npos;
@@ -100,7 +99,7 @@ TEST_CASE("with the name servers away a lease goes on at the old address, and no
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
 }
 
-TEST_CASE("a name that cannot be resolved: unknown, with the resolver's words") {
+TEST_CASE("an unresolvable name yields unknown with the resolver's error") {
   NodeDriver driver("redis://db.example");
   driver.lookups.answers.emplace("db.example", Error{"db.example: no such host"});
   const Outcome outcome = driver.outcome(driver.acquire());
@@ -109,7 +108,7 @@ TEST_CASE("a name that cannot be resolved: unknown, with the resolver's words") 
   CHECK(driver.node().name() == "db.example:6379");
 }
 
-TEST_CASE("all addresses of a name are tried within the connect limit") {
+TEST_CASE("all addresses of a name are tried within the connect timeout") {
   const ReservedPort refusing;
   const FullListener hanging;
   FakeRedis server(grant);
@@ -121,7 +120,7 @@ TEST_CASE("all addresses of a name are tried within the connect limit") {
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
 }
 
-TEST_CASE("the first address that failed tells why") {
+TEST_CASE("the error of the first address is reported") {
   const ReservedPort refusing;
   const FullListener hanging;
   NodeDriver driver("redis://db.example", limits(kShort, kLong));
@@ -131,7 +130,7 @@ TEST_CASE("the first address that failed tells why") {
   CHECK(driver.outcome(driver.acquire()).reason == "no connection within 200ms");
 }
 
-TEST_CASE("the connect limit covers resolving, connecting and the greeting") {
+TEST_CASE("the connect timeout covers resolving, connecting and the setup commands") {
   std::string url;
   std::string reason = "connected, but no answer within 200ms";
   const FullListener hanging;
@@ -165,7 +164,7 @@ TEST_CASE("the connect limit covers resolving, connecting and the greeting") {
   CHECK(driver.wakeup().is_never() == (driver.lookups.questions == 0));
 }
 
-TEST_CASE("a lookup that exceeds the connect limit is used by the next connection") {
+TEST_CASE("a lookup that exceeds the connect timeout is used by the next connection") {
   FakeRedis server(grant);
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(900), kLong));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);

@@ -1,5 +1,5 @@
-// One server as a node: greeting it, asking it, and what becomes of requests when it fails. Against
-// scripted servers; tests/e2e/redis_node_test.cpp has the real one.
+// Node against scripted servers: setup commands, requests and connection errors. See
+// tests/e2e/redis_node_test.cpp for a real server.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -20,12 +20,12 @@ using core::RequestKind;
 
 const std::string kGone = resp::array({resp::integer(-2)});
 
-/// Of the scripts only this one takes so many arguments.
+/// Identifies the acquire script by its number of arguments.
 bool is_acquire(const FakeRedis::Command& command) {
   return command.size() == 10;
 }
 
-TEST_CASE("a plain URL costs no command beside the request") {
+TEST_CASE("a plain URL requires no setup commands") {
   FakeRedis server(grant);
   NodeDriver driver(server.url());
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
@@ -43,7 +43,7 @@ TEST_CASE("a plain URL costs no command beside the request") {
   CHECK(commands[0][9].empty());
 }
 
-TEST_CASE("a place in line and the ear for its call travel in one segment") {
+TEST_CASE("a queue request and its SUBSCRIBE fit into one TCP segment") {
   FakeRedis server(grant);
   NodeDriver::Options options;
   options.key = "lock:" + std::string(30, 'n');
@@ -52,17 +52,16 @@ TEST_CASE("a place in line and the ear for its call travel in one segment") {
   REQUIRE(driver.turn_until([&server] { return server.commands().size() == 2; }));
   std::size_t bytes = 0;
   for (const FakeRedis::Command& command : server.commands()) {
-    // $LENGTH, the word, and two line ends.
+    // $LENGTH, the argument and two CRLFs.
     for (const std::string& word : command) {
       bytes += 5 + std::to_string(word.size()).size() + word.size();
     }
   }
-  // What a tunnel over Ethernet leaves of 1500 bytes.
+  // The payload of a 1500-byte Ethernet frame in a tunnel.
   CHECK(bytes < 1348);
 }
 
-TEST_CASE(
-    "a server is asked for its identity where there are several, for its uptime where it counts") {
+TEST_CASE("the server's run ID and uptime are requested only when needed") {
   const auto least_uptime = [](RequestKind kind, Duration min_uptime, bool several) {
     FakeRedis server(grant);
     NodeDriver::Options options;
@@ -79,14 +78,14 @@ TEST_CASE(
   CHECK(least_uptime(RequestKind::heal, Duration::seconds(30), false).empty());
 }
 
-TEST_CASE("a heal continues the number that was given out, not the clock") {
+TEST_CASE("a heal passes the issued fencing token instead of the current time") {
   FakeRedis server(grant);
   NodeDriver driver(server.url());
   driver.outcome(driver.send(RequestKind::heal, 1, 77));
   CHECK(server.commands().at(0).at(8) == "77");
 }
 
-TEST_CASE("keys are passed on byte for byte") {
+TEST_CASE("keys are binary-safe") {
   using namespace std::string_literals;
   FakeRedis server(grant);
   NodeDriver::Options options;
@@ -99,7 +98,7 @@ TEST_CASE("keys are passed on byte for byte") {
   CHECK(server.commands()[1].back() == "17");
 }
 
-TEST_CASE("AUTH and SELECT come first, and requests only when both have worked") {
+TEST_CASE("requests are sent only after AUTH and SELECT have succeeded") {
   struct Row {
     std::string userinfo;
     std::string path;
@@ -129,7 +128,7 @@ TEST_CASE("AUTH and SELECT come first, and requests only when both have worked")
   }
 }
 
-TEST_CASE("a refused AUTH or SELECT ends all requests and lets none through") {
+TEST_CASE("a rejected AUTH or SELECT fails all requests without sending them") {
   struct Row {
     std::string refused;
     std::string text;
@@ -163,7 +162,7 @@ TEST_CASE("a refused AUTH or SELECT ends all requests and lets none through") {
   }
 }
 
-TEST_CASE("silence beyond the limit drops the connection, and the next request starts afresh") {
+TEST_CASE("a reply timeout drops the connection, and the next request reconnects") {
   std::size_t seen = 0;  // by the server's thread only
   FakeRedis server(
       [&seen](const FakeRedis::Command&) { return ++seen <= 3 ? Reaction{} : Reaction{kGranted}; });
@@ -178,7 +177,7 @@ TEST_CASE("silence beyond the limit drops the connection, and the next request s
   CHECK(server.connections() == 3);
 }
 
-TEST_CASE("only the oldest unanswered request counts for silence") {
+TEST_CASE("the reply timeout counts from the oldest pending request") {
   std::size_t seen = 0;
   FakeRedis server(
       [&seen](const FakeRedis::Command&) { return ++seen == 1 ? Reaction{kGranted} : Reaction{}; });
@@ -195,7 +194,7 @@ TEST_CASE("only the oldest unanswered request counts for silence") {
   CHECK(driver.answered(younger));
 }
 
-TEST_CASE("a connection that breaks in the middle: one unknown each, and the next request works") {
+TEST_CASE("a connection lost during a reply yields unknown, and the next request reconnects") {
   std::size_t seen = 0;
   FakeRedis server([&seen](const FakeRedis::Command&) {
     ++seen;
@@ -214,23 +213,23 @@ TEST_CASE("a connection that breaks in the middle: one unknown each, and the nex
   CHECK(driver.links == std::vector<bool>{true, false, true});
 }
 
-TEST_CASE("a connection that the server closes while idle costs nothing") {
+TEST_CASE("no request fails when the server closes an idle connection") {
   FakeRedis server([](const FakeRedis::Command&) { return Reaction{kGranted, true}; });
   NodeDriver driver(server.url());
   for (int i = 0; i < 3; ++i) {
     CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-    // The end of the connection is seen with the reply or in one of the next turns.
+    // EOF is detected with the reply or in one of the next loop iterations.
     for (int turn = 0; turn < 3; ++turn) driver.turn();
   }
   CHECK(server.connections() == 3);
 }
 
-TEST_CASE("sending into a connection that is already cut ends as unknown like any other break") {
+TEST_CASE("requests on a connection that is already closed yield unknown") {
   FakeRedis server([](const FakeRedis::Command&) { return Reaction{kGranted, true}; });
   NodeDriver driver(server.url());
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  // Without a turn of the loop the end goes unnoticed: the first request makes the peer reset the
-  // connection, sending the others fails.
+  // Without running the loop, EOF is not detected: the first request triggers a reset, and writing
+  // the others fails.
   std::vector<RequestId> requests;
   for (int i = 0; i < 3; ++i) {
     requests.push_back(driver.acquire());
@@ -243,7 +242,7 @@ TEST_CASE("sending into a connection that is already cut ends as unknown like an
   CHECK(server.connections() == 2);
 }
 
-TEST_CASE("after READONLY the requests behind it end as unknown, none is sent twice") {
+TEST_CASE("requests behind a READONLY error yield unknown and are not resent") {
   FakeRedis server([](const FakeRedis::Command& command) {
     if (!is_acquire(command)) return Reaction{};
     return Reaction{resp::error("READONLY You can't write against a read only replica.")};
@@ -257,7 +256,7 @@ TEST_CASE("after READONLY the requests behind it end as unknown, none is sent tw
   CHECK(server.commands().size() <= 2);
 }
 
-TEST_CASE("while ROLE is asked other replies go on, and an end of the connection ends both") {
+TEST_CASE("a pending ROLE does not delay other replies, and fails with the connection") {
   FakeRedis server([](const FakeRedis::Command& command) {
     if (command[0] == "ROLE") return Reaction{};
     const bool is_release = command.size() == 8 && command.back().empty();
@@ -274,7 +273,7 @@ TEST_CASE("while ROLE is asked other replies go on, and an end of the connection
   CHECK(driver.outcome(release).answer == Answer::unknown);
 }
 
-TEST_CASE("replies that come byte by byte are put together") {
+TEST_CASE("a fragmented reply is reassembled") {
   std::size_t seen = 0;
   FakeRedis server([&seen](const FakeRedis::Command&) {
     const char* const parts[] = {"*3\r", "\n:1\r\n$", "13\r\n17000", "00000123\r\n$0\r\n\r\n"};
@@ -287,7 +286,7 @@ TEST_CASE("replies that come byte by byte are put together") {
   CHECK(driver.outcome(first).fence == FencingToken(1'700'000'000'123));
 }
 
-TEST_CASE("a reply to nothing that was asked ends the connection, and nothing else") {
+TEST_CASE("an unsolicited reply closes the connection without affecting other requests") {
   for (const std::size_t surplus : {std::size_t{1}, std::size_t{2}, std::size_t{500}}) {
     CAPTURE(surplus);
     FakeRedis server([surplus](const FakeRedis::Command&) {
@@ -304,16 +303,16 @@ TEST_CASE("a reply to nothing that was asked ends the connection, and nothing el
   }
 }
 
-TEST_CASE("an array of more elements than anybody asks for is no reply") {
+TEST_CASE("an array with too many elements is rejected") {
   FakeRedis server([](const FakeRedis::Command&) { return Reaction{"*100000000\r\n"}; });
   NodeDriver driver(server.url());
   CHECK(driver.outcome(driver.acquire()).answer == Answer::misconfigured);
 }
 
-TEST_CASE("a reply without a reasonable end is none, whatever the question") {
+TEST_CASE("an oversized or deeply nested reply is rejected for every request kind") {
   std::string nested;
   for (int i = 0; i < 100'000; ++i) nested += "*1\r\n";
-  // Arrays in arrays, each of a size that would do by itself.
+  // Nested arrays, each within the limit for one array.
   std::string wide = "*20000\r\n";
   for (int i = 0; i < 200; ++i) wide += "*20000\r\n" + std::string(std::size_t{4} * 20'000, '\0');
   for (std::size_t at = 0; (at = wide.find('\0', at)) != std::string::npos;) {
@@ -335,7 +334,7 @@ TEST_CASE("a reply without a reasonable end is none, whatever the question") {
   }
 }
 
-TEST_CASE("replicas are waited for in pieces that grow, for distant ones") {
+TEST_CASE("WAIT timeouts double, to allow for distant replicas") {
   std::vector<std::string> pieces;
   FakeRedis server([&pieces](const FakeRedis::Command& command) {
     if (command[0] != "WAIT") return grant(command);
@@ -349,7 +348,7 @@ TEST_CASE("replicas are waited for in pieces that grow, for distant ones") {
   CHECK(pieces == std::vector<std::string>{"50", "100", "200"});
 }
 
-TEST_CASE("destroying the node reports nothing any more") {
+TEST_CASE("a destroyed node calls no sink") {
   FakeRedis silent([](const FakeRedis::Command&) { return Reaction{}; });
   const FullListener hanging;
   std::string url;

@@ -11,33 +11,33 @@ TEST_SUITE_BEGIN("redis.peer");
 namespace redlock::redis {
 namespace {
 
-TEST_CASE("one address on one port may be one server, on two ports not") {
+TEST_CASE("peers with the same address may be the same server only if the ports match") {
   const Peer here{"10.0.0.1", 6379, false};
   CHECK(may_be_one(here, here));
   CHECK(!may_be_one(here, {"10.0.0.1", 6380, false}));
   CHECK(!may_be_one(here, {"10.0.0.2", 6379, false}));
 }
 
-TEST_CASE("this host under two addresses may be one server where the port is the same") {
+TEST_CASE("two local addresses may be the same server if the ports match") {
   const Peer v4{"127.0.0.1", 6379, true};
   CHECK(may_be_one(v4, {"::1", 6379, true}));
   CHECK(!may_be_one(v4, {"::1", 6380, true}));
   CHECK(!may_be_one(v4, {"10.0.0.2", 6379, false}));
 }
 
-TEST_CASE("a socket may be the same server as any port of this host") {
+TEST_CASE("a Unix socket may be the same server as any local port") {
   const Peer socket{"/run/redis.sock", 0, true};
   CHECK(may_be_one(socket, {"127.0.0.1", 6379, true}));
   CHECK(may_be_one(socket, {"/run/other.sock", 0, true}));
   CHECK(!may_be_one(socket, {"10.0.0.2", 6379, false}));
 }
 
-TEST_CASE("what the system does not know is doubted by nobody") {
+TEST_CASE("an unknown peer is never a duplicate") {
   CHECK(!may_be_one({}, {}));
   CHECK(peer_of(-1).address.empty());
 }
 
-TEST_CASE("a connection within this host is known as such, with the port that was reached") {
+TEST_CASE("peer_of detects a local connection and its port") {
   for (const int family : {AF_INET, AF_INET6}) {
     sockaddr_storage address{};
     address.ss_family = static_cast<sa_family_t>(family);
@@ -56,7 +56,7 @@ TEST_CASE("a connection within this host is known as such, with the port that wa
     REQUIRE(::connect(client.get(), raw, length) == 0);
     const Peer peer = peer_of(client.get());
     CHECK(peer.this_host);
-    // The port stands at the same place in both.
+    // The port has the same offset in both address families.
     CHECK(peer.port == ntohs(reinterpret_cast<sockaddr_in&>(address).sin_port));
   }
 }

@@ -19,7 +19,7 @@ using test::NodeDriver;
 using test::Reaction;
 namespace resp = test::resp;
 
-/// A master that grants everything, and calls itself `role`.
+/// A server that grants every request and reports `role`.
 FakeRedis::Script server(const std::string& role) {
   return [role](const FakeRedis::Command& command) {
     if (command[0] == "AUTH") return Reaction{resp::ok()};
@@ -52,7 +52,7 @@ NodeDriver::Options brief() {
   return options;
 }
 
-TEST_CASE("a silent Sentinel costs nothing while a majority of them answers") {
+TEST_CASE("an unresponsive Sentinel causes no timeout if a majority replies") {
   FakeRedis master(server("master"));
   FakeRedis silent(says(""));
   FakeRedis good(says(address_of(master)));
@@ -66,7 +66,7 @@ TEST_CASE("a silent Sentinel costs nothing while a majority of them answers") {
   CHECK(master.commands()[0] == std::vector<std::string>{"AUTH", "pw"});
 }
 
-TEST_CASE("a lock that is held goes on with one Sentinel of three, and a new one is not taken") {
+TEST_CASE("one Sentinel of three is enough to renew, but not to acquire") {
   FakeRedis master(server("master"));
   FakeRedis silent(says(""));
   FakeRedis ignorant(says(resp::nil()));
@@ -79,7 +79,7 @@ TEST_CASE("a lock that is held goes on with one Sentinel of three, and a new one
   CHECK(driver.outcome(driver.renew(1, 7)).answer == Answer::granted);
 }
 
-TEST_CASE("a renewal counts when the Sentinels have said that the server is still the master") {
+TEST_CASE("a renewal counts once the Sentinels confirm the master") {
   FakeRedis old(server("master"));
   FakeRedis next(server("master"));
   std::atomic<bool> replaced = false;
@@ -94,7 +94,7 @@ TEST_CASE("a renewal counts when the Sentinels have said that the server is stil
   CHECK(driver.outcome(driver.renew(1, 7)).answer == Answer::unknown);
 }
 
-TEST_CASE("what the majority calls the master is one, whoever is listed first") {
+TEST_CASE("the majority determines the master, regardless of the order in the URL") {
   FakeRedis old(server("master"));
   FakeRedis master(server("master"));
   FakeRedis stale(says(address_of(old)));
@@ -106,7 +106,7 @@ TEST_CASE("what the majority calls the master is one, whoever is listed first") 
   CHECK(master.connections() == 1);
 }
 
-TEST_CASE("a master that was replaced is left at the next renewal, though it answers") {
+TEST_CASE("the next renewal leaves a replaced master, even if it still replies") {
   FakeRedis old(server("master"));
   FakeRedis next(server("master"));
   std::atomic<const FakeRedis*> named = &old;
@@ -117,7 +117,7 @@ TEST_CASE("a master that was replaced is left at the next renewal, though it ans
   driver.outcome(driver.renew(1, 7));
   CHECK(driver.links == std::vector<bool>{true});
   named = &next;
-  // The first of them may have asked before that.
+  // The first renewal may use a Sentinel query from before the change.
   REQUIRE(test::wait_until([&driver, &next] {
     driver.outcome(driver.renew(1, 7));
     return next.connections() == 1;
@@ -125,7 +125,7 @@ TEST_CASE("a master that was replaced is left at the next renewal, though it ans
   CHECK(driver.links == std::vector<bool>{true, false, true});
 }
 
-TEST_CASE("whoever has waited asks the Sentinels again before it acquires") {
+TEST_CASE("each acquire queries the Sentinels again") {
   FakeRedis old(server("master"));
   FakeRedis next(server("master"));
   std::atomic<const FakeRedis*> named = &old;
@@ -140,7 +140,7 @@ TEST_CASE("whoever has waited asks the Sentinels again before it acquires") {
   CHECK(next.connections() == 1);
 }
 
-TEST_CASE("a master that was away while we connected is not believed to be one still") {
+TEST_CASE("the master is verified again after a slow connect") {
   FakeRedis old([](const FakeRedis::Command& command) {
     if (command[0] == "ROLE") test::pace(test::milliseconds(600));
     return server("master")(command);
@@ -157,7 +157,7 @@ TEST_CASE("a master that was away while we connected is not believed to be one s
   for (const auto& command : old.commands()) CHECK(command[0] != "EVAL");
 }
 
-TEST_CASE("a few Sentinels that name another master do not take us away from ours") {
+TEST_CASE("a minority of Sentinels that reports another master is ignored") {
   FakeRedis master(server("master"));
   FakeRedis other(server("master"));
   std::atomic<bool> cut_off = false;
@@ -184,7 +184,7 @@ TEST_CASE("a few Sentinels that name another master do not take us away from our
   CHECK(other.connections() == 0);
 }
 
-TEST_CASE("a server that is no master yet is asked for again, and no lock is taken there") {
+TEST_CASE("discovery is retried, and nothing is acquired, while the server is still a replica") {
   FakeRedis replica(server("slave"));
   FakeRedis sentinel(says(address_of(replica)));
   NodeDriver driver(url_of({&sentinel}), brief());
@@ -195,7 +195,7 @@ TEST_CASE("a server that is no master yet is asked for again, and no lock is tak
   for (const auto& command : replica.commands()) CHECK(command[0] != "EVAL");
 }
 
-TEST_CASE("answers that are none of a Sentinel's end in an outcome") {
+TEST_CASE("invalid replies and errors from a Sentinel are classified") {
   struct Row {
     std::string bytes;
     Answer answer;
@@ -222,7 +222,7 @@ TEST_CASE("answers that are none of a Sentinel's end in an outcome") {
   }
 }
 
-TEST_CASE("no lock is taken on a master whose replica is being promoted") {
+TEST_CASE("no lock is acquired on a master whose replica is being promoted") {
   FakeRedis master(server("master"));
   FakeRedis sentinel([&](const FakeRedis::Command& command) {
     if (command[1] != "master") return Reaction{address_of(master)};

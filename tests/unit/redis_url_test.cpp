@@ -49,7 +49,7 @@ TEST_CASE("the parts of a redis:// URL") {
   CHECK(good("redis://h/2147483647").db == 2147483647);
 }
 
-TEST_CASE("credentials: who, with or without a password") {
+TEST_CASE("credentials with and without a user or password") {
   CHECK(good("redis://:pw@h").user.empty());
   CHECK(good("redis://:pw@h").password == "pw");
   CHECK(good("redis://ann@h").user == "ann");
@@ -60,14 +60,14 @@ TEST_CASE("credentials: who, with or without a password") {
   CHECK(good("redis://@h").endpoints[0].host == "h");
 }
 
-TEST_CASE("%XX is decoded, '+' and '=' are themselves") {
+TEST_CASE("%XX is decoded; '+' and '=' are literal") {
   CHECK(good("redis://:a%40b%3A%2F%3F%23%25+%20=@h").password == "a@b:/?#%+ =");
   CHECK(good("redis://:+%2B%2b=@h").password == "+++=");
   CHECK(good("redis://%61nn:%00@h").user == "ann");
   CHECK(good("redis://%61nn:%00@h").password == "\0"s);
 }
 
-TEST_CASE("IPv6 stands in brackets") {
+TEST_CASE("IPv6 addresses are enclosed in brackets") {
   CHECK(good("redis://[::1]").endpoints[0].host == "::1");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].host == "2001:db8::1");
   CHECK(good("redis://:pw@[2001:db8::1]:7000/3").endpoints[0].port == 7000);
@@ -84,14 +84,14 @@ TEST_CASE("unix sockets") {
   CHECK(good("unix:///" + std::string(106, 's')).endpoints[0].socket_path.size() == 107);
 }
 
-TEST_CASE("display names the server and nobody else") {
+TEST_CASE("the display name contains no credentials") {
   CHECK(good("redis://ann:s3cret@h").display() == "h:6379");
   CHECK(good("redis://ann:s3cret@[::1]:7/2").display() == "[::1]:7");
   CHECK(good("unix://ann:s3cret@/tmp/s?db=2").display() == "unix:/tmp/s");
   CHECK(good("unix:///tmp/a%0Ab").display() == "unix:/tmp/a\\x0ab");
 }
 
-TEST_CASE("every malformed URL is refused with its fault and a right example") {
+TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
   struct Row {
     std::string url;
     std::string fault;
@@ -176,7 +176,7 @@ std::string shown(const std::vector<Endpoint>& endpoints) {
   return all;
 }
 
-TEST_CASE("rediss:// is TLS, and nothing else is") {
+TEST_CASE("only the rediss schemes enable TLS") {
   CHECK(good("rediss://:pw@h:6380/2").tls);
   CHECK(good("rediss://:pw@h:6380/2").endpoints[0].port == 6380);
   CHECK(good("rediss+sentinel://h/m").tls);
@@ -199,7 +199,7 @@ TEST_CASE("Sentinels: several hosts, the master's name, a database") {
   CHECK(good("redis+sentinel://:x@s1,s2/m").display() == "master m of Sentinel s1:26379");
 }
 
-TEST_CASE("a cluster: several nodes and no database") {
+TEST_CASE("a cluster: several seeds and an optional database") {
   const Url url = good("REDIS+CLUSTER://:pw@n1,n2:7001");
   CHECK(url.kind == Url::Kind::cluster);
   CHECK(shown(url.endpoints) == "n1:6379 n2:7001");
@@ -209,7 +209,7 @@ TEST_CASE("a cluster: several nodes and no database") {
   CHECK(url.display() == "cluster of n1:6379");
 }
 
-TEST_CASE("malformed URLs of Sentinels and clusters show how to write them, and no password") {
+TEST_CASE("errors for Sentinel and cluster URLs contain an example and no password") {
   struct Row {
     std::string url;
     std::string fault;
@@ -239,7 +239,7 @@ TEST_CASE("malformed URLs of Sentinels and clusters show how to write them, and 
   }
 }
 
-TEST_CASE("the same server is recognised as far as its text tells") {
+TEST_CASE("duplicate servers are detected without resolving names") {
   const auto same = [](const std::string& a, const std::string& b) {
     return certainly_same(good(a), good(b));
   };

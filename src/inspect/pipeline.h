@@ -1,0 +1,34 @@
+// A query handler with one callback per command.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "redis/routed_query.h"
+
+namespace redlock::inspect {
+
+class Pipeline : public redis::QueryHandler {
+ public:
+  using QueryHandler::QueryHandler;
+
+  redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took) final;
+
+ protected:
+  using OnReply = std::function<void(const redis::Reply&)>;
+
+  /// Adds `command` to the next batch. Callbacks run in order, receive error replies too, and may
+  /// send further commands. They are not called after a connection error.
+  void send(redis::Command command, OnReply on_reply);
+  /// Sends the status script, key by key if a slot migration requires it. `base_key` is `key`
+  /// without its slot suffix.
+  void read_status(const LockKey& key, const LockKey& base_key, const OnReply& on_reply);
+  /// May send the last commands of each batch.
+  virtual void finish_batch() {}
+
+ private:
+  redis::Query::Batch batch_;
+  std::vector<OnReply> callbacks_;
+};
+
+}  // namespace redlock::inspect
