@@ -14,7 +14,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "config/exit_code.h"
-#include "inspect/ask_servers.h"
+#include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
 #include "inspect/pipeline.h"
 #include "os/clock.h"
@@ -24,7 +24,7 @@
 namespace redlock::inspect {
 namespace {
 
-bool is_agreed(bool runs) {
+bool confirm_break(bool runs) {
   std::fflush(stdout);
   std::fputs(runs ? "Break the lock? Its holder stops COMMAND at the next renewal. [y/N] "
                   : "Break the lock? The next host to start runs the job again. [y/N] ",
@@ -32,8 +32,8 @@ bool is_agreed(bool runs) {
   std::array<char, 8> line{};
   if (std::fgets(line.data(), line.size(), stdin) == nullptr) return false;
   std::string_view text = line.data();
-  const std::string_view answer = take_piece(text, "\n");
-  return answer == "y" || answer == "Y" || answer == "yes";
+  const std::string_view result = take_piece(text, "\n");
+  return result == "y" || result == "Y" || result == "yes";
 }
 
 /// Deletes each slot on one server, unless its holder there differs from the one in `slots`.
@@ -43,10 +43,10 @@ class BreakQuery : public Pipeline {
       : Pipeline(Routing::sticky) {
     for (std::size_t i = 0; i < slots.size(); ++i) {
       const LockView& lock = slots[i].lock;
-      const std::optional<redis::LockStatus>& seen = lock.servers[index].seen;
-      if (!seen || !seen->exists) continue;
+      const std::optional<redis::LockStatus>& status = lock.servers[index].status;
+      if (!status || !status->exists) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
-      send_break(redis::take_away(lock.key, base_key, seen->holder, slot));
+      send_break(redis::take_away(lock.key, base_key, status->holder, slot));
     }
   }
 
@@ -64,31 +64,31 @@ class BreakQuery : public Pipeline {
 };
 
 /// Returns the exit status: 0 unless a server has rejected the deletion.
-int judge_removals(const std::list<BreakQuery>& removals, Log& log) {
-  for (const BreakQuery& visit : removals) {
-    for (const redis::Reply& reply : visit.replies) {
+int report_break_errors(const std::list<BreakQuery>& removals, Log& log) {
+  for (const BreakQuery& query : removals) {
+    for (const redis::Reply& reply : query.replies) {
       const std::optional<redis::Removal> removal = redis::parse_removal(reply);
       if (removal == redis::Removal::changed) {
-        log.error(visit.server + ": the holder has changed; the lock was left alone");
+        log.error(query.server + ": the holder has changed; the lock was not broken");
         return config::kExitHeld;
       }
       if (removal) continue;
       const core::Outcome error = redis::judge_instead(reply);
-      log.error(visit.server + ": " + error.reason);
+      log.error(query.server + ": " + error.reason);
       return error.answer == core::Answer::refused ? config::kExitDenied : config::kExitUnavailable;
     }
   }
   return 0;
 }
 
-int remove_if_agreed(const config::Config& config, redis::Survey& survey,
-                     const std::vector<NamedView>& slots, Log& log) {
-  const bool odd = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
+int break_if_confirmed(const config::Config& config, redis::Survey& client,
+                       const std::vector<NamedView>& slots, Log& log) {
+  const bool not_a_lock = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     // A truncated value cannot be compared.
     const std::size_t size = slot.lock.holder ? slot.lock.holder->holder.size() : 1;
     return size == 0 || size >= redis::kShownMost;
   });
-  if (odd) {
+  if (not_a_lock) {
     log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
     return config::kExitHeld;
   }
@@ -100,33 +100,33 @@ int remove_if_agreed(const config::Config& config, redis::Survey& survey,
     const auto holder = redis::parse_holder(slot.lock.holder ? slot.lock.holder->holder : "");
     return slot.lock.holder && !(holder && holder->over);
   });
-  if (!config.inspect.assume_yes && !is_agreed(runs)) return config::kExitHeld;
-  const auto removals = survey.query<BreakQuery>(redis::Scope::one, config.lock.key, slots);
-  const int code = judge_removals(removals, log);
-  return code == 0 ? judge_failures(config, {removals.begin(), removals.end()}, log) : code;
+  if (!config.inspect.assume_yes && !confirm_break(runs)) return config::kExitHeld;
+  const auto removals = client.query<BreakQuery>(redis::Scope::one, config.lock.key, slots);
+  const int code = report_break_errors(removals, log);
+  return code == 0 ? report_failures(config, {removals.begin(), removals.end()}, log) : code;
 }
 
 }  // namespace
 
-int take_lock_away(const config::Config& config, redis::Survey& survey, Log& log) {
-  const std::vector<NamedView> slots = ask_for_lock(config, survey).slots;
+int take_lock_away(const config::Config& config, redis::Survey& client, Log& log) {
+  const std::vector<NamedView> slots = query_lock(config, client).slots;
   const bool exists = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     return slot.lock.holder.has_value();
   });
   if (has_state(slots, LockView::State::unknown)) {
     for (const LockView::Server& server : first_unknown(slots).servers) {
-      if (!server.seen) log.error(server.name + ": " + server.problem);
+      if (!server.status) log.error(server.name + ": " + server.error);
     }
     return unknown_code(slots);
   }
   if (!config.output.json) print(status_text(config.lock.name.get(), slots, os::boot_now()));
-  const int code = exists ? remove_if_agreed(config, survey, slots, log) : 0;
+  const int code = exists ? break_if_confirmed(config, client, slots, log) : 0;
   if (config.output.json) {
     print(
         status_json(config.lock.name.get(), slots).flag("taken_away", exists && code == 0).done() +
         '\n');
   } else if (exists && code == 0) {
-    print(printable(config.lock.name.get()) + ": taken away\n");
+    print(printable(config.lock.name.get()) + ": lock broken\n");
   }
   return code;
 }

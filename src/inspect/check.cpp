@@ -32,7 +32,7 @@ constexpr std::size_t kRoundTrips = 10;
 constexpr int kMaxScratchKeys = 4;
 
 /// The offset of the server's clock from ours, assuming that it was read half a round trip ago.
-std::optional<Duration> ahead_by(const Reply& time, Duration took) {
+std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
   if (time.elements.size() != 2) return std::nullopt;
   const std::int64_t ms = std::atoll(time.elements[0].text.c_str()) * 1000 +
                           std::atoll(time.elements[1].text.c_str()) / 1000;
@@ -60,15 +60,15 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
 
 /// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
 /// its clock: the first reply may be delayed while other connections are made.
-class ReplicaTalk : public redis::QueryHandler {
+class ReplicaCheck : public redis::QueryHandler {
  public:
-  ReplicaTalk(LockKey scratch_key, std::size_t /*deployment*/) : key_(std::move(scratch_key)) {}
+  ReplicaCheck(LockKey scratch_key, std::size_t /*deployment*/) : key_(std::move(scratch_key)) {}
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
     if (replies.empty()) return {try_commands(key_)};
     const Reply& reply = replies.front();
     if (std::exchange(tried_, true)) {
-      ahead = ahead_by(reply, took);
+      ahead = parse_clock_offset(reply, took);
       return {};
     }
     check_error(reply.text);
@@ -104,9 +104,9 @@ class SentinelCheck : public Pipeline {
 };
 
 /// Collects the ServerFacts of one master. `scratch_key` must not belong to a lock.
-class CheckTalk : public redis::QueryHandler {
+class MasterCheck : public redis::QueryHandler {
  public:
-  CheckTalk(const config::Config& config, LockKey scratch_key, std::size_t index)
+  MasterCheck(const config::Config& config, LockKey scratch_key, std::size_t index)
       : key(std::move(scratch_key)),
         config_(config),
         in_cluster_(config.servers.urls[index].kind == redis::Url::Kind::cluster),
@@ -119,19 +119,19 @@ class CheckTalk : public redis::QueryHandler {
     const std::string channel = scratch_channel(key);
     if (step == 0) return first_batch();
     if (step == 1) {
-      note_first(replies);
-      facts.is_odd = facts.failures.count("eval") == 0 && facts.tried &&
-                     (replies[3].elements.empty() || replies[3].elements[0].text != channel);
-      if (facts.is_odd) return {};
+      parse_first_batch(replies);
+      facts.not_redis = facts.failures.count("eval") == 0 && facts.tried &&
+                        (replies[3].elements.empty() || replies[3].elements[0].text != channel);
+      if (facts.not_redis) return {};
       return {{"TIME"}};
     }
-    if (step == 2) facts.ahead = ahead_by(replies.front(), took);
+    if (step == 2) facts.ahead = parse_clock_offset(replies.front(), took);
     if (step > 2 && step < kRoundTrips + 3) facts.round_trips.push_back(took);
     if (step < kRoundTrips + 2) return {{"PING"}};
     // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
     if (step == kRoundTrips + 2) return {{"SUBSCRIBE", channel}, {"UNSUBSCRIBE", channel}};
-    note_failure("subscribe", replies.front());
-    note_failure("unsubscribe", replies.back());
+    record_failure("subscribe", replies.front());
+    record_failure("unsubscribe", replies.back());
     return {};
   }
 
@@ -144,11 +144,12 @@ class CheckTalk : public redis::QueryHandler {
 
  private:
   /// Parses the replicas in a ROLE reply: address, port, offset.
-  void note_replicas(const Reply& all) {
-    for (const Reply& one : all.elements) {
-      const int port = one.elements.size() > 1 ? std::atoi(one.elements[1].text.c_str()) : 0;
+  void parse_replicas(const Reply& all) {
+    for (const Reply& entry : all.elements) {
+      const int port = entry.elements.size() > 1 ? std::atoi(entry.elements[1].text.c_str()) : 0;
       if (port <= 0 || port > 65'535) continue;
-      replicas.push_back({.host = one.elements[0].text, .port = static_cast<std::uint16_t>(port)});
+      replicas.push_back(
+          {.host = entry.elements[0].text, .port = static_cast<std::uint16_t>(port)});
     }
   }
 
@@ -179,15 +180,15 @@ class CheckTalk : public redis::QueryHandler {
     return batch;
   }
 
-  void note_failure(const std::string& command, const Reply& reply) {
+  void record_failure(const std::string& command, const Reply& reply) {
     if (reply.kind == Reply::Kind::error) facts.failures[command] = reply.text;
   }
 
-  void note_first(const std::vector<Reply>& replies) {
-    note_failure("info", replies[0]);
-    note_failure("role", replies[1]);
+  void parse_first_batch(const std::vector<Reply>& replies) {
+    record_failure("info", replies[0]);
+    record_failure("role", replies[1]);
     facts.tried = !replies[3].text.starts_with("MOVED");
-    note_failure("eval", replies[3]);
+    record_failure("eval", replies[3]);
     migrating = std::ranges::any_of(replies, [](const Reply& reply) {
       return reply.text.starts_with("ASK ") || redis::needs_fewer_keys(reply);
     });
@@ -196,17 +197,17 @@ class CheckTalk : public redis::QueryHandler {
     if (replies[3].text.starts_with("NOAUTH")) failure = redis::judge_instead(replies[3]);
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
-    if (in_cluster_) note_failure("cluster", replies[7]);
+    if (in_cluster_) record_failure("cluster", replies[7]);
     if (in_cluster_ && replies[8].elements.size() == 2) {
       cluster_node_timeout = parse_milliseconds(replies[8].elements[1].text);
     }
-    if (config_.servers.wait_replicas > 0) note_failure("wait", replies[replies.size() - 2]);
+    if (config_.servers.wait_replicas > 0) record_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
     if (!replies[1].elements.empty()) facts.role = printable(replies[1].elements[0].text);
     if (facts.role == "master" && replies[1].elements.size() > 2)
-      note_replicas(replies[1].elements[2]);
+      parse_replicas(replies[1].elements[2]);
     if (replies[2].elements.size() == 2) facts.snapshots = replies[2].elements[1].text;
-    note_others(replies.back());
+    parse_key_sample(replies.back());
     const std::vector<Reply>& failed = replies[3].elements;
     for (std::size_t i = 1; i + 1 < failed.size(); i += 2) {
       facts.failures[failed[i].text] = failed[i + 1].text;
@@ -214,16 +215,16 @@ class CheckTalk : public redis::QueryHandler {
   }
 
   /// Without a prefix, locks cannot be distinguished from other keys.
-  void note_others(const Reply& scan) {
+  void parse_key_sample(const Reply& scan) {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
     // An empty server may be a cache that has restarted.
     if (keys.empty() && !facts.info.has_others_than(db_)) return;
-    facts.serves_others = facts.info.has_others_than(db_) ||
-                          std::any_of(keys.begin(), keys.end(), [this](const Reply& sample) {
-                            return !sample.text.starts_with(config_.lock.prefix) &&
-                                   !sample.text.starts_with("{" + config_.lock.prefix);
-                          });
+    facts.has_other_keys = facts.info.has_others_than(db_) ||
+                           std::any_of(keys.begin(), keys.end(), [this](const Reply& sample) {
+                             return !sample.text.starts_with(config_.lock.prefix) &&
+                                    !sample.text.starts_with("{" + config_.lock.prefix);
+                           });
   }
 
   const config::Config& config_;
@@ -233,136 +234,137 @@ class CheckTalk : public redis::QueryHandler {
 };
 
 bool is_local(const redis::Url& url) {
-  return std::all_of(url.endpoints.begin(), url.endpoints.end(), [](const redis::Endpoint& one) {
-    return !one.socket_path.empty() || one.host == "localhost" || one.host == "::1" ||
-           one.host.starts_with("127.");
+  return std::all_of(url.endpoints.begin(), url.endpoints.end(), [](const redis::Endpoint& entry) {
+    return !entry.socket_path.empty() || entry.host == "localhost" || entry.host == "::1" ||
+           entry.host.starts_with("127.");
   });
 }
 
 /// A script cannot create several keys in a migrating hash slot, so another key is tried then.
-std::list<CheckTalk> check_masters(const config::Config& config, redis::Survey& survey) {
+std::list<MasterCheck> check_masters(const config::Config& config, redis::Survey& client) {
   std::string key = config.lock.prefix + "redlock-run --check";
   for (int tries = 1;; ++tries) {
-    auto masters = survey.query<CheckTalk>(redis::Scope::masters, config, LockKey(key));
-    const bool migrating = std::ranges::any_of(masters, &CheckTalk::migrating);
+    auto masters = client.query<MasterCheck>(redis::Scope::masters, config, LockKey(key));
+    const bool migrating = std::ranges::any_of(masters, &MasterCheck::migrating);
     if (!migrating || tries == kMaxScratchKeys) return masters;
     key += '+';
   }
 }
 
 /// Adds the permissions and clocks of its replicas to the facts about a master.
-void check_replicas(const config::Config& config, CheckTalk& visit, redis::Survey& survey) {
-  if (visit.failure) return;
-  ServerFacts& facts = visit.facts;
+void check_replicas(const config::Config& config, MasterCheck& node, redis::Survey& client) {
+  if (node.failure) return;
+  ServerFacts& facts = node.facts;
   // Behind one fixed name, clients never connect to the addresses of the replicas.
-  const bool direct = config.servers.urls[visit.deployment].kind != redis::Url::Kind::server;
-  for (const ReplicaTalk& replica :
-       survey.query_nodes<ReplicaTalk>(visit.deployment, visit.replicas, visit.key)) {
+  const bool direct = config.servers.urls[node.deployment].kind != redis::Url::Kind::server;
+  for (const ReplicaCheck& replica :
+       client.query_nodes<ReplicaCheck>(node.deployment, node.replicas, node.key)) {
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
     } else if (replica.failure && (direct || redis::requires_login(replica.failure->reason))) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
     }
     if (replica.ahead && facts.ahead) {
-      facts.replicas_ahead.emplace_back(replica.server, *replica.ahead - *facts.ahead);
+      facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     }
   }
 }
 
-Examined examine(const config::Config& config, const CheckTalk& visit) {
-  Examined one{.server = visit.server};
-  if (visit.failure) {
-    const bool refused = visit.failure->answer == core::Answer::refused;
-    one.findings.push_back(
-        {report::Tone::bad, refused ? "access" : "reachable", visit.failure->reason});
-    return one;
+ServerReport evaluate_master(const config::Config& config, const MasterCheck& node) {
+  ServerReport entry{.server = node.server};
+  if (node.failure) {
+    const bool refused = node.failure->answer == core::Answer::refused;
+    entry.findings.push_back(
+        {report::Tone::bad, refused ? "access" : "reachable", node.failure->reason});
+    return entry;
   }
-  ServerFacts facts = visit.facts;
-  facts.certificate_ends = visit.certificate_ends;
-  facts.user = config.servers.urls[visit.deployment].user;
-  facts.is_local = is_local(config.servers.urls[visit.deployment]);
-  one.summary = summary_of(facts);
-  one.findings = findings_of(facts, config, os::wall_ms() / 1000);
-  if (facts.in_cluster && (!visit.replicas.empty() || facts.role.empty())) {
-    one.findings.push_back(check_cluster_failover(visit.cluster_node_timeout, config.lock.timing));
+  ServerFacts facts = node.facts;
+  facts.certificate_ends = node.certificate_ends;
+  facts.user = config.servers.urls[node.deployment].user;
+  facts.is_local = is_local(config.servers.urls[node.deployment]);
+  entry.summary = summary_of(facts);
+  entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
+  if (facts.in_cluster && (!node.replicas.empty() || facts.role.empty())) {
+    entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock.timing));
   }
-  return one;
+  return entry;
 }
 
-Examined examine_sentinel(const config::Config& config, const SentinelCheck& visit) {
-  Examined one{.server = visit.server, .summary = "Sentinel"};
-  if (visit.failure) {
-    one.findings.push_back({report::Tone::doubtful, "reachable", visit.failure->reason});
-    return one;
+ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
+  ServerReport entry{.server = node.server, .summary = "Sentinel"};
+  if (node.failure) {
+    entry.findings.push_back({report::Tone::doubtful, "reachable", node.failure->reason});
+    return entry;
   }
-  const Reply& answer = visit.address;
-  if (answer.elements.size() != 2) {
-    const std::string& words = answer.text;
-    one.findings.push_back(
-        {report::Tone::doubtful, "master",
-         words.empty() ? "it knows none of that name; see its configuration" : printable(words)});
+  const Reply& address = node.address;
+  if (address.elements.size() != 2) {
+    const std::string& error_text = address.text;
+    entry.findings.push_back({report::Tone::doubtful, "master",
+                              error_text.empty()
+                                  ? "unknown master name; check the Sentinel's configuration"
+                                  : printable(error_text)});
   } else {
-    const std::string master = answer.elements[0].text + ":" + answer.elements[1].text;
-    one.findings.push_back({report::Tone::good, "master", printable(master)});
-    const std::string down_after = redis::master_field(visit.state, "down-after-milliseconds");
-    one.findings.push_back(
+    const std::string master = address.elements[0].text + ":" + address.elements[1].text;
+    entry.findings.push_back({report::Tone::good, "master", printable(master)});
+    const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
+    entry.findings.push_back(
         check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
   }
-  return one;
+  return entry;
 }
 
-std::vector<Finding> examine_list(const config::Config& config,
-                                  const std::list<CheckTalk>& visits) {
+std::vector<Finding> evaluate_list(const config::Config& config,
+                                   const std::list<MasterCheck>& masters) {
   std::vector<Finding> findings;
   const std::string advice = report::list_advice(config.servers.urls.size());
   if (!advice.empty()) findings.push_back({report::Tone::doubtful, "servers", advice});
-  std::map<std::string, const CheckTalk*> known;
-  for (const CheckTalk& visit : visits) {
-    if (visit.failure) continue;
-    const std::string id = visit.facts.info.field("run_id");
+  std::map<std::string, const MasterCheck*> known;
+  for (const MasterCheck& node : masters) {
+    if (node.failure) continue;
+    const std::string id = node.facts.info.field("run_id");
     if (id.empty()) continue;
-    const auto [twin, is_new] = known.emplace(id, &visit);
+    const auto [duplicate, is_new] = known.emplace(id, &node);
     if (is_new) continue;
     findings.push_back(
         {report::Tone::bad, "servers",
          fmt::format("{} and {} are the same server, which would vote twice: list it once",
-                     twin->second->server, visit.server)});
+                     duplicate->second->server, node.server)});
   }
   return findings;
 }
 
-bool has_bad(const std::vector<Finding>& findings) {
+bool has_failure(const std::vector<Finding>& findings) {
   return std::any_of(findings.begin(), findings.end(),
                      [](const Finding& finding) { return finding.tone == report::Tone::bad; });
 }
 
 }  // namespace
 
-int check_servers(const config::Config& config, redis::Survey& survey, Log& log) {
-  std::list<CheckTalk> visits = check_masters(config, survey);
-  const auto sentinels = survey.query<SentinelCheck>(redis::Scope::sentinels, config);
-  std::vector<Examined> servers;
-  servers.reserve(visits.size() + sentinels.size());
-  for (CheckTalk& visit : visits) check_replicas(config, visit, survey);
-  for (const CheckTalk& visit : visits) servers.push_back(examine(config, visit));
-  for (const SentinelCheck& visit : sentinels) servers.push_back(examine_sentinel(config, visit));
-  const std::vector<Finding> list = examine_list(config, visits);
+int check_servers(const config::Config& config, redis::Survey& client, Log& log) {
+  std::list<MasterCheck> masters = check_masters(config, client);
+  const auto sentinels = client.query<SentinelCheck>(redis::Scope::sentinels, config);
+  std::vector<ServerReport> servers;
+  servers.reserve(masters.size() + sentinels.size());
+  for (MasterCheck& node : masters) check_replicas(config, node, client);
+  for (const MasterCheck& node : masters) servers.push_back(evaluate_master(config, node));
+  for (const SentinelCheck& node : sentinels) servers.push_back(evaluate_sentinel(config, node));
+  const std::vector<Finding> list = evaluate_list(config, masters);
   print_findings(config, servers, list);
   std::vector<bool> reached(config.servers.urls.size(), false);
-  for (const CheckTalk& visit : visits) {
-    if (!visit.failure) reached[visit.deployment] = true;
+  for (const MasterCheck& node : masters) {
+    if (!node.failure) reached[node.deployment] = true;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {
-    const bool refused = std::any_of(visits.begin(), visits.end(), [](const CheckTalk& visit) {
-      return visit.failure && visit.failure->answer == core::Answer::refused;
+    const bool refused = std::any_of(masters.begin(), masters.end(), [](const MasterCheck& node) {
+      return node.failure && node.failure->answer == core::Answer::refused;
     });
-    log.error("too few servers can be used for any lock");
+    log.error("too few servers are usable to acquire a lock");
     return refused ? config::kExitDenied : config::kExitUnavailable;
   }
-  const bool bad =
-      has_bad(list) || std::any_of(servers.begin(), servers.end(),
-                                   [](const auto& one) { return has_bad(one.findings); });
+  const bool bad = has_failure(list) ||
+                   std::any_of(servers.begin(), servers.end(),
+                               [](const auto& entry) { return has_failure(entry.findings); });
   return bad ? config::kExitConfig : 0;
 }
 

@@ -9,6 +9,6 @@ namespace redlock::inspect {
 
 /// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69 or 77 without a
 /// quorum, otherwise 78. Leaves no keys on the servers.
-int check_servers(const config::Config& config, redis::Survey& survey, Log& log);
+int check_servers(const config::Config& config, redis::Survey& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -12,16 +12,16 @@
 namespace redlock::inspect {
 namespace {
 
-constexpr std::array kWords = {"OK", "WARN", "FAIL"};
+constexpr std::array kGrades = {"OK", "WARN", "FAIL"};
 
 std::string text_of(const std::vector<Finding>& findings) {
   const bool coloured = report::shows_colours();
   std::string text;
   for (const Finding& finding : findings) {
-    const char* const word = kWords[static_cast<std::size_t>(finding.tone)];
-    const std::string first = fmt::format("  {:<4}  {:<11}  ", word, finding.about);
+    const char* const grade = kGrades[static_cast<std::size_t>(finding.tone)];
+    const std::string first = fmt::format("  {:<4}  {:<11}  ", grade, finding.category);
     std::string lines = report::wrap(first, finding.text);
-    lines.replace(2, std::string_view(word).size(), report::paint(word, finding.tone, coloured));
+    lines.replace(2, std::string_view(grade).size(), report::paint(grade, finding.tone, coloured));
     text += lines;
   }
   return text;
@@ -32,15 +32,15 @@ std::string json_of(const std::vector<Finding>& findings) {
   all.reserve(findings.size());
   for (const Finding& finding : findings) {
     all.push_back(JsonObject()
-                      .text("grade", kWords[static_cast<std::size_t>(finding.tone)])
-                      .text("about", finding.about)
+                      .text("grade", kGrades[static_cast<std::size_t>(finding.tone)])
+                      .text("about", finding.category)
                       .text("text", finding.text)
                       .done());
   }
   return json_array(all);
 }
 
-std::string json_of(const Examined& one) {
+std::string json_of(const ServerReport& one) {
   return JsonObject()
       .text("server", one.server)
       .text("summary", one.summary)
@@ -50,21 +50,21 @@ std::string json_of(const Examined& one) {
 
 }  // namespace
 
-void print_findings(const config::Config& config, const std::vector<Examined>& servers,
+void print_findings(const config::Config& config, const std::vector<ServerReport>& servers,
                     const std::vector<Finding>& list) {
   std::string text;
   if (config.output.json) {
     std::vector<std::string> all;
     all.reserve(servers.size());
-    for (const Examined& one : servers) all.push_back(json_of(one));
+    for (const ServerReport& one : servers) all.push_back(json_of(one));
     text =
         JsonObject().json("servers", json_array(all)).json("findings", json_of(list)).done() + '\n';
   } else {
-    for (const Examined& one : servers) {
+    for (const ServerReport& one : servers) {
       text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
       text += text_of(one.findings);
     }
-    if (!list.empty()) text += "all together\n" + text_of(list);
+    if (!list.empty()) text += "all servers\n" + text_of(list);
   }
   std::fwrite(text.data(), 1, text.size(), stdout);
 }

@@ -16,134 +16,136 @@ namespace redlock::inspect {
 namespace {
 
 /// Optional permissions, and the effect of missing them.
-struct Comfort {
+struct OptionalPermission {
   const char* commands;
-  const char* otherwise;
+  const char* effect;
 };
-constexpr Comfort kComforts[] = {
+constexpr OptionalPermission kOptionalPermissions[] = {
     {"zadd zrange zrank zrem publish subscribe unsubscribe",
-     "runs that wait poll instead of being notified"},
-    {"role", "a lagging replica cannot be told from a master that lost the key"},
-    {"info", "nobody knows how long it has been up, nor whether it is listed twice"},
-    {"cluster", "no other node is known when those of the URL are gone"},
+     "waiters poll instead of being notified"},
+    {"role", "a lagging replica cannot be distinguished from a master that lost the key"},
+    {"info", "--min-uptime and the detection of duplicate servers do not work"},
+    {"cluster", "there is no fallback if the nodes in the URL fail"},
 };
 /// AOF must be enabled at run time. If it is first enabled in the configuration file, the server
 /// loads an empty AOF instead of its snapshot.
 constexpr const char* kAppendOnly =
     "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
-    "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, CONFIG REWRITE (written into its file "
-    "instead, the next start could lose all its data)";
+    "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, CONFIG REWRITE (enabling it only in "
+    "the configuration file can lose all data at the next start)";
 /// Appended to advice to change the settings, if the server refuses CONFIG.
-constexpr const char* kElsewhere =
-    " (CONFIG is refused to us: as its administrator, or in the settings of the service)";
-constexpr std::string_view kNeeded[] = {"eval", "get", "set", "pttl", "pexpire", "del", "wait"};
+constexpr const char* kConfigDenied =
+    " (CONFIG is denied for this user; use an administrator account or the service's settings)";
+constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
+                                                  "pexpire", "del", "wait"};
 
-class Examination {
+class ServerChecks {
  public:
-  Examination(const ServerFacts& facts, const config::Config& config, std::int64_t now)
+  ServerChecks(const ServerFacts& facts, const config::Config& config, std::int64_t now)
       : facts_(facts), config_(config), now_(now) {}
 
   std::vector<Finding> all() {
-    if (facts_.is_odd) {
-      add(report::Tone::bad, "answers", "none that a Redis server gives; check host and port");
+    if (facts_.not_redis) {
+      add(report::Tone::bad, "answers", "not valid Redis replies; check the host and port");
       return std::move(findings_);
     }
-    look_at_role();
-    look_at_address();
-    if (facts_.tried) look_at_rights();
+    check_role();
+    check_address();
+    if (facts_.tried) check_permissions();
     if (!facts_.failures.contains("eval")) check_keys();
     if (!facts_.info.empty()) {
-      look_at_eviction();
-      look_at_persistence();
-      look_at_uptime();
-      look_at_replicas();
+      check_eviction();
+      check_persistence();
+      check_uptime();
+      check_replica_count();
     } else {
       add(report::Tone::doubtful, "settings",
-          "INFO is refused: eviction, persistence and uptime cannot be seen; allow it by ACL "
-          "(+info), or look yourself");
+          "INFO is denied: cannot check eviction, persistence and uptime; allow it by ACL (+info), "
+          "or check them manually");
     }
-    look_at_clock();
+    check_clock();
     check_replica_access();
-    look_at_clocks_of_replicas();
-    look_at_distance();
-    look_at_certificate();
+    check_replica_clocks();
+    check_latency();
+    check_certificate();
     return std::move(findings_);
   }
 
  private:
-  void add(report::Tone tone, std::string about, std::string text) {
-    findings_.push_back({tone, std::move(about), std::move(text)});
+  void add(report::Tone tone, std::string category, std::string text) {
+    findings_.push_back({tone, std::move(category), std::move(text)});
   }
 
-  void look_at_role() {
+  void check_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
       add(report::Tone::bad, "role",
-          "it is a node of a Redis Cluster: write redis+cluster://HOST:PORT");
+          "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
     }
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
       add(report::Tone::bad, "role",
-          "it is a replica, and locks are taken on its master: give that one's address, or "
-          "redis+sentinel://");
+          "the server is a replica; use the address of its master, or redis+sentinel://");
     } else if (role == "active-replica") {
       add(report::Tone::bad, "role",
-          "it accepts writes beside another master, and each of them grants the lock: switch "
-          "active-replica off, or give all hosts the address of the same one");
+          "several masters accept writes, and each can grant the lock; disable active-replica, or "
+          "use the same master on all hosts");
     } else if (role == "sentinel") {
-      add(report::Tone::bad, "role", "it is a Sentinel: write redis+sentinel://HOST:PORT/MASTER");
+      add(report::Tone::bad, "role",
+          "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
     }
   }
 
   /// If each host uses its own server, nothing fails but there is no mutual exclusion.
-  void look_at_address() {
+  void check_address() {
     if (!facts_.is_local) return;
     add(report::Tone::doubtful, "address",
-        "this host's own: other hosts must reach the same server, by its name");
+        "local address; other hosts must connect to this same server by its host name");
   }
 
   /// The ACL SETUSER rule that fixes this error of `command`. It omits permissions that the user
   /// has, because Redis rejects a pattern that a wider one covers.
-  std::string right_for(const std::string& command, const std::string& words) const {
+  std::string acl_rule_for(const std::string& command, const std::string& error_text) const {
     const std::string locks = redis::pattern_of(config_.lock.prefix);
-    if (words.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
-    if (words.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
+    if (error_text.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
+    if (error_text.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
     // Without EVAL none of the others could be tried.
     if (command == "eval") return " +eval +get +set +pttl +pexpire +del";
     return " +" + command;
   }
 
-  static void add_right(std::string& rights, const std::string& right) {
-    if (rights.find(right) == std::string::npos) rights += right;
+  static void add_rule(std::string& rules, const std::string& rule) {
+    if (rules.find(rule) == std::string::npos) rules += rule;
   }
 
-  void look_at_rights() {
+  void check_permissions() {
     std::string missing;
-    for (const std::string_view command : kNeeded) {
+    for (const std::string_view command : kRequiredCommands) {
       const auto failure = facts_.failures.find(std::string(command));
       if (failure == facts_.failures.end()) continue;
-      const redis::Judgement verdict = redis::judge_error(failure->second);
-      if (verdict.follow_up == redis::FollowUp::ask_simpler) {
+      const redis::Judgement parsed = redis::judge_error(failure->second);
+      if (parsed.follow_up == redis::FollowUp::ask_simpler) {
         add(report::Tone::doubtful, "scripts",
-            fmt::format("--slots does not work there, and runs that wait poll: {}",
-                        verdict.outcome.reason));
+            fmt::format("--slots does not work on this server, and waiters poll: {}",
+                        parsed.outcome.reason));
         return;
       }
       if (redis::is_denied_by_acl(failure->second)) {
-        add_right(missing, right_for(failure->first, failure->second));
+        add_rule(missing, acl_rule_for(failure->first, failure->second));
       } else {
         add(report::Tone::bad, "locks",
-            fmt::format("none can be taken now: {}", redis::server_words(failure->second)));
+            fmt::format("cannot be acquired now: {}", redis::server_words(failure->second)));
         return;
       }
     }
     if (!missing.empty()) {
       add(report::Tone::bad, "rights",
-          fmt::format("no lock without these: ACL SETUSER {}{}",
+          fmt::format("missing permissions: ACL SETUSER {}{}",
                       facts_.user.empty() ? "default" : facts_.user, missing));
     }
-    bool comfortable = true;
-    for (const Comfort& comfort : kComforts) comfortable = look_at(comfort) && comfortable;
-    if (!missing.empty() || !comfortable) return;
+    bool has_optional = true;
+    for (const OptionalPermission& permission : kOptionalPermissions)
+      has_optional = check_optional(permission) && has_optional;
+    if (!missing.empty() || !has_optional) return;
     add(report::Tone::good, "rights",
         facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
   }
@@ -158,87 +160,90 @@ class Examination {
     }
   }
 
-  bool look_at(const Comfort& comfort) {
+  bool check_optional(const OptionalPermission& permission) {
     std::string missing;
-    std::string_view rest = comfort.commands;
+    std::string_view rest = permission.commands;
     while (!rest.empty()) {
       const std::string command(take_piece(rest, " "));
       const auto failure = facts_.failures.find(command);
-      if (failure != facts_.failures.end()) add_right(missing, right_for(command, failure->second));
+      if (failure != facts_.failures.end())
+        add_rule(missing, acl_rule_for(command, failure->second));
     }
     if (missing.empty()) return true;
-    add(report::Tone::doubtful, "rights", fmt::format("without{}: {}", missing, comfort.otherwise));
+    add(report::Tone::doubtful, "rights", fmt::format("without{}: {}", missing, permission.effect));
     return false;
   }
 
-  std::string elsewhere() const { return facts_.snapshots ? "" : kElsewhere; }
+  std::string config_hint() const { return facts_.snapshots ? "" : kConfigDenied; }
 
   /// On a cache noeviction would make every write of its application fail when memory is full.
-  std::string against_eviction() const {
-    if (!facts_.serves_others) {
-      return "keep them on one that is no cache, and set its maxmemory-policy to noeviction";
+  std::string eviction_remedy() const {
+    if (!facts_.has_other_keys) {
+      return "use a server that is not a cache, and set its maxmemory-policy to noeviction";
     }
-    if (*facts_.serves_others) return "it serves as a cache, so keep locks on another server";
-    return "nothing else lives there, so in redis-cli: CONFIG SET maxmemory-policy noeviction, and "
+    if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
+    return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, and "
            "CONFIG REWRITE" +
-           elsewhere();
+           config_hint();
   }
 
-  void look_at_eviction() {
+  void check_eviction() {
     const std::string policy = facts_.info.field("maxmemory_policy");
-    const std::int64_t most = facts_.info.number("maxmemory");
+    const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
       return add(report::Tone::doubtful, "eviction",
                  fmt::format("{}: the server may evict locks when its memory is full; {}", policy,
-                             against_eviction()));
+                             eviction_remedy()));
     }
     if (policy.empty()) return;
-    if (most == 0 && policy != "noeviction") {
+    if (max_memory == 0 && policy != "noeviction") {
       return add(report::Tone::good, "eviction",
                  policy + ", but memory is not limited (maxmemory)");
     }
-    const bool nearly_full = most > 0 && facts_.info.number("used_memory") > most / 10 * 9;
+    const bool nearly_full =
+        max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
     add(nearly_full ? report::Tone::doubtful : report::Tone::good, "eviction",
-        nearly_full
-            ? "none, but memory is nearly full, and then no lock can be taken: raise maxmemory"
-            : "none");
+        nearly_full ? "none, but memory is nearly full, and a full server cannot grant locks; "
+                      "raise maxmemory"
+                    : "none");
   }
 
-  void look_at_persistence() {
+  void check_persistence() {
     if (facts_.info.field("aof_enabled") == "1") {
-      return add(report::Tone::good, "persistence", "changes are written down (appendonly)");
+      return add(report::Tone::good, "persistence", "AOF is enabled (appendonly)");
     }
     if (config_.lock.min_uptime >= config_.lock.timing.ttl) {
       return add(report::Tone::good, "persistence",
-                 "not needed while jobs run: after a restart it does not vote for a ttl; for "
-                 "--once-per and --min-hold switch it on in redis-cli, not in its file: see "
-                 "PERSISTENCE in redlock-run-limits(7)");
+                 "not needed for running jobs, because a restarted server does not vote for one "
+                 "ttl; for --once-per and --min-hold, enable it in redis-cli, not in the "
+                 "configuration file: see PERSISTENCE in redlock-run-limits(7)");
     }
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
     add(report::Tone::doubtful, "persistence",
-        fmt::format("{}: after a crash a lock that is held can be taken again; give all hosts "
-                    "--min-uptime {}, or {}",
+        fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
+                    "all hosts, or run {}",
                     snapshots          ? "snapshots only"
                     : facts_.snapshots ? "none"
                                        : "none, or snapshots",
-                    printable(config_.lock.timing.ttl), kAppendOnly + elsewhere()));
+                    printable(config_.lock.timing.ttl), kAppendOnly + config_hint()));
   }
 
-  void look_at_uptime() {
+  void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
     if (up >= config_.lock.min_uptime) return;
     add(report::Tone::doubtful, "uptime",
-        fmt::format(
-            "it started {} ago, and votes for new locks when it has been up for {} (--min-uptime)",
-            format_duration(up), format_duration(config_.lock.min_uptime)));
+        fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
+                    "(--min-uptime)",
+                    format_duration(up), format_duration(config_.lock.min_uptime)));
   }
 
-  void look_at_replicas() {
+  void check_replica_count() {
     const std::int64_t replicas = facts_.info.number("connected_slaves");
     if (replicas < config_.servers.wait_replicas) {
       add(report::Tone::bad, "replicas",
-          fmt::format("{} of the {} that --wait-replicas wants: start them, or lower it", replicas,
-                      config_.servers.wait_replicas));
+          fmt::format(
+              "{} of the {} that --wait-replicas requires; start more replicas, or lower the value",
+              replicas, config_.servers.wait_replicas));
     }
   }
 
@@ -255,35 +260,35 @@ class Examination {
   }
 
   /// Master and replicas expire a key at the same time of day, each by its own clock.
-  void look_at_clocks_of_replicas() {
-    for (const auto& [replica, ahead] : facts_.replicas_ahead) {
-      const Duration off = std::max(ahead, Duration() - ahead);
-      if (off < Duration::seconds(1)) continue;
+  void check_replica_clocks() {
+    for (const auto& [replica, ahead] : facts_.replica_offsets) {
+      const Duration offset = std::max(ahead, Duration() - ahead);
+      if (offset < Duration::seconds(1)) continue;
       add(report::Tone::doubtful, "clock",
-          fmt::format("that of its replica {} is {} {}: after a failover to it locks end {} by "
-                      "that much; set both by NTP",
-                      replica, format_duration(off), ahead > Duration() ? "ahead" : "behind",
+          fmt::format("replica {} is {} {}: after a failover to it, locks expire {} by that "
+                      "amount; use NTP on both",
+                      replica, format_duration(offset), ahead > Duration() ? "ahead" : "behind",
                       ahead > Duration() ? "early" : "late"));
     }
   }
 
-  void look_at_clock() {
+  void check_clock() {
     if (!facts_.ahead) return;
-    const Duration off = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
-    if (off < Duration::seconds(1))
-      return add(report::Tone::good, "clock", "agrees with this host");
+    const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
+    if (offset < Duration::seconds(1))
+      return add(report::Tone::good, "clock", "in sync with this host");
     add(report::Tone::doubtful, "clock",
         fmt::format("{} {} this host: harmless for locks, but use NTP on both",
-                    format_duration(off), *facts_.ahead < Duration() ? "behind" : "ahead of"));
+                    format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
   }
 
-  void look_at_distance() {
+  void check_latency() {
     if (facts_.round_trips.empty()) return;
     std::vector<Duration> sorted = facts_.round_trips;
     std::sort(sorted.begin(), sorted.end());
     const auto ms = [](Duration span) { return static_cast<double>(span.ns()) / 1e6; };
     const Duration worst = sorted.back();
-    const std::string text = fmt::format("{:.2f} ms for a round trip, {:.2f} ms at worst of {}",
+    const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms of {}",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
     if (worst * 2 < config_.lock.timing.node_timeout)
       return add(report::Tone::good, "distance", text);
@@ -292,7 +297,7 @@ class Examination {
                     format_duration(config_.lock.timing.node_timeout)));
   }
 
-  void look_at_certificate() {
+  void check_certificate() {
     if (!facts_.certificate_ends) return;
     constexpr std::int64_t kDay = 86'400;
     const std::int64_t days = (*facts_.certificate_ends - now_) / kDay;
@@ -309,12 +314,12 @@ class Examination {
 }  // namespace
 
 bool is_required(std::string_view command) {
-  return std::ranges::find(kNeeded, command) != std::end(kNeeded);
+  return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);
 }
 
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now) {
-  return Examination(facts, config, now).all();
+  return ServerChecks(facts, config, now).all();
 }
 
 std::string summary_of(const ServerFacts& facts) {

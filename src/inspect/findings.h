@@ -29,20 +29,20 @@ struct ServerFacts {
   /// From CONFIG GET save; nullopt if that is denied.
   std::optional<std::string> snapshots;
   /// Whether the server stores keys other than locks; nullopt if unknown.
-  std::optional<bool> serves_others;
+  std::optional<bool> has_other_keys;
   /// The error for each tested command that failed.
   std::map<std::string, std::string> failures;
   /// The errors for the keys of a run without and with the history key; empty if accepted.
   std::string keys_error;
   std::string history_error;
   /// The replies are not those of a Redis server.
-  bool is_odd = false;
+  bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
   bool tried = true;
   /// How far its clock is ahead of ours.
   std::optional<Duration> ahead;
   /// Its replicas, and how far their clocks are ahead of its own.
-  std::vector<std::pair<std::string, Duration>> replicas_ahead;
+  std::vector<std::pair<std::string, Duration>> replica_offsets;
   /// The replicas that could not be used after a failover, and why.
   std::vector<std::pair<std::string, core::Outcome>> unusable_replicas;
   std::vector<Duration> round_trips;
@@ -53,7 +53,7 @@ struct ServerFacts {
 struct Finding {
   report::Tone tone = report::Tone::good;
   /// The category. These values are part of the JSON output.
-  std::string about;
+  std::string category;
   /// The result and, for a warning or failure, the remedy.
   std::string text;
 };

@@ -9,9 +9,9 @@
 #include "base/json.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
-#include "inspect/ask_servers.h"
 #include "inspect/history_report.h"
-#include "inspect/job_talk.h"
+#include "inspect/job_query.h"
+#include "inspect/lock_query.h"
 #include "os/clock.h"
 
 namespace redlock::inspect {
@@ -30,8 +30,8 @@ std::string text_of(const config::Config& config, const std::vector<NamedHistory
   std::string text;
   for (const NamedHistory& job : jobs) {
     // -q prints only the jobs without a recent success.
-    const bool well = has_succeeded(job.job, *config.inspect.within) == Succeeded::yes;
-    if (!well || config.output.log_level > LogLevel::error) {
+    const bool succeeded = has_succeeded(job.job, *config.inspect.within) == Succeeded::yes;
+    if (!succeeded || config.output.log_level > LogLevel::error) {
       text += success_text(job, *config.inspect.within) + '\n';
     }
   }
@@ -39,10 +39,10 @@ std::string text_of(const config::Config& config, const std::vector<NamedHistory
 }
 
 /// A non-zero `code` replaces status 1, because a failed server may have recorded a success.
-int judge_successes(const std::vector<NamedHistory>& jobs, Duration within, int code) {
-  const auto any = [&](Succeeded answer) {
+int within_status(const std::vector<NamedHistory>& jobs, Duration within, int code) {
+  const auto any = [&](Succeeded result) {
     return std::any_of(jobs.begin(), jobs.end(), [&](const NamedHistory& one) {
-      return has_succeeded(one.job, within) == answer;
+      return has_succeeded(one.job, within) == result;
     });
   };
   if (jobs.empty() || any(Succeeded::no)) return code != 0 ? code : 1;
@@ -51,22 +51,22 @@ int judge_successes(const std::vector<NamedHistory>& jobs, Duration within, int 
 
 }  // namespace
 
-int show_history(const config::Config& config, redis::Survey& survey, Log& log) {
+int show_history(const config::Config& config, redis::Survey& client, Log& log) {
   const bool one = !config.lock.name.get().empty();
-  std::list<JobTalk> visits = visit_jobs(config, survey);
-  for (JobTalk& visit : visits) {
-    if (!visit.failure) visit.failure = visit.refusal;
+  std::list<JobQuery> queries = query_jobs(config, client);
+  for (JobQuery& query : queries) {
+    if (!query.failure) query.failure = query.read_error;
   }
-  int code = judge_failures(config, {visits.begin(), visits.end()}, log);
-  for (const JobTalk& visit : visits) code = visit.report_errors("--history", code, log);
+  int code = report_failures(config, {queries.begin(), queries.end()}, log);
+  for (const JobQuery& query : queries) code = query.report_errors("--history", code, log);
   const std::int64_t now = os::wall_ms() / 1000;
-  std::vector<NamedHistory> jobs = join_all(config, visits, now);
+  std::vector<NamedHistory> jobs = merge_histories(config, queries, now);
   if (jobs.empty() && one) jobs.push_back({config.lock.name.get(), config.lock.key, {}});
   const int status =
-      config.inspect.within ? judge_successes(jobs, *config.inspect.within, code) : code;
+      config.inspect.within ? within_status(jobs, *config.inspect.within, code) : code;
   // Server errors are already logged and must not be presented as a missing success.
-  const bool unasked = config.inspect.within && code != 0 && status == code;
-  if (!unasked || config.output.json) print(text_of(config, jobs, now));
+  const bool inconclusive = config.inspect.within && code != 0 && status == code;
+  if (!inconclusive || config.output.json) print(text_of(config, jobs, now));
   const bool known = std::any_of(jobs.begin(), jobs.end(),
                                  [](const NamedHistory& job) { return !job.job.runs.empty(); });
   if (known || code != 0 || config.output.json || (one && config.inspect.within)) return status;
@@ -74,8 +74,8 @@ int show_history(const config::Config& config, redis::Survey& survey, Log& log) 
   // For monitoring, a job without runs counts as failed.
   log.write(
       config.inspect.within ? LogLevel::error : LogLevel::warning,
-      all ? "no run is known"
-          : fmt::format("no run of a job like '{}' is known", printable(config.inspect.glob)));
+      all ? "no runs recorded"
+          : fmt::format("no runs recorded for jobs matching '{}'", printable(config.inspect.glob)));
   return status;
 }
 

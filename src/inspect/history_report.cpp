@@ -27,8 +27,8 @@ std::string result_of(const JobRun& run) {
   if (run.outcome == "not_started") return fmt::format("not started: {}", std::strerror(value));
   if (run.outcome == "max_run") return "stopped by --max-run" + lost;
   if (run.outcome == "lost") return "stopped: lock lost, or guard killed";
-  if (run.outcome == "survivors") return "stopped, but not all of it could be killed";
-  if (run.outcome == "unknown") return "no end known: host or network may have died";
+  if (run.outcome == "survivors") return "stopped, but some processes could not be killed";
+  if (run.outcome == "unknown") return "no end recorded: possible host or network failure";
   if (run.outcome == "unrecorded") return "not recorded";
   return run.outcome;
 }
@@ -116,19 +116,19 @@ std::string last_end_text(const JobHistory& job) {
 
 std::string success_text(const NamedHistory& one, Duration within) {
   const std::optional<Duration>& ago = one.job.success_ago;
-  const Succeeded answer = has_succeeded(one.job, within);
+  const Succeeded result = has_succeeded(one.job, within);
   const std::string name = printable(one.name) + ": ";
-  if (answer == Succeeded::yes) {
+  if (result == Succeeded::yes) {
     return name + fmt::format("succeeded {} ago", format_duration(*ago));
   }
   std::vector<std::string> facts;
-  if (answer == Succeeded::unknown) {
-    facts.emplace_back("nobody can tell: its last run was not recorded");
+  if (result == Succeeded::unknown) {
+    facts.emplace_back("unknown: the last run was not recorded");
   } else if (ago) {
-    facts.push_back(fmt::format("no success in the last {}, but {} ago", format_duration(within),
-                                format_duration(*ago)));
+    facts.push_back(fmt::format("no success in the last {} (last success {} ago)",
+                                format_duration(within), format_duration(*ago)));
   } else {
-    facts.emplace_back("no success is known");
+    facts.emplace_back("no success recorded");
   }
   const std::vector<JobRun>& runs = one.job.runs;
   if (!runs.empty() && runs.front().outcome == "running") {

@@ -10,25 +10,25 @@
 namespace redlock::inspect {
 namespace {
 
-constexpr std::size_t kRunsMost = 20;
+constexpr std::size_t kMaxRuns = 20;
 /// A host clock that differs from the server's record by more seconds than this is wrong. The
 /// limits are asymmetric because a stalled server writes the record late.
-constexpr std::int64_t kAheadMost = 5;
-constexpr std::int64_t kBehindMost = 60;
+constexpr std::int64_t kMaxAhead = 5;
+constexpr std::int64_t kMaxBehind = 60;
 constexpr std::int64_t kDay = 86'400;
 
 /// A run, and the number of servers that recorded it.
-struct Remembered {
+struct MergedRun {
   redis::PastRun run;
   std::size_t servers = 0;
 };
 /// By run ID prefix.
-using Runs = std::map<std::string, Remembered>;
+using Runs = std::map<std::string, MergedRun>;
 
 constexpr std::size_t kIdDigits = 8;
 
 /// The time since the start of the run.
-Duration age(const redis::PastRun& run) {
+Duration time_since_start(const redis::PastRun& run) {
   return run.ago + run.took.value_or(Duration());
 }
 
@@ -36,16 +36,16 @@ Duration seconds_between(std::int64_t since, std::int64_t now) {
   return Duration::seconds(std::clamp<std::int64_t>(now - since, 0, 1LL << 40));
 }
 
-Runs remembered(const std::vector<JobMemory>& memories) {
+Runs merge_runs(const std::vector<JobRecord>& records) {
   Runs runs;
-  for (const JobMemory& memory : memories) {
-    for (redis::PastRun run : memory.history.runs) {
-      run.ago = run.ago + memory.since;
-      Remembered& known = runs[run.id];
+  for (const JobRecord& record : records) {
+    for (redis::PastRun run : record.history.runs) {
+      run.ago = run.ago + record.reply_age;
+      MergedRun& known = runs[run.id];
       // Some servers may have missed the end, or recorded a late start when the key was restored.
-      const bool better =
-          known.servers++ == 0 || (run.took && !known.run.took) ||
-          (run.took.has_value() == known.run.took.has_value() && age(run) > age(known.run));
+      const bool better = known.servers++ == 0 || (run.took && !known.run.took) ||
+                          (run.took.has_value() == known.run.took.has_value() &&
+                           time_since_start(run) > time_since_start(known.run));
       if (better) known.run = run;
     }
   }
@@ -54,14 +54,14 @@ Runs remembered(const std::vector<JobMemory>& memories) {
 
 /// The holders of the lock or its slots, and their server counts, by run ID prefix.
 std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
-    const std::vector<JobMemory>& memories) {
+    const std::vector<JobRecord>& records) {
   std::map<std::string, std::pair<redis::Holder, std::size_t>> found;
-  for (const JobMemory& memory : memories) {
-    for (const redis::LockStatus& lock : memory.locks) {
+  for (const JobRecord& record : records) {
+    for (const redis::LockStatus& lock : record.locks) {
       const auto holder = lock.exists ? redis::parse_holder(lock.holder) : std::nullopt;
       if (!holder) continue;
-      auto& [who, servers] = found[lock.holder.substr(0, kIdDigits)];
-      who = *holder;
+      auto& [entry, servers] = found[lock.holder.substr(0, kIdDigits)];
+      entry = *holder;
       ++servers;
     }
   }
@@ -70,30 +70,30 @@ std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
 
 /// When the run began, in seconds since the epoch.
 std::int64_t started(const redis::PastRun& run, std::int64_t now) {
-  const std::int64_t reckoned = now - age(run).ms() / 1000;
-  const std::int64_t ahead = run.who.since - reckoned;
+  const std::int64_t estimated = now - time_since_start(run).ms() / 1000;
+  const std::int64_t ahead = run.who.since - estimated;
   // If the key was restored during the run, the server recorded that time as the start.
   const bool late = !run.took && ahead < 0;
-  return late || (ahead <= kAheadMost && ahead >= -kBehindMost) ? run.who.since : reckoned;
+  return late || (ahead <= kMaxAhead && ahead >= -kMaxBehind) ? run.who.since : estimated;
 }
 
 /// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
-std::optional<redis::PastRun> traceless_run(const std::vector<JobMemory>& memories,
-                                            std::size_t quorum, std::int64_t now) {
-  std::uint64_t noted = 0;
-  for (const JobMemory& memory : memories) {
-    const redis::History& history = memory.history;
-    noted = std::max(noted, history.fence);
+std::optional<redis::PastRun> infer_unrecorded_run(const std::vector<JobRecord>& records,
+                                                   std::size_t quorum, std::int64_t now) {
+  std::uint64_t recorded = 0;
+  for (const JobRecord& record : records) {
+    const redis::History& history = record.history;
+    recorded = std::max(recorded, history.fence);
     // A history that was lost and recreated has no token to compare.
     if (!history.runs.empty() && history.fence == 0) return std::nullopt;
   }
   std::size_t servers = 0;
   std::uint64_t last = 0;
-  for (const JobMemory& memory : memories) {
-    std::uint64_t given = 0;
-    for (const redis::LockStatus& lock : memory.locks) given = std::max(given, lock.fence);
-    if (given > noted) ++servers;
-    last = std::max(last, given);
+  for (const JobRecord& record : records) {
+    std::uint64_t issued = 0;
+    for (const redis::LockStatus& lock : record.locks) issued = std::max(issued, lock.fence);
+    if (issued > recorded) ++servers;
+    last = std::max(last, issued);
   }
   if (servers < quorum) return std::nullopt;
   const auto since = static_cast<std::int64_t>(last / 1000);
@@ -109,23 +109,23 @@ std::optional<redis::PastRun> traceless_run(const std::vector<JobMemory>& memori
 /// The time since the last success. Merged runs are more accurate than the summary of one server,
 /// which may have recorded the success late.
 std::optional<Duration> success_ago(const std::vector<JobRun>& runs,
-                                    const std::vector<JobMemory>& memories) {
-  std::optional<Duration> least;
-  const auto note = [&least](Duration ago) { least = std::min(least.value_or(ago), ago); };
+                                    const std::vector<JobRecord>& records) {
+  std::optional<Duration> latest;
+  const auto consider = [&latest](Duration ago) { latest = std::min(latest.value_or(ago), ago); };
   for (const JobRun& run : runs) {
-    if (run.outcome == "success") note(run.ago);
+    if (run.outcome == "success") consider(run.ago);
   }
-  if (least) return least;
-  for (const JobMemory& memory : memories) {
-    if (memory.history.success_ago) note(*memory.history.success_ago + memory.since);
+  if (latest) return latest;
+  for (const JobRecord& record : records) {
+    if (record.history.success_ago) consider(*record.history.success_ago + record.reply_age);
   }
-  return least;
+  return latest;
 }
 
 }  // namespace
 
-JobHistory join(const std::vector<JobMemory>& memories, std::size_t servers, std::size_t silent,
-                std::int64_t now) {
+JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t servers,
+                         std::size_t failed, std::int64_t now) {
   const std::size_t quorum = core::quorum_of(servers);
   JobHistory job;
   const auto add = [&job, now](redis::PastRun run) {
@@ -133,12 +133,12 @@ JobHistory join(const std::vector<JobMemory>& memories, std::size_t servers, std
     if (run.outcome == "running") run.ago = std::max(run.ago, seconds_between(since, now));
     job.runs.push_back({std::move(run), since});
   };
-  const auto held = holders(memories);
-  Runs runs = remembered(memories);
+  const auto held = holders(records);
+  Runs runs = merge_runs(records);
   for (auto& [id, known] : runs) {
     if (!known.run.took) {
       // An attempt that got the lock on a minority of servers never ran anything.
-      if (known.servers + silent < quorum) continue;
+      if (known.servers + failed < quorum) continue;
       const auto holder = held.find(id);
       const bool runs_now = holder != held.end() && !holder->second.first.over;
       if (!runs_now) known.run.outcome = "unknown";
@@ -157,12 +157,13 @@ JobHistory join(const std::vector<JobMemory>& memories, std::size_t servers, std
     add(std::move(run));
   }
   if (complete) {
-    if (auto run = traceless_run(memories, quorum, now)) add(std::move(*run));
+    if (auto run = infer_unrecorded_run(records, quorum, now)) add(std::move(*run));
   }
-  std::sort(job.runs.begin(), job.runs.end(),
-            [](const JobRun& a, const JobRun& b) { return age(a) < age(b); });
-  if (job.runs.size() > kRunsMost) job.runs.resize(kRunsMost);
-  job.success_ago = success_ago(job.runs, memories);
+  std::sort(job.runs.begin(), job.runs.end(), [](const JobRun& a, const JobRun& b) {
+    return time_since_start(a) < time_since_start(b);
+  });
+  if (job.runs.size() > kMaxRuns) job.runs.resize(kMaxRuns);
+  job.success_ago = success_ago(job.runs, records);
   return job;
 }
 

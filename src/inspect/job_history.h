@@ -15,12 +15,12 @@
 namespace redlock::inspect {
 
 /// The data of one job on one server.
-struct JobMemory {
+struct JobRecord {
   redis::History history;
   /// The lock, or the slots of the runs without a recorded end.
   std::vector<redis::LockStatus> locks = {};
   /// The age of the reply.
-  Duration since = {};
+  Duration reply_age = {};
 };
 
 /// Adds two outcomes: `unknown` if the run ended without recording a result, and `unrecorded` if
@@ -46,8 +46,8 @@ struct NamedHistory {
 
 /// `records` come from those of the `servers` that have data for the job; `failed` servers did not
 /// reply. `now` is in seconds since the epoch.
-JobHistory join(const std::vector<JobMemory>& memories, std::size_t servers, std::size_t silent,
-                std::int64_t now);
+JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t servers,
+                         std::size_t failed, std::int64_t now);
 
 enum class Succeeded { yes, no, unknown };
 /// Whether a run has ended successfully within the last `span`.

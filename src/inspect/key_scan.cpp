@@ -14,9 +14,9 @@ namespace redlock::inspect {
 namespace {
 
 /// Each SCAN covers about 1,000 keys.
-constexpr std::size_t kScansMost = 200'000;
+constexpr std::size_t kMaxScans = 200'000;
 /// Limits the memory for results. An entry takes three copies of its key and a fixed overhead.
-constexpr std::size_t kBytesMost = 256'000'000;
+constexpr std::size_t kMaxResultBytes = 256'000'000;
 constexpr std::size_t kEntryOverhead = 80;
 
 bool same_reply(const redis::Reply& a, const redis::Reply& b) {
@@ -49,7 +49,7 @@ KeyScan::KeyScan(std::vector<std::string> patterns, bool in_cluster)
 void KeyScan::finish_batch() {
   if (patterns_.empty()) return;
   send({"SCAN", cursor_, "MATCH", patterns_.back(), "COUNT", "1000"},
-       [this](const redis::Reply& reply) { note_scan(reply); });
+       [this](const redis::Reply& reply) { on_scan_reply(reply); });
 }
 
 void KeyScan::fail(core::Outcome error) {
@@ -57,25 +57,23 @@ void KeyScan::fail(core::Outcome error) {
   patterns_.clear();
 }
 
-void KeyScan::note_scan(const redis::Reply& reply) {
+void KeyScan::on_scan_reply(const redis::Reply& reply) {
   if (reply.kind != redis::Reply::Kind::array || reply.elements.size() != 2) {
     return fail(redis::judge_instead(reply));
   }
   cursor_ = reply.elements[0].text;
   const bool over = cursor_ == "0";
-  if (!over && (!cursors_.insert(cursor_).second || cursors_.size() > kScansMost)) {
-    return fail(redis::with_reason(core::Answer::misconfigured,
-                                   "it goes through its keys without an end (SCAN)"));
+  if (!over && (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans)) {
+    return fail(redis::with_reason(core::Answer::misconfigured, "SCAN does not terminate"));
   }
   if (over) patterns_.pop_back();
   if (over) cursors_.clear();
   for (const redis::Reply& key : reply.elements[1].elements) {
-    if (bytes_ > kBytesMost) {
-      return fail(
-          redis::with_reason(core::Answer::failed,
-                             "it has too many locks for one list; name some, as in --list 'a*'"));
+    if (bytes_ > kMaxResultBytes) {
+      return fail(redis::with_reason(core::Answer::failed,
+                                     "too many locks to list; use a pattern, as in --list 'a*'"));
     }
-    if (note_key(key.text)) bytes_ += 3 * key.text.size() + kEntryOverhead;
+    if (on_key(key.text)) bytes_ += 3 * key.text.size() + kEntryOverhead;
   }
   if (!patterns_.empty() || slots_before_.elements.empty()) return;
   // In this order, a migration that ends between the two commands is still detected.
@@ -110,7 +108,7 @@ std::string redis_glob(std::string glob) {
 int KeyScan::report_errors(const char* option, int code, Log& log) const {
   if (is_partial_) {
     log.warning(server +
-                ": only the locks on this Redis Cluster node are listed; write "
+                ": only the locks on this Redis Cluster node are listed; use "
                 "redis+cluster://HOST:PORT to list all");
   }
   if (redis::is_denied_by_acl(nodes_after_.text)) {

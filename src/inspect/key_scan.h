@@ -29,12 +29,12 @@ class KeyScan : public Pipeline {
   KeyScan(std::vector<std::string> patterns, bool in_cluster);
 
   /// May be called repeatedly for a key. Returns whether it has stored a new entry.
-  virtual bool note_key(const std::string& key) = 0;
+  virtual bool on_key(const std::string& key) = 0;
 
  private:
   void finish_batch() final;
   void fail(core::Outcome error);
-  void note_scan(const redis::Reply& reply);
+  void on_scan_reply(const redis::Reply& reply);
 
   /// The remaining patterns, the current one last.
   std::vector<std::string> patterns_;
@@ -55,15 +55,15 @@ class KeyScan : public Pipeline {
 /// Runs a `Scan(config, deployment)` on all masters. A migrated key can be missed on both nodes, so
 /// the target is scanned again after the source. A deployment can therefore report a key twice.
 template <class Scan>
-std::list<Scan> scan_masters(const config::Config& config, redis::Survey& survey) {
-  std::list<Scan> scans = survey.query<Scan>(redis::Scope::masters, config);
+std::list<Scan> scan_masters(const config::Config& config, redis::Survey& client) {
+  std::list<Scan> scans = client.query<Scan>(redis::Scope::masters, config);
   std::vector<redis::Endpoint> scanned;
   scanned.reserve(scans.size());
   for (const Scan& scan : scans) scanned.push_back(scan.endpoint);
   std::vector<std::vector<redis::Endpoint>> rescan(config.servers.urls.size());
   for (const Scan& scan : scans) scan.add_rescan_nodes(scanned, rescan[scan.deployment]);
   for (std::size_t i = 0; i < rescan.size(); ++i) {
-    scans.splice(scans.end(), survey.query_nodes<Scan>(i, rescan[i], config));
+    scans.splice(scans.end(), client.query_nodes<Scan>(i, rescan[i], config));
   }
   return scans;
 }

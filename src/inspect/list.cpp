@@ -14,8 +14,8 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
-#include "inspect/ask_servers.h"
 #include "inspect/key_scan.h"
+#include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
@@ -26,14 +26,14 @@ namespace redlock::inspect {
 namespace {
 
 /// Reads all matching locks of one server.
-class ListTalk : public KeyScan {
+class ListQuery : public KeyScan {
  public:
   struct Found {
     std::string name;
-    std::optional<redis::LockStatus> seen = {};
+    std::optional<redis::LockStatus> status = {};
   };
 
-  ListTalk(const config::Config& config, std::size_t index)
+  ListQuery(const config::Config& config, std::size_t index)
       : KeyScan(patterns(config, is_cluster(config, index)), is_cluster(config, index)),
         config_(config) {}
 
@@ -50,13 +50,13 @@ class ListTalk : public KeyScan {
     return patterns;
   }
 
-  bool note_key(const std::string& key) override {
+  bool on_key(const std::string& key) override {
     const std::optional<std::string> name = redis::name_of(key, config_.lock.prefix);
     const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
     if (!wanted || !locks.emplace(key, Found{*name}).second) return false;
     read_status(LockKey(key), LockKey(key), [this, key](const redis::Reply& reply) {
-      locks[key].seen = redis::parse_lock_status(reply);
-      if (locks[key].seen || failure) return;
+      locks[key].status = redis::parse_lock_status(reply);
+      if (locks[key].status || failure) return;
       failure = redis::judge_instead(reply);
       failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
     });
@@ -67,21 +67,21 @@ class ListTalk : public KeyScan {
 };
 
 /// Without a prefix every key matches, so one without an expiry counts only if it holds a token.
-bool is_lock(const config::Config& config, const redis::LockStatus& seen) {
-  return !config.lock.prefix.empty() || !seen.remaining.is_infinite() ||
-         redis::parse_holder(seen.holder).has_value();
+bool is_lock(const config::Config& config, const redis::LockStatus& status) {
+  return !config.lock.prefix.empty() || !status.remaining.is_infinite() ||
+         redis::parse_holder(status.holder).has_value();
 }
 
-std::vector<NamedView> all_locks(const config::Config& config, const std::list<ListTalk>& scans) {
+std::vector<NamedView> all_locks(const config::Config& config, const std::list<ListQuery>& scans) {
   std::map<std::string, std::string> names;
   std::map<std::string, std::vector<LockView::Server>> locks;
   std::set<std::pair<std::size_t, std::string>> counted;
-  for (const ListTalk& scan : scans) {
+  for (const ListQuery& scan : scans) {
     for (const auto& [key, found] : scan.locks) {
-      if (!found.seen || !found.seen->exists || !is_lock(config, *found.seen)) continue;
+      if (!found.status || !found.status->exists || !is_lock(config, *found.status)) continue;
       if (!counted.emplace(scan.deployment, key).second) continue;
       names[key] = found.name;
-      locks[key].push_back({.name = scan.server, .seen = found.seen});
+      locks[key].push_back({.name = scan.server, .status = found.status});
     }
   }
   std::vector<NamedView> views;
@@ -100,12 +100,12 @@ std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) 
   std::vector<Row> rows{{"NAME", "HOLDER", "PID", "SINCE", "ENDS IN"}};
   if (servers > 1) rows.front().emplace_back("SERVERS");
   for (const NamedView& view : locks) {
-    const redis::LockStatus& seen = *view.lock.holder;
+    const redis::LockStatus& status = *view.lock.holder;
     const std::string left =
-        seen.remaining.is_infinite() ? "never" : format_duration(seen.remaining);
+        status.remaining.is_infinite() ? "never" : format_duration(status.remaining);
     Row row{printable(view.name), "another program", "-", "-", left};
-    if (redis::is_kept_for_next(seen.holder)) row[1] = "the next in line";
-    if (const auto holder = redis::parse_holder(seen.holder)) {
+    if (redis::is_kept_for_next(status.holder)) row[1] = "the next waiter";
+    if (const auto holder = redis::parse_holder(status.holder)) {
       row[1] = holder->host;
       row[2] = holder->over ? "done" : std::to_string(holder->pid);
       row[3] = report::local_time(holder->since);
@@ -118,10 +118,10 @@ std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) 
 
 }  // namespace
 
-int list_locks(const config::Config& config, redis::Survey& survey, Log& log) {
-  const std::list<ListTalk> scans = scan_masters<ListTalk>(config, survey);
-  int code = judge_failures(config, {scans.begin(), scans.end()}, log);
-  for (const ListTalk& scan : scans) code = scan.report_errors("--list", code, log);
+int list_locks(const config::Config& config, redis::Survey& client, Log& log) {
+  const std::list<ListQuery> scans = scan_masters<ListQuery>(config, client);
+  int code = report_failures(config, {scans.begin(), scans.end()}, log);
+  for (const ListQuery& scan : scans) code = scan.report_errors("--list", code, log);
   const std::vector<NamedView> locks = all_locks(config, scans);
   if (config.output.json) {
     print(list_json(locks));

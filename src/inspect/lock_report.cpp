@@ -18,55 +18,55 @@ namespace {
 
 using Row = std::vector<std::string>;
 
-std::string words_for(const redis::LockStatus& seen, const LockKey& key, TimePoint now) {
-  if (!seen.exists) return "free";
+std::string describe(const redis::LockStatus& status, const LockKey& key, TimePoint now) {
+  if (!status.exists) return "free";
   core::NodeReport report;
-  report.holder = seen.holder;
-  report.remaining = seen.remaining;
+  report.holder = status.holder;
+  report.remaining = status.remaining;
   report.said = now;
   return report::holder_text(report, key, now);
 }
 
-std::string words_for(const LockView& lock, TimePoint now) {
+std::string describe(const LockView& lock, TimePoint now) {
   switch (lock.state) {
     case LockView::State::free:
       return lock.agreeing == 0 ? "free" : "free; some servers still have an old key";
     case LockView::State::held:
-      return words_for(*lock.holder, lock.key, now);
+      return describe(*lock.holder, lock.key, now);
     case LockView::State::split:
-      return "held by nobody, but not free: the servers do not agree";
+      return "neither held nor free: the servers do not agree";
     case LockView::State::unknown:
-      return "unknown: too few servers have answered";
+      return "unknown: too few servers replied";
   }
   RR_UNREACHABLE();
 }
 
-std::string more_about(const redis::LockStatus& seen) {
+std::string details_text(const redis::LockStatus& status) {
   std::vector<std::string> facts;
-  if (const auto holder = redis::parse_holder(seen.holder); holder && !holder->over) {
+  if (const auto holder = redis::parse_holder(status.holder); holder && !holder->over) {
     facts.push_back("since " + report::local_time(holder->since));
   }
-  if (seen.fence > 0) facts.push_back(fmt::format("fencing token {}", seen.fence));
-  if (seen.waiting > 0) facts.push_back(fmt::format("{} in line", seen.waiting));
+  if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
+  if (status.waiting > 0) facts.push_back(fmt::format("{} waiting", status.waiting));
   return report::list_of(facts);
 }
 
 std::string server_table(const LockView& lock, TimePoint now) {
-  std::vector<Row> rows{{"SERVER", "THE LOCK THERE"}};
+  std::vector<Row> rows{{"SERVER", "STATE"}};
   for (const LockView::Server& server : lock.servers) {
     rows.push_back(
-        {server.name, server.seen ? words_for(*server.seen, lock.key, now) : server.problem});
+        {server.name, server.status ? describe(*server.status, lock.key, now) : server.error});
   }
   return report::align(rows, 2);
 }
 
-const char* state_word(LockView::State state) {
+const char* state_name(LockView::State state) {
   static constexpr const char* kStates[] = {"free", "held", "split", "unknown"};
   return kStates[static_cast<std::size_t>(state)];
 }
 
-void add_holder(JsonObject& object, const redis::LockStatus& seen) {
-  const auto holder = redis::parse_holder(seen.holder);
+void add_holder(JsonObject& object, const redis::LockStatus& status) {
+  const auto holder = redis::parse_holder(status.holder);
   std::string who = "null";
   if (holder) {
     who = JsonObject()
@@ -76,25 +76,25 @@ void add_holder(JsonObject& object, const redis::LockStatus& seen) {
               .flag("over", holder->over)
               .done();
   }
-  const bool ends = !seen.remaining.is_infinite();
+  const bool ends = !status.remaining.is_infinite();
   object.json("holder", who)
-      .number("ends_in_ms", ends ? std::optional(seen.remaining.ms()) : std::nullopt)
-      .text("token", seen.holder);
+      .number("ends_in_ms", ends ? std::optional(status.remaining.ms()) : std::nullopt)
+      .text("token", status.holder);
 }
 
 std::string json_of(const LockView::Server& server) {
   JsonObject one;
   one.text("server", server.name);
-  if (!server.seen) return one.text("state", "unknown").text("problem", server.problem).done();
-  one.text("state", server.seen->exists ? "held" : "free");
-  if (server.seen->exists) add_holder(one, *server.seen);
+  if (!server.status) return one.text("state", "unknown").text("problem", server.error).done();
+  one.text("state", server.status->exists ? "held" : "free");
+  if (server.status->exists) add_holder(one, *server.status);
   return one.done();
 }
 
 JsonObject json_of(const NamedView& view, bool with_servers) {
   const LockView& lock = view.lock;
   JsonObject object;
-  object.text("name", view.name).text("key", lock.key.get()).text("state", state_word(lock.state));
+  object.text("name", view.name).text("key", lock.key.get()).text("state", state_name(lock.state));
   if (lock.holder) {
     add_holder(object, *lock.holder);
     object.json("fencing_token", std::to_string(lock.holder->fence))
@@ -111,7 +111,7 @@ JsonObject json_of(const NamedView& view, bool with_servers) {
 }  // namespace
 
 std::string headline(const NamedView& view, TimePoint now) {
-  return printable(view.name) + ": " + words_for(view.lock, now);
+  return printable(view.name) + ": " + describe(view.lock, now);
 }
 
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,
@@ -122,17 +122,17 @@ std::string status_text(const std::string& name, const std::vector<NamedView>& s
     const auto taken = std::count_if(slots.begin(), slots.end(), [](const NamedView& slot) {
       return slot.lock.state != LockView::State::free;
     });
-    text = fmt::format("{}: {} of {} slots taken\n", printable(name), taken, slots.size());
+    text = fmt::format("{}: {} of {} slots held\n", printable(name), taken, slots.size());
     std::vector<Row> rows;
     rows.reserve(slots.size());
     for (const NamedView& slot : slots) {
-      rows.push_back({printable(slot.name), words_for(slot.lock, now)});
+      rows.push_back({printable(slot.name), describe(slot.lock, now)});
     }
     return text + report::align(rows, 2);
   }
   const LockView& lock = slots.front().lock;
   text = headline({name, lock}, now) + '\n';
-  const std::string more = lock.holder ? more_about(*lock.holder) : "";
+  const std::string more = lock.holder ? details_text(*lock.holder) : "";
   if (lock.state == LockView::State::held && !more.empty()) text += "  " + more + '\n';
   if (lock.servers.size() > 1 || lock.state == LockView::State::unknown) {
     text += server_table(lock, now);

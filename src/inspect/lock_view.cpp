@@ -8,33 +8,33 @@
 
 namespace redlock::inspect {
 
-LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t of) {
+LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t total) {
   LockView view{.key = key, .servers = std::move(servers)};
   std::size_t free = 0;
   std::map<std::string, std::size_t> holders;
   for (const LockView::Server& server : view.servers) {
-    if (!server.seen) continue;
-    if (!server.seen->exists) {
+    if (!server.status) continue;
+    if (!server.status->exists) {
       ++free;
       continue;
     }
-    const std::size_t count = ++holders[server.seen->holder];
+    const std::size_t count = ++holders[server.status->holder];
     if (count <= view.agreeing) continue;
     view.agreeing = count;
-    view.holder = server.seen;
+    view.holder = server.status;
   }
   // Servers with the same holder may differ in the other fields; use the maximum.
   for (const LockView::Server& server : view.servers) {
     const bool same =
-        server.seen && server.seen->exists && server.seen->holder == view.holder->holder;
+        server.status && server.status->exists && server.status->holder == view.holder->holder;
     if (!same) continue;
-    view.holder->remaining = std::max(view.holder->remaining, server.seen->remaining);
-    view.holder->fence = std::max(view.holder->fence, server.seen->fence);
-    view.holder->waiting = std::max(view.holder->waiting, server.seen->waiting);
+    view.holder->remaining = std::max(view.holder->remaining, server.status->remaining);
+    view.holder->fence = std::max(view.holder->fence, server.status->fence);
+    view.holder->waiting = std::max(view.holder->waiting, server.status->waiting);
   }
   std::size_t held = 0;
   for (const auto& [holder, count] : holders) held += count;
-  const std::size_t quorum = core::quorum_of(of);
+  const std::size_t quorum = core::quorum_of(total);
   if (view.agreeing >= quorum) {
     view.state = LockView::State::held;
   } else if (free >= quorum) {

@@ -21,8 +21,8 @@ struct LockView {
   struct Server {
     std::string name;
     /// nullopt if the query failed; see `error`.
-    std::optional<redis::LockStatus> seen = {};
-    std::string problem = {};
+    std::optional<redis::LockStatus> status = {};
+    std::string error = {};
     /// The error is an authentication or permission error.
     bool refused = false;
   };
@@ -36,6 +36,6 @@ struct LockView {
 };
 
 /// `total` is the number of deployments; those missing from `servers` count as failed.
-LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t of);
+LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t total);
 
 }  // namespace redlock::inspect

@@ -5,15 +5,15 @@
 
 #include "base/printable.h"
 #include "config/exit_code.h"
-#include "inspect/ask_servers.h"
 #include "inspect/history_report.h"
+#include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
 #include "os/clock.h"
 
 namespace redlock::inspect {
 
-int show_status(const config::Config& config, redis::Survey& survey) {
-  const auto [slots, job] = ask_for_lock(config, survey);
+int show_status(const config::Config& config, redis::Survey& client) {
+  const auto [slots, job] = query_lock(config, client);
   const std::string& name = config.lock.name.get();
   if (config.output.json) {
     print(status_json(name, slots).json("last_run", last_end_json(job)).done() + '\n');

@@ -8,6 +8,6 @@ namespace redlock::inspect {
 
 /// Prints the lock to stdout. Returns the exit status: 0 if it or one of its slots is free; 75 if
 /// it is held; 69 or 77 without a quorum of replies.
-int show_status(const config::Config& config, redis::Survey& survey);
+int show_status(const config::Config& config, redis::Survey& client);
 
 }  // namespace redlock::inspect

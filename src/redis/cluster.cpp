@@ -13,9 +13,9 @@ namespace redlock::redis {
 namespace {
 
 /// There is no time to try more nodes than this.
-constexpr std::size_t kNodesMost = 12;
+constexpr std::size_t kMaxNodes = 12;
 
-std::optional<std::uint16_t> port_from(std::string_view digits) {
+std::optional<std::uint16_t> parse_port(std::string_view digits) {
   const auto port = whole_number<std::uint16_t>(digits);
   return port == 0 ? std::nullopt : port;
 }
@@ -35,22 +35,22 @@ void add(std::vector<Endpoint>& nodes, const Endpoint& node) {
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
   const std::string_view error = reply.text;
-  const bool once = error.starts_with("ASK ");
-  if (!once && !error.starts_with("MOVED ")) return std::nullopt;
+  const bool is_ask = error.starts_with("ASK ");
+  if (!is_ask && !error.starts_with("MOVED ")) return std::nullopt;
   // MOVED SLOT HOST:PORT, where HOST may contain colons.
-  const std::size_t blank = error.find(' ', error.find(' ') + 1);
+  const std::size_t space = error.find(' ', error.find(' ') + 1);
   const std::size_t colon = error.rfind(':');
-  if (blank == std::string_view::npos || colon == std::string_view::npos || colon <= blank) {
+  if (space == std::string_view::npos || colon == std::string_view::npos || colon <= space) {
     return std::nullopt;
   }
-  const std::optional<std::uint16_t> port = port_from(error.substr(colon + 1));
+  const std::optional<std::uint16_t> port = parse_port(error.substr(colon + 1));
   if (!port) return std::nullopt;
-  std::string host(error.substr(blank + 1, colon - blank - 1));
+  std::string host(error.substr(space + 1, colon - space - 1));
   std::optional<std::int64_t> slot;
   if (host == "?") slot = std::atoll(error.substr(error.find(' ') + 1).data());
   return Redirect{.to = {.host = host_or(std::move(host), from), .port = *port},
-                  .once = once,
-                  .nameless_hash_slot = slot};
+                  .is_ask = is_ask,
+                  .unresolved_slot = slot};
 }
 
 namespace {
@@ -61,12 +61,12 @@ bool has_address(const Reply& node) {
 }
 
 /// A node in a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata.
-Endpoint node_from(const Reply& node, const Endpoint& from) {
+Endpoint parse_node(const Reply& node, const Endpoint& from) {
   std::string host = node.elements[0].text;
   if (host == "?" && node.elements.size() > 3) {
-    const std::vector<Reply>& more = node.elements[3].elements;
-    for (std::size_t i = 0; i + 1 < more.size(); i += 2) {
-      if (more[i].text == "ip") host = more[i + 1].text;
+    const std::vector<Reply>& metadata = node.elements[3].elements;
+    for (std::size_t i = 0; i + 1 < metadata.size(); i += 2) {
+      if (metadata[i].text == "ip") host = metadata[i + 1].text;
     }
   }
   return {.host = host_or(std::move(host), from),
@@ -74,14 +74,14 @@ Endpoint node_from(const Reply& node, const Endpoint& from) {
 }
 
 /// The first `max` nodes of each slot range.
-std::vector<Endpoint> nodes_in(const Reply& reply, const Endpoint& from, std::size_t most) {
+std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std::size_t max) {
   std::vector<Endpoint> nodes;
   for (const Reply& range : reply.elements) {
     // First slot, last slot, and for each node, the master first: host, port and more.
-    for (std::size_t i = 2; i < std::min(range.elements.size(), most + 2); ++i) {
+    for (std::size_t i = 2; i < std::min(range.elements.size(), max + 2); ++i) {
       const Reply& node = range.elements[i];
       if (!has_address(node)) continue;
-      add(nodes, node_from(node, from));
+      add(nodes, parse_node(node, from));
     }
   }
   return nodes;
@@ -96,7 +96,7 @@ std::optional<Endpoint> node_by_id(std::string_view text, const std::string& id,
   address = address.substr(0, address.find('@'));
   const std::size_t colon = address.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;
-  const std::optional<std::uint16_t> port = port_from(address.substr(colon + 1));
+  const std::optional<std::uint16_t> port = parse_port(address.substr(colon + 1));
   if (!port) return std::nullopt;
   return Endpoint{.host = host_or(std::string(address.substr(0, colon)), from), .port = *port};
 }
@@ -114,19 +114,20 @@ std::vector<std::string> target_ids(std::string_view text, const std::string& ma
 }  // namespace
 
 std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from) {
-  return nodes_in(reply, from, kNodesMost);
+  return parse_nodes(reply, from, kMaxNodes);
 }
 
 std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const Endpoint& from) {
   for (const Reply& range : reply.elements) {
     const std::vector<Reply>& parts = range.elements;
     if (parts.size() < 3 || slot < parts[0].integer || slot > parts[1].integer) continue;
-    if (has_address(parts[2])) return node_from(parts[2], from);
+    if (has_address(parts[2])) return parse_node(parts[2], from);
   }
   return std::nullopt;
 }
 
-std::optional<Endpoint> parse_heir(const Reply& reply, std::int64_t slot, const Endpoint& from) {
+std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t slot,
+                                             const Endpoint& from) {
   const std::vector<std::string> ids = target_ids(reply.text, fmt::format("[{}->-", slot));
   return ids.empty() ? std::nullopt : node_by_id(reply.text, ids.front(), from);
 }
@@ -140,7 +141,7 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
     for (const Reply& range : slots.elements) {
       for (const Reply& node : range.elements) {
         const bool matches = node.elements.size() > 2 && node.elements[2].text == id;
-        if (matches && has_address(node)) target = node_from(node, from);
+        if (matches && has_address(node)) target = parse_node(node, from);
       }
     }
     if (target) add(targets, *target);
@@ -149,7 +150,7 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
 }
 
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from) {
-  return nodes_in(reply, from, 1);
+  return parse_nodes(reply, from, 1);
 }
 
 std::deque<Endpoint> ClusterNodes::in_order() const {
@@ -158,7 +159,7 @@ std::deque<Endpoint> ClusterNodes::in_order() const {
   for (const Endpoint& seed : seeds_) add(all, seed);
   for (const Endpoint& node : known_) add(all, node);
   if (avoided_ && std::erase(all, *avoided_) > 0) all.push_back(*avoided_);
-  all.resize(std::min(all.size(), kNodesMost));
+  all.resize(std::min(all.size(), kMaxNodes));
   return {all.begin(), all.end()};
 }
 

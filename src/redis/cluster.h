@@ -16,11 +16,11 @@ namespace redlock::redis {
 struct Redirect {
   Endpoint to;
   /// ASK: the slot is being migrated, and `to` accepts this one request after ASKING.
-  bool once = false;
+  bool is_ask = false;
   /// `to` was not reported as the slot's owner, but may redirect to it.
   bool guessed = false;
   /// Set if the host was '?', so that `to` is only a fallback; see address_request().
-  std::optional<std::int64_t> nameless_hash_slot = {};
+  std::optional<std::int64_t> unresolved_slot = {};
 };
 
 /// Returns nullopt for any other reply.
@@ -31,7 +31,8 @@ std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from)
 /// The owner of `slot` in a CLUSTER SLOTS reply, if it has one.
 std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const Endpoint& from);
 /// The node that imports `slot`, if the CLUSTER NODES reply of its owner shows a migration.
-std::optional<Endpoint> parse_heir(const Reply& reply, std::int64_t slot, const Endpoint& from);
+std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t slot,
+                                             const Endpoint& from);
 /// All nodes to which `from` is migrating slots, given its CLUSTER NODES and CLUSTER SLOTS replies.
 std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& slots,
                                               const Endpoint& from);
@@ -44,13 +45,13 @@ class ClusterNodes {
   explicit ClusterNodes(std::vector<Endpoint> seeds) : seeds_(std::move(seeds)) {}
 
   /// Records the owner of the lock's hash slot.
-  void note_owner(const Endpoint& owner) {
+  void set_owner(const Endpoint& owner) {
     owner_ = owner;
     if (avoided_ == owner) avoided_.reset();
   }
   /// Tries a failed node last, until a redirect reports it as the owner.
   void avoid(const Endpoint& node) { avoided_ = node; }
-  void note_all(std::vector<Endpoint> nodes) { known_ = std::move(nodes); }
+  void set_nodes(std::vector<Endpoint> nodes) { known_ = std::move(nodes); }
   /// The owner, the seeds, then the other nodes. If the owner has failed, any of them can redirect
   /// to its successor.
   std::deque<Endpoint> in_order() const;

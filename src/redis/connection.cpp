@@ -18,10 +18,10 @@ namespace {
 
 /// Limits for one reply. The largest valid one is CLUSTER SLOTS, with up to 16,384 ranges of
 /// several nodes each.
-constexpr long long kElementsMost = 20'000;
-constexpr std::size_t kAllElementsMost = 1'000'000;
-constexpr int kDepthMost = 7;
-constexpr std::size_t kBytesMost = std::size_t{16} << 20U;
+constexpr long long kMaxElements = 20'000;
+constexpr std::size_t kMaxTotalElements = 1'000'000;
+constexpr int kMaxDepth = 7;
+constexpr std::size_t kMaxReplyBytes = std::size_t{16} << 20U;
 
 /// The function of hiredis that create_array() wraps; it does not limit nested arrays.
 void* (*create_any_array)(const redisReadTask*, std::size_t) = nullptr;
@@ -31,7 +31,7 @@ void* create_array(const redisReadTask* task, std::size_t elements) {
   for (const redisReadTask* one = task; one != nullptr; one = one->parent) ++depth;
   auto* const all = static_cast<std::size_t*>(task->privdata);
   *all += elements;
-  if (depth > kDepthMost || *all > kAllElementsMost) return nullptr;
+  if (depth > kMaxDepth || *all > kMaxTotalElements) return nullptr;
   return create_any_array(task, elements);
 }
 
@@ -45,20 +45,20 @@ void limit_replies(redisReader& reader, std::size_t& elements) {
   }();
   reader.fn = &functions;
   reader.privdata = &elements;
-  reader.maxelements = kElementsMost;
+  reader.maxelements = kMaxElements;
 }
 
 /// Lowercases the first letter of an error, for use inside a message.
-std::string system_words(std::string words) {
-  const bool acronym = words.size() > 1 && std::isupper(static_cast<unsigned char>(words[1])) != 0;
-  if (!words.empty() && !acronym) {
-    words[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(words[0])));
+std::string error_text(std::string text) {
+  const bool acronym = text.size() > 1 && std::isupper(static_cast<unsigned char>(text[1])) != 0;
+  if (!text.empty() && !acronym) {
+    text[0] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[0])));
   }
-  return words;
+  return text;
 }
 
-std::string system_words(int error) {
-  return system_words(std::strerror(error));
+std::string error_text(int error) {
+  return error_text(std::strerror(error));
 }
 
 Reply to_reply(const redisReply& from) {
@@ -108,14 +108,14 @@ Result<std::unique_ptr<Connection>> Connection::open(os::EventLoop& loop, const 
                                                      Listener listener) {
   const auto* to = reinterpret_cast<const sockaddr*>(&address.storage);
   UniqueFd fd(::socket(to->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!fd) return Error{system_words(errno)};
+  if (!fd) return Error{error_text(errno)};
   if (to->sa_family != AF_UNIX) {
     const int on = 1;
     // Without TCP_NODELAY we are only slower, so a failure is ignored.
     static_cast<void>(::setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on));
   }
   if (::connect(fd.get(), to, address.length) != 0 && errno != EINPROGRESS) {
-    return Error{system_words(errno)};
+    return Error{error_text(errno)};
   }
   return std::unique_ptr<Connection>(
       new Connection(loop, std::move(fd), std::move(tls), std::move(listener)));
@@ -142,7 +142,7 @@ void Connection::ContextDeleter::operator()(redisContext* context) const {
 }
 
 void Connection::set_interest(os::Readiness interest) {
-  if (over_) return;
+  if (failed_) return;
   if (interest.readable == interest_.readable && interest.writable == interest_.writable) return;
   interest_ = interest;
   loop_.set_interest(fd_, interest);
@@ -153,7 +153,7 @@ void Connection::finish_connecting() {
   socklen_t size = sizeof error;
   if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
   if (error != 0) {
-    news_.breakdown = Breakdown{End::refused, system_words(error)};
+    events_.error = Failure{ErrorKind::refused, error_text(error)};
     return;
   }
   redisOptions options{};
@@ -165,22 +165,22 @@ void Connection::finish_connecting() {
   limit_replies(*context_->reader, elements_);
   if (!tls_) {
     set_interest({true, false});
-    news_.connected = true;
+    events_.connected = true;
     return;
   }
-  shaking_hands_ = tls_->begin(*context_);
-  if (shaking_hands_) {
+  in_handshake_ = tls_->begin(*context_);
+  if (in_handshake_) {
     shake_hands();
   } else {
-    note_breakdown();
+    check_error();
   }
 }
 
 void Connection::shake_hands() {
   switch (tls_->shake_hands()) {
     case TlsSession::Step::done:
-      shaking_hands_ = false;
-      news_.connected = true;
+      in_handshake_ = false;
+      events_.connected = true;
       set_interest({true, false});
       return;
     case TlsSession::Step::wants_read:
@@ -190,30 +190,30 @@ void Connection::shake_hands() {
       set_interest({false, true});
       return;
     case TlsSession::Step::failed:
-      note_breakdown(/*handshake_failed=*/true);
+      check_error(/*handshake_failed=*/true);
   }
 }
 
 void Connection::on_ready(os::Readiness readiness) {
   if (context_ == nullptr) {
     finish_connecting();
-  } else if (shaking_hands_) {
+  } else if (in_handshake_) {
     shake_hands();
   } else {
     if (readiness.readable) read();
     if (readiness.writable) flush();
-    note_breakdown();
+    check_error();
   }
-  if (news_.breakdown) {
-    over_ = true;
+  if (events_.error) {
+    failed_ = true;
     loop_.forget(fd_);
   }
-  if (!news_.connected && news_.replies.empty() && news_.messages.empty() && !news_.breakdown) {
+  if (!events_.connected && events_.replies.empty() && events_.messages.empty() && !events_.error) {
     return;
   }
   const Listener listener = listener_;
-  const News news = std::exchange(news_, News());
-  listener(news);  // may destroy this
+  const Events events = std::exchange(events_, Events());
+  listener(events);  // may destroy this
 }
 
 void Connection::read() {
@@ -222,56 +222,56 @@ void Connection::read() {
     if (tls_) tls_->forget_errors();
     if (redisBufferRead(context_.get()) != REDIS_OK) return;
     void* found = nullptr;
-    while (!news_.breakdown && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
+    while (!events_.error && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
            found != nullptr) {
       const std::unique_ptr<void, decltype(&freeReplyObject)> reply(found, freeReplyObject);
       elements_ = 0;
-      note(to_reply(*static_cast<const redisReply*>(found)));
+      on_reply(to_reply(*static_cast<const redisReply*>(found)));
     }
-    if (context_->reader->len > kBytesMost && !news_.breakdown) {
-      news_.breakdown = Breakdown{End::not_redis, "a reply of more than 16 MB"};
+    if (context_->reader->len > kMaxReplyBytes && !events_.error) {
+      events_.error = Failure{ErrorKind::not_redis, "reply larger than 16 MB"};
     }
-  } while (tls_ && !news_.breakdown && tls_->has_more());
+  } while (tls_ && !events_.error && tls_->has_more());
 }
 
-void Connection::note(Reply reply) {
-  heard_ = true;
+void Connection::on_reply(Reply reply) {
+  has_replied_ = true;
   if (is_message(reply)) {
-    news_.messages.push_back(std::move(reply.elements[2].text));
-  } else if (unanswered_ == 0 && reply.kind == Reply::Kind::error) {
+    events_.messages.push_back(std::move(reply.elements[2].text));
+  } else if (pending_replies_ == 0 && reply.kind == Reply::Kind::error) {
     // For example, when maxclients is reached.
-    news_.breakdown = Breakdown{End::dismissed, std::move(reply.text)};
-  } else if (unanswered_ == 0) {
-    news_.breakdown = Breakdown{End::not_redis, "a reply to nothing that was asked"};
+    events_.error = Failure{ErrorKind::server_error, std::move(reply.text)};
+  } else if (pending_replies_ == 0) {
+    events_.error = Failure{ErrorKind::not_redis, "unsolicited reply"};
   } else {
-    --unanswered_;
-    news_.replies.push_back(std::move(reply));
+    --pending_replies_;
+    events_.replies.push_back(std::move(reply));
   }
 }
 
 /// The TLS handshake bypasses hiredis, so its failure does not set the context's error.
-void Connection::note_breakdown(bool handshake_failed) {
-  if ((context_->err == 0 && !handshake_failed) || news_.breakdown) return;
+void Connection::check_error(bool handshake_failed) {
+  if ((context_->err == 0 && !handshake_failed) || events_.error) return;
   if (tls_) {
-    TlsSession::Failure failure = tls_->failure(heard_);
+    TlsSession::Failure failure = tls_->failure(has_replied_);
     if (!failure.reason.empty()) {
-      const End end = failure.distrust ? End::distrust : End::lost;
-      news_.breakdown = Breakdown{end, std::move(failure.reason)};
+      const ErrorKind kind = failure.distrust ? ErrorKind::distrust : ErrorKind::lost;
+      events_.error = Failure{kind, std::move(failure.reason)};
       return;
     }
   }
   switch (context_->err) {
     case REDIS_ERR_PROTOCOL:
-      news_.breakdown = Breakdown{End::not_redis, system_words(context_->errstr)};
+      events_.error = Failure{ErrorKind::not_redis, error_text(context_->errstr)};
       return;
     case REDIS_ERR_OOM:
-      news_.breakdown = Breakdown{End::not_redis, "a reply that is nested too deep, or too long"};
+      events_.error = Failure{ErrorKind::not_redis, "reply too large or too deeply nested"};
       return;
     case REDIS_ERR_EOF:
-      news_.breakdown = Breakdown{End::lost, "the server closed the connection"};
+      events_.error = Failure{ErrorKind::lost, "the server closed the connection"};
       return;
     default:
-      news_.breakdown = Breakdown{End::lost, system_words(context_->errstr)};
+      events_.error = Failure{ErrorKind::lost, error_text(context_->errstr)};
   }
 }
 
@@ -286,11 +286,11 @@ void Connection::command(const std::vector<std::string>& arguments) {
   // Fails only after a connection error.
   const int queued = redisAppendCommandArgv(context_.get(), static_cast<int>(texts.size()),
                                             texts.data(), lengths.data());
-  if (queued == REDIS_OK) ++unanswered_;
+  if (queued == REDIS_OK) ++pending_replies_;
 }
 
 void Connection::flush() {
-  if (over_ || context_ == nullptr || shaking_hands_) return;
+  if (failed_ || context_ == nullptr || in_handshake_) return;
   int done = 1;
   // If this fails, the socket becomes ready and on_ready() reports the error.
   if (tls_ && context_->err == 0) tls_->forget_errors();

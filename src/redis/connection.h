@@ -27,26 +27,26 @@ namespace redlock::redis {
 /// and reports nothing.
 class Connection {
  public:
-  enum class End {
-    refused,    ///< the connection was never established
-    lost,       ///< it broke or was closed by the server
-    dismissed,  ///< the server sent an unsolicited error, which is in `reason`
-    not_redis,  ///< the peer sent something that is not the Redis protocol
-    distrust,   ///< one side does not trust the other's certificate
+  enum class ErrorKind {
+    refused,       ///< the connection was never established
+    lost,          ///< it broke or was closed by the server
+    server_error,  ///< the server sent an unsolicited error, which is in `reason`
+    not_redis,     ///< the peer sent something that is not the Redis protocol
+    distrust,      ///< one side does not trust the other's certificate
   };
-  struct Breakdown {
-    End end = End::lost;
+  struct Failure {
+    ErrorKind kind = ErrorKind::lost;
     std::string reason;
   };
   /// The events of one loop iteration, which occurred in the order of the members.
-  struct News {
+  struct Events {
     bool connected = false;
     std::vector<Reply> replies;
     /// Pub/Sub messages.
     std::vector<std::string> messages;
-    std::optional<Breakdown> breakdown;  ///< nothing follows it
+    std::optional<Failure> error;  ///< nothing follows it
   };
-  using Listener = std::function<void(const News&)>;
+  using Listener = std::function<void(const Events&)>;
 
   /// Starts to connect; returns the system error if that fails immediately. SIGPIPE must be blocked
   /// or ignored. `tls` is nullptr for plain text.
@@ -61,7 +61,7 @@ class Connection {
   /// the command is dropped.
   void command(const std::vector<std::string>& arguments);
   int fd() const { return fd_; }
-  bool shakes_hands() const { return shaking_hands_; }
+  bool in_handshake() const { return in_handshake_; }
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_ends() const {
     return tls_ ? tls_->certificate_ends() : std::nullopt;
@@ -80,8 +80,8 @@ class Connection {
   void finish_connecting();
   void shake_hands();
   void read();
-  void note(Reply reply);
-  void note_breakdown(bool handshake_failed = false);
+  void on_reply(Reply reply);
+  void check_error(bool handshake_failed = false);
   void set_interest(os::Readiness interest);
 
   os::EventLoop& loop_;
@@ -90,18 +90,18 @@ class Connection {
   /// The socket while it connects; then hiredis owns it.
   UniqueFd connecting_;
   std::unique_ptr<TlsSession> tls_;
-  bool shaking_hands_ = false;
-  bool heard_ = false;
+  bool in_handshake_ = false;
+  bool has_replied_ = false;
   /// Declared after `tls_`, so that it is freed first.
   std::unique_ptr<redisContext, ContextDeleter> context_;
   /// The number of array elements so far in the reply being parsed.
   std::size_t elements_ = 0;
   /// Commands whose replies are due.
-  std::size_t unanswered_ = 0;
+  std::size_t pending_replies_ = 0;
   os::Readiness interest_;
   /// After a connection error the loop no longer watches the descriptor.
-  bool over_ = false;
-  News news_;
+  bool failed_ = false;
+  Events events_;
 };
 
 }  // namespace redlock::redis

@@ -47,7 +47,7 @@ Address socket_address(const std::string& path) {
 }
 
 /// Numeric addresses get their shortest form; names are lowercased and lose a trailing dot.
-std::string host_identity(std::string host) {
+std::string canonical_host(std::string host) {
   std::transform(host.begin(), host.end(), host.begin(),
                  [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
   if (host.size() > 1 && host.back() == '.') host.pop_back();
@@ -73,13 +73,13 @@ bool is_numeric(const std::string& host) {
 bool certainly_same(const Endpoint& a, const Endpoint& b) {
   if (a.socket_path != b.socket_path) return false;
   if (!a.socket_path.empty()) return true;
-  return a.port == b.port && host_identity(a.host) == host_identity(b.host);
+  return a.port == b.port && canonical_host(a.host) == canonical_host(b.host);
 }
 
 std::deque<Address> known_addresses(const Endpoint& endpoint) {
   if (!endpoint.socket_path.empty()) return {socket_address(endpoint.socket_path)};
   // RFC 6761: localhost must not be looked up at a name server.
-  if (host_identity(endpoint.host) == "127.0.0.1" && !is_numeric(endpoint.host)) {
+  if (canonical_host(endpoint.host) == "127.0.0.1" && !is_numeric(endpoint.host)) {
     return {*numeric_address("127.0.0.1", endpoint.port), *numeric_address("::1", endpoint.port)};
   }
   if (const auto address = numeric_address(endpoint.host, endpoint.port)) return {*address};

@@ -28,12 +28,12 @@ class ForkedLookup : public Lookups::Lookup {
 
   ForkedLookup(os::EventLoop& loop, std::vector<pid_t>& children, Done done)
       : loop_(loop), children_(children), done_(std::move(done)) {}
-  ~ForkedLookup() override { end_child(); }
+  ~ForkedLookup() override { kill_child(); }
 
   void start(const Work& work) {
     int ends[2];
     if (::pipe2(ends, O_CLOEXEC) != 0) return fail_later();
-    answer_.reset(ends[0]);
+    output_.reset(ends[0]);
     UniqueFd out(ends[1]);
     const pid_t parent = ::getpid();
     child_ = ::fork();
@@ -41,7 +41,7 @@ class ForkedLookup : public Lookups::Lookup {
     out.reset();
     if (child_ > 0) children_.push_back(child_);
     // A failed fork appears as an immediate EOF.
-    loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
+    loop_.watch(output_.get(), {.readable = true}, [this](os::Readiness) { read(); });
   }
 
  private:
@@ -62,30 +62,30 @@ class ForkedLookup : public Lookups::Lookup {
 
   void fail_later() {
     // An immediate EOF reports the failure from the event loop rather than synchronously.
-    answer_.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-    if (answer_) {
-      loop_.watch(answer_.get(), {.readable = true}, [this](os::Readiness) { read(); });
+    output_.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    if (output_) {
+      loop_.watch(output_.get(), {.readable = true}, [this](os::Readiness) { read(); });
     }
   }
 
   void read() {
     char buffer[4096];
-    const ssize_t got = ::read(answer_.get(), buffer, sizeof buffer);
+    const ssize_t got = ::read(output_.get(), buffer, sizeof buffer);
     if (got < 0 && errno == EINTR) return;
     if (got > 0) {
       text_.append(buffer, static_cast<std::size_t>(got));
       return;
     }
-    end_child();
+    kill_child();
     // The callback may destroy this object.
     const Done done = std::move(done_);
     const std::string text = std::move(text_);
     done(text);
   }
 
-  void end_child() {
-    if (answer_) loop_.forget(answer_.get());
-    answer_.reset();
+  void kill_child() {
+    if (output_) loop_.forget(output_.get());
+    output_.reset();
     if (child_ <= 0) return;
     ::kill(-child_, SIGKILL);
     ::kill(child_, SIGKILL);
@@ -97,22 +97,23 @@ class ForkedLookup : public Lookups::Lookup {
   os::EventLoop& loop_;
   std::vector<pid_t>& children_;
   Done done_;
-  UniqueFd answer_;
+  UniqueFd output_;
   pid_t child_ = 0;
   std::string text_;
 };
 
 // --- addresses -----------------------------------------------------------------------------------
 
-constexpr char kGood = '+';
-constexpr char kBad = '-';
-constexpr char kTransient = '?';
+constexpr char kSuccessTag = '+';
+constexpr char kErrorTag = '-';
+constexpr char kTransientTag = '?';
 
 std::string find(const std::string& host, std::uint16_t port) {
   const Result<std::vector<os::Address>> found = os::find_addresses(host, port);
-  if (!found.ok()) return (found.error().transient ? kTransient : kBad) + found.error().message;
+  if (!found.ok())
+    return (found.error().transient ? kTransientTag : kErrorTag) + found.error().message;
   const std::vector<os::Address>& addresses = found.value();
-  std::string text(1, kGood);
+  std::string text(1, kSuccessTag);
   text.append(reinterpret_cast<const char*>(addresses.data()),
               addresses.size() * sizeof(os::Address));
   return text;
@@ -120,11 +121,11 @@ std::string find(const std::string& host, std::uint16_t port) {
 
 Result<std::vector<os::Address>> parse_addresses(const std::string& host, const std::string& text) {
   if (text.empty()) {
-    return Error{fmt::format("cannot resolve '{}': no process to ask for it", host)};
+    return Error{fmt::format("cannot resolve '{}': the lookup process failed", host)};
   }
-  if (text.front() != kGood) {
+  if (text.front() != kSuccessTag) {
     return Error{.message = fmt::format("cannot resolve '{}': {}", host, text.substr(1)),
-                 .transient = text.front() == kTransient};
+                 .transient = text.front() == kTransientTag};
   }
   std::vector<os::Address> addresses((text.size() - 1) / sizeof(os::Address));
   std::memcpy(addresses.data(), text.data() + 1, addresses.size() * sizeof(os::Address));
@@ -135,12 +136,14 @@ Result<std::vector<os::Address>> parse_addresses(const std::string& host, const 
 class KnownAddresses : public Lookups::Lookup {
  public:
   KnownAddresses(os::EventLoop& loop, std::vector<os::Address> addresses, Lookups::Addresses done)
-      : addresses_(std::move(addresses)), done_(std::move(done)), alarm_(loop, [this] { tell(); }) {
+      : addresses_(std::move(addresses)),
+        done_(std::move(done)),
+        alarm_(loop, [this] { deliver(); }) {
     alarm_.set(os::EventLoop::now());
   }
 
  private:
-  void tell() {
+  void deliver() {
     // The callback may destroy this object.
     const Lookups::Addresses done = std::move(done_);
     done(std::move(addresses_));
@@ -159,15 +162,16 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   // stdin belongs to COMMAND.
   os::let_go_of_surroundings(false);
   if (::chdir(source.directory.c_str()) != 0) {
-    return kBad + fmt::format("cannot enter {}: {}", source.directory, std::strerror(errno));
+    return kErrorTag +
+           fmt::format("cannot change to directory {}: {}", source.directory, std::strerror(errno));
   }
   const Result<std::string> password = read_password(source);
-  return password.ok() ? kGood + password.value() : kBad + password.error().message;
+  return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
 }
 
 Result<std::string> parse_password(const std::string& text) {
-  if (text.empty()) return Error{"no process to fetch the password"};
-  if (text.front() == kGood) return text.substr(1);
+  if (text.empty()) return Error{"cannot fetch the password: the lookup process failed"};
+  if (text.front() == kSuccessTag) return text.substr(1);
   return Error{text.substr(1)};
 }
 

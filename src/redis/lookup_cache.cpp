@@ -42,8 +42,8 @@ void SharedLookup<T>::finish(const Result<T>& result) {
   if (result.ok()) {
     last_ = result.value();
     const TimePoint now = os::EventLoop::now();
-    const Duration took = now - started_at_;
-    reusable_until_ = took < kSlowLookup ? now : now + std::max(took * 2, kMinReuse);
+    const Duration elapsed = now - started_at_;
+    reusable_until_ = elapsed < kSlowLookup ? now : now + std::max(elapsed * 2, kMinReuse);
   }
   for (const std::weak_ptr<Done>& subscriber : std::exchange(subscribers_, {})) {
     if (const std::shared_ptr<Done> done = subscriber.lock()) (*done)(result);

@@ -12,17 +12,17 @@
 namespace redlock::redis {
 namespace {
 
-constexpr const char* kNoRole =
-    "ROLE is refused: a lagging replica cannot be told from a master that lost the key; allow it "
-    "by ACL (+role)";
-constexpr const char* kNoSlots =
-    "CLUSTER SLOTS is refused: if the nodes of the URL are gone, no other one is known; allow it "
-    "by ACL (+cluster|slots)";
+constexpr const char* kRoleDenied =
+    "ROLE is denied: a lagging replica cannot be distinguished from a master that lost the key; "
+    "allow it by ACL (+role)";
+constexpr const char* kSlotsDenied =
+    "CLUSTER SLOTS is denied: there is no fallback if the nodes in the URL fail; allow it by ACL "
+    "(+cluster|slots)";
 
 constexpr Duration kFirstWait = Duration::milliseconds(50);
 
 /// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
-Node::Call parse_call(const std::string& message) {
+Node::Call parse_notification(const std::string& message) {
   Node::Call call;
   const char* const end = message.data() + message.size();
   const auto turns = std::from_chars(message.data(), end, call.turns);
@@ -37,18 +37,18 @@ bool is_listed(const Url& url, const Endpoint& endpoint) {
 
 }  // namespace
 
-Node::Node(Url url, SentinelLogin sentinel_login, NodeLimits limits, const Outside& outside,
-           const LockIdentity& identity, Sinks sinks)
+Node::Node(Url url, SentinelCredentials sentinel_credentials, NodeLimits timeouts,
+           const Outside& io, const LockIdentity& identity, Sinks sinks)
     : url_(std::move(url)),
-      limits_(limits),
-      outside_(outside),
+      timeouts_(timeouts),
+      io_(io),
       identity_(identity),
       sinks_(std::move(sinks)),
       name_(url_.display()),
       commands_(identity),
-      router_(outside, url_, std::move(sentinel_login),
+      router_(io, url_, std::move(sentinel_credentials),
               [this](const Sentinels::Found& found) { on_found(found); }),
-      alarm_(outside.loop, [this] { on_alarm(); }) {}
+      alarm_(io.loop, [this] { on_alarm(); }) {}
 
 Node::~Node() = default;
 
@@ -62,7 +62,7 @@ void Node::send(const core::Request& request) {
   // already granted.
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready &&
       request.kind == core::RequestKind::acquire) {
-    give_up(transient("left to ask the Sentinels again"));
+    fail_all(transient("disconnected to query the Sentinels again"));
   }
   // A partitioned master keeps accepting writes after it has been replaced.
   const bool renews = request.kind == core::RequestKind::renew;
@@ -70,176 +70,180 @@ void Node::send(const core::Request& request) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + identity_.wait_limit / 2;
     if (!router_.sentinels().in_progress())
-      router_.sentinels().start(limits_.connect, Sentinels::Need::any);
+      router_.sentinels().start(timeouts_.connect, Sentinels::Need::any);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
-  const bool blocked = !expected_.empty() && expected_.front().question == Question::wait;
+  const bool blocked =
+      !pending_replies_.empty() && pending_replies_.front().command == CommandKind::wait;
   if (blocked && request.kind == core::RequestKind::release) {
-    const Expected waiting = expected_.front();
-    expected_.clear();
-    settle(waiting.request, judge_wait(waiting.claim, identity_.wait_replicas, waiting.heard));
-    leave();
+    const PendingReply waiting = pending_replies_.front();
+    pending_replies_.clear();
+    complete(waiting.request,
+             judge_wait(waiting.provisional, identity_.wait_replicas, waiting.last_reply));
+    disconnect();
   }
   // Requests behind a redirected one follow it to the other node.
-  if (state_ == State::ready && !redirect_ && !visiting_) {
-    ask({request});
+  if (state_ == State::ready && !redirect_ && !follows_ask_) {
+    send_script({request});
     session_->flush();
     return set_alarm();
   }
   waiting_.push_back({request});
-  if (state_ == State::idle) look();
+  if (state_ == State::idle) discover();
 }
 
-void Node::ask(const Request& request) {
+void Node::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
     session_->command({"UNSUBSCRIBE", commands_.channel()});
-    expect(Question::unsubscribe, {});
+    expect(CommandKind::unsubscribe, {});
   }
-  const bool lasting =
+  const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
-  if (url_.kind == Url::Kind::cluster && lasting && !std::exchange(knows_hash_slots_, true)) {
+  if (url_.kind == Url::Kind::cluster && long_lived && !std::exchange(knows_hash_slots_, true)) {
     // Learn fallback nodes in case this one and the seeds fail. Short jobs skip the request.
     session_->command({"CLUSTER", "SLOTS"});
-    expect(Question::hash_slots, {});
+    expect(CommandKind::cluster_slots, {});
   }
-  if (identity_.asks_for_memory && lasting && !std::exchange(asked_for_memory_, true)) {
+  if (identity_.asks_for_memory && long_lived && !std::exchange(eviction_checked_, true)) {
     session_->command({"INFO", "memory"});
-    expect(Question::memory, {});
+    expect(CommandKind::memory, {});
   }
-  if (visiting_) {
+  if (follows_ask_) {
     session_->command({"ASKING"});
-    expect(Question::asking, {});
+    expect(CommandKind::asking, {});
   }
   Request sent = request;
   sent.history = std::max(request.history, history_);
   session_->command(commands_.script(sent));
-  expect(Question::script, sent);
+  expect(CommandKind::script, sent);
   if (request.kind != core::RequestKind::queue) return;
   // Pipelined with the script, to minimize the window in which a notification is missed.
   session_->command({"SUBSCRIBE", commands_.channel()});
-  expect(Question::subscribe, request);
+  expect(CommandKind::subscribe, request);
   subscribed_ = true;
 }
 
-void Node::expect(Question question, const Request& request) {
-  expected_.push_back({.question = question, .request = request, .since = os::EventLoop::now()});
+void Node::expect(CommandKind command, const Request& request) {
+  pending_replies_.push_back(
+      {.command = command, .request = request, .since = os::EventLoop::now()});
 }
 
-bool Node::Expected::settles() const {
-  switch (question) {
-    case Question::script:
+bool Node::PendingReply::completes_request() const {
+  switch (command) {
+    case CommandKind::script:
       return request.kind != core::RequestKind::queue;
-    case Question::subscribe:
+    case CommandKind::subscribe:
       return !redirected;
-    case Question::role:
-    case Question::wait:
+    case CommandKind::role:
+    case CommandKind::wait:
       return true;
-    case Question::unsubscribe:
-    case Question::asking:
-    case Question::hash_slots:
-    case Question::heir:
-    case Question::memory:
+    case CommandKind::unsubscribe:
+    case CommandKind::asking:
+    case CommandKind::cluster_slots:
+    case CommandKind::cluster_nodes:
+    case CommandKind::memory:
       return false;
   }
   RR_UNREACHABLE();
 }
 
-void Node::on_news(const Session::News& news) {
-  if (news.hides_role && sinks_.notice) sinks_.notice(kNoRole);
-  if (news.ready) on_ready();
-  for (const Reply& reply : news.replies) on_reply(reply);
-  for (const std::string& message : news.messages) {
-    if (sinks_.call) sinks_.call(parse_call(message));
+void Node::on_events(const Session::Events& events) {
+  if (events.role_denied && sinks_.notice) sinks_.notice(kRoleDenied);
+  if (events.ready) on_ready();
+  for (const Reply& reply : events.replies) on_reply(reply);
+  for (const std::string& message : events.messages) {
+    if (sinks_.call) sinks_.call(parse_notification(message));
   }
   if (drop_reason_) {
-    give_up(transient(*drop_reason_));
-  } else if (news.end && state_ != State::ready) {
-    try_on(*news.end);
-  } else if (news.end) {
-    core::Outcome outcome = *news.end;
+    fail_all(transient(*drop_reason_));
+  } else if (events.end && state_ != State::ready) {
+    on_connect_failed(*events.end);
+  } else if (events.end) {
+    core::Outcome outcome = *events.end;
     const Endpoint& endpoint = session_->endpoint();
     if (!is_listed(url_, endpoint)) outcome.reason = endpoint.display() + ": " + outcome.reason;
-    give_up(outcome);
-  } else if (state_ == State::ready && expected_.empty() && (redirect_ || visiting_)) {
+    fail_all(outcome);
+  } else if (state_ == State::ready && pending_replies_.empty() && (redirect_ || follows_ask_)) {
     follow_redirect();
   } else if (state_ == State::ready) {
     set_alarm();
   }
 }
 
-void Node::note_missing_right(const Reply& reply, const char* what) const {
+void Node::warn_if_denied(const Reply& reply, const char* what) const {
   if (reply.kind == Reply::Kind::error && sinks_.notice) sinks_.notice(what);
 }
 
 void Node::on_reply(const Reply& reply) {
-  RR_ASSERT(!expected_.empty());
-  Expected expected = std::move(expected_.front());
-  expected_.pop_front();
-  switch (expected.question) {
-    case Question::script:
-      on_script_reply(expected.request, reply);
+  RR_ASSERT(!pending_replies_.empty());
+  PendingReply pending_reply = std::move(pending_replies_.front());
+  pending_replies_.pop_front();
+  switch (pending_reply.command) {
+    case CommandKind::script:
+      on_script_reply(pending_reply.request, reply);
       return;
-    case Question::subscribe:
-      if (expected.redirected) return;
-      note_subscription(reply, expected.claim.outcome);
-      settle(expected.request, std::move(expected.claim));
+    case CommandKind::subscribe:
+      if (pending_reply.redirected) return;
+      note_subscription(reply, pending_reply.provisional.outcome);
+      complete(pending_reply.request, std::move(pending_reply.provisional));
       return;
-    case Question::wait: {
+    case CommandKind::wait: {
       const bool enough = reply.integer >= identity_.wait_replicas;
-      if (reply.kind == Reply::Kind::integer && !enough && expected_.empty() &&
-          expected.patience >= expected.piece / 2) {
-        expected.heard = reply;
-        return ask_wait(std::move(expected));
+      if (reply.kind == Reply::Kind::integer && !enough && pending_replies_.empty() &&
+          pending_reply.wait_budget >= pending_reply.wait_timeout / 2) {
+        pending_reply.last_reply = reply;
+        return send_wait(std::move(pending_reply));
       }
-      Judgement verdict = judge_wait(expected.claim, identity_.wait_replicas, reply);
-      verdict.outcome.transient = !enough && !identity_.strict_wait_limit;
-      settle(expected.request, std::move(verdict));
+      Judgement parsed = judge_wait(pending_reply.provisional, identity_.wait_replicas, reply);
+      parsed.outcome.transient = !enough && !identity_.strict_wait_limit;
+      complete(pending_reply.request, std::move(parsed));
       return;
     }
-    case Question::role: {
-      note_missing_right(reply, kNoRole);
-      const bool about_eval = expected.claim.follow_up == FollowUp::explain_no_eval;
-      settle(expected.request, about_eval ? explain_no_eval(expected.claim, reply)
-                                          : confirm_absence(expected.claim, reply));
+    case CommandKind::role: {
+      warn_if_denied(reply, kRoleDenied);
+      const bool about_eval = pending_reply.provisional.follow_up == FollowUp::explain_no_eval;
+      complete(pending_reply.request, about_eval
+                                          ? explain_no_eval(pending_reply.provisional, reply)
+                                          : confirm_absence(pending_reply.provisional, reply));
       return;
     }
-    case Question::hash_slots:
-      note_missing_right(reply, kNoSlots);
-      router_.cluster().note_all(parse_hash_slots(reply, session_->endpoint()));
+    case CommandKind::cluster_slots:
+      warn_if_denied(reply, kSlotsDenied);
+      router_.cluster().set_nodes(parse_hash_slots(reply, session_->endpoint()));
       [[fallthrough]];
-    case Question::heir:
+    case CommandKind::cluster_nodes:
       if (redirect_) resolve_address(*redirect_, reply, session_->endpoint());
       return;
-    case Question::memory:
+    case CommandKind::memory:
       if (!ServerInfo(reply).may_evict() || !sinks_.notice) return;
       return sinks_.notice(name_ +
-                           ": it may evict locks when its memory is full, as a cache does; keep "
-                           "them on another server, or see redlock-run --check");
-    case Question::unsubscribe:
-    case Question::asking:
+                           ": the server may evict locks when its memory is full; use another "
+                           "server, or see redlock-run --check");
+    case CommandKind::unsubscribe:
+    case CommandKind::asking:
       return;
   }
 }
 
 /// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
 /// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
-void Node::ask_wait(Expected expected) {
-  expected.patience = expected.patience - expected.piece;
-  session_->command(
-      {"WAIT", std::to_string(identity_.wait_replicas), std::to_string(expected.piece.ms())});
-  expected.piece = expected.piece * 2;
+void Node::send_wait(PendingReply pending_reply) {
+  pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
+  session_->command({"WAIT", std::to_string(identity_.wait_replicas),
+                     std::to_string(pending_reply.wait_timeout.ms())});
+  pending_reply.wait_timeout = pending_reply.wait_timeout * 2;
   session_->flush();
-  expected.question = Question::wait;
-  expected.since = os::EventLoop::now();
-  expected_.push_back(std::move(expected));
+  pending_reply.command = CommandKind::wait;
+  pending_reply.since = os::EventLoop::now();
+  pending_replies_.push_back(std::move(pending_reply));
 }
 
 /// Replaces or removes the optional part of `request` that the server may have rejected. Returns
 /// whether the request is to be sent again.
-bool Node::simplify(Request& request, const Judgement& verdict, const Reply& reply) {
+bool Node::simplify(Request& request, const Judgement& parsed, const Reply& reply) {
   const bool cross_slot = is_cross_slot(reply.text);
   const bool helps =
-      cross_slot || verdict.follow_up == FollowUp::ask_simpler || is_denied_a_key(reply.text);
+      cross_slot || parsed.follow_up == FollowUp::ask_simpler || is_denied_a_key(reply.text);
   if (!helps || identity_.outer_fence) return false;
   const HistoryKey fallback =
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
@@ -252,7 +256,8 @@ bool Node::simplify(Request& request, const Judgement& verdict, const Reply& rep
     case core::RequestKind::heal:
       history_ = fallback;
       // Resending it after a release that is already in flight would leave the key behind.
-      return std::exchange(request.history, fallback) != HistoryKey::none && expected_.empty();
+      return std::exchange(request.history, fallback) != HistoryKey::none &&
+             pending_replies_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
       return false;
@@ -264,63 +269,62 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
   if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
   const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
                                                request.kind == core::RequestKind::heal);
-  Judgement verdict =
-      joins ? judge_join(reply, *identity_.outer_fence) : judge(request.kind, reply);
+  Judgement parsed = joins ? judge_join(reply, *identity_.outer_fence) : judge(request.kind, reply);
   // AUTH succeeded earlier, so the credentials have expired.
   if (url_.has_password() && requires_login(reply.text)) {
-    verdict = {with_reason(core::Answer::failed, server_words(reply.text)), FollowUp::reconnect};
+    parsed = {with_reason(core::Answer::failed, server_words(reply.text)), FollowUp::reconnect};
   }
   if (request.kind == core::RequestKind::queue) {
-    expected_.front().claim = std::move(verdict);
+    pending_replies_.front().provisional = std::move(parsed);
     return;
   }
-  if (Request simple = request; simplify(simple, verdict, reply)) {
-    ask(simple);
+  if (Request simple = request; simplify(simple, parsed, reply)) {
+    send_script(simple);
     return session_->flush();
   }
-  if (verdict.outcome.answer == core::Answer::granted && identity_.wait_replicas > 0 &&
+  if (parsed.outcome.answer == core::Answer::granted && identity_.wait_replicas > 0 &&
       request.kind != core::RequestKind::release) {
     // A renewal must also reach the replicas to survive a failover.
-    return ask_wait({.request = request,
-                     .claim = std::move(verdict),
-                     .piece = std::min(kFirstWait, identity_.wait_limit),
-                     .patience = identity_.wait_limit});
+    return send_wait({.request = request,
+                      .provisional = std::move(parsed),
+                      .wait_timeout = std::min(kFirstWait, identity_.wait_limit),
+                      .wait_budget = identity_.wait_limit});
   }
-  if (verdict.follow_up == FollowUp::confirm_absence ||
-      verdict.follow_up == FollowUp::explain_no_eval) {
-    if (verdict.follow_up == FollowUp::explain_no_eval && sinks_.link) {
+  if (parsed.follow_up == FollowUp::confirm_absence ||
+      parsed.follow_up == FollowUp::explain_no_eval) {
+    if (parsed.follow_up == FollowUp::explain_no_eval && sinks_.link) {
       sinks_.link(Link::doubtful);
     }
     session_->command({"ROLE"});
     session_->flush();
-    expect(Question::role, request);
-    expected_.back().claim = std::move(verdict);
+    expect(CommandKind::role, request);
+    pending_replies_.back().provisional = std::move(parsed);
     return;
   }
-  settle(request, std::move(verdict));
+  complete(request, std::move(parsed));
 }
 
-void Node::settle(const Request& request, Judgement verdict) {
-  redirections_ = 0;
+void Node::complete(const Request& request, Judgement parsed) {
+  redirects_ = 0;
   unreachable_ = {};
   router_.on_request_completed();
-  if (verdict.follow_up == FollowUp::reconnect) {
-    drop_reason_ = "connection dropped after: " + verdict.outcome.reason;
+  if (parsed.follow_up == FollowUp::reconnect) {
+    drop_reason_ = "connection dropped after: " + parsed.outcome.reason;
   }
   const bool renewed =
-      verdict.outcome.answer == core::Answer::granted &&
+      parsed.outcome.answer == core::Answer::granted &&
       (request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal);
   // A replaced master accepts writes for several seconds, and then discards them.
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
   if (ends_run) {
     confirm_until_ = TimePoint::never();
-    router_.sentinels().start(limits_.connect, Sentinels::Need::all);
+    router_.sentinels().start(timeouts_.connect, Sentinels::Need::all);
   }
   if ((renewed || ends_run) && router_.sentinels().in_progress()) {
-    unconfirmed_.emplace_back(request.id, std::move(verdict.outcome));
+    unconfirmed_.emplace_back(request.id, std::move(parsed.outcome));
     return;
   }
-  sinks_.outcome(request.id, std::move(verdict.outcome));
+  sinks_.outcome(request.id, std::move(parsed.outcome));
 }
 
 void Node::report_unconfirmed() {
@@ -329,12 +333,12 @@ void Node::report_unconfirmed() {
   }
 }
 
-void Node::leave() {
+void Node::disconnect() {
   for (const auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
     sinks_.outcome(id,
-                   transient("the connection broke before the Sentinels had called it the master"));
+                   transient("the connection was lost before the Sentinels confirmed the master"));
   }
-  const bool stood = std::exchange(state_, State::idle) == State::ready;
+  const bool was_ready = std::exchange(state_, State::idle) == State::ready;
   session_.reset();
   router_.sentinels().stop();
   peer_.reset();
@@ -343,46 +347,46 @@ void Node::leave() {
   subscribed_ = false;
   drop_reason_.reset();
   failure_ = {};
-  if (stood && sinks_.link) sinks_.link(Link::down);
+  if (was_ready && sinks_.link) sinks_.link(Link::down);
 }
 
 /// Completes all pending requests with `outcome`. The next send() reconnects.
-void Node::give_up(const core::Outcome& outcome) {
-  for (const Expected& one : std::exchange(expected_, {})) {
-    if (one.settles()) sinks_.outcome(one.request.id, outcome);
+void Node::fail_all(const core::Outcome& outcome) {
+  for (const PendingReply& one : std::exchange(pending_replies_, {})) {
+    if (one.completes_request()) sinks_.outcome(one.request.id, outcome);
   }
   for (auto* requests : {&redirected_, &waiting_}) {
     for (const Request& request : std::exchange(*requests, {})) {
       sinks_.outcome(request.id, outcome);
     }
   }
-  leads_.clear();
+  candidates_.clear();
   redirect_.reset();
-  visiting_ = false;
-  leave();
+  follows_ask_ = false;
+  disconnect();
 }
 
-void Node::set_limits(NodeLimits limits) {
-  if (std::exchange(limits_, limits) == limits || state_ == State::idle) return;
+void Node::set_limits(NodeLimits timeouts) {
+  if (std::exchange(timeouts_, timeouts) == timeouts || state_ == State::idle) return;
   if (state_ == State::ready) return set_alarm();
-  deadline_ = std::min(deadline_, os::EventLoop::now() + limits.connect);
+  deadline_ = std::min(deadline_, os::EventLoop::now() + timeouts.connect);
   if (session_) session_->limit_to(deadline_);
 }
 
 void Node::set_alarm() {
   TimePoint when = TimePoint::never();
-  if (!expected_.empty()) when = expected_.front().since + limits_.silence;
+  if (!pending_replies_.empty()) when = pending_replies_.front().since + timeouts_.silence;
   if (!unconfirmed_.empty()) when = std::min(when, confirm_until_);
   alarm_.set(when);
 }
 
 void Node::on_alarm() {
   const TimePoint now = os::EventLoop::now();
-  if (state_ == State::pausing && now < deadline_) return look();
-  if (state_ == State::pausing) return give_up(failure_);
-  if (!expected_.empty() && now >= expected_.front().since + limits_.silence) {
+  if (state_ == State::backoff && now < deadline_) return discover();
+  if (state_ == State::backoff) return fail_all(failure_);
+  if (!pending_replies_.empty() && now >= pending_replies_.front().since + timeouts_.silence) {
     router_.cluster().avoid(session_->endpoint());
-    return give_up(transient("no answer for " + printable(limits_.silence)));
+    return fail_all(transient("no reply for " + printable(timeouts_.silence)));
   }
   // If the Sentinels time out, the renewals count, so that the lease continues.
   if (now >= confirm_until_) report_unconfirmed();

@@ -51,7 +51,7 @@ class Node {
     std::uint32_t turns = 0;
     std::uint32_t slot = 0;
   };
-  using CallSink = std::function<void(const Call& call)>;
+  using NotificationSink = std::function<void(const Call& call)>;
 
   /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
   using NoticeSink = std::function<void(const std::string& text)>;
@@ -59,13 +59,13 @@ class Node {
   struct Sinks {
     Sink outcome;
     LinkSink link = {};
-    CallSink call = {};
+    NotificationSink call = {};
     NoticeSink notice = {};
   };
 
   /// `identity` must outlive the node. The destructor flushes a ready connection without blocking,
   /// closes it and calls no sink.
-  Node(Url url, SentinelLogin sentinel_login, NodeLimits limits, const Outside& outside,
+  Node(Url url, SentinelCredentials sentinel_credentials, NodeLimits timeouts, const Outside& io,
        const LockIdentity& identity, Sinks sinks);
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
@@ -75,7 +75,7 @@ class Node {
   /// requests complete as `unknown`.
   void send(const core::Request& request);
   /// Also applies to a pending connection attempt or reply.
-  void set_limits(NodeLimits limits);
+  void set_limits(NodeLimits timeouts);
   /// The timeout message for the current connection attempt; empty if there is none.
   std::string pending() const;
   /// The connection's peer; nullopt without a connection, and if the lock has only one server.
@@ -87,74 +87,74 @@ class Node {
   enum class State {
     idle,         ///< no connection and no request
     discovering,  ///< waiting for the Sentinels
-    pausing,      ///< waiting before the next connection attempt
-    opening,      ///< waiting for the session to become ready
-    doubting,     ///< waiting for the Sentinels to confirm that the server is still the master
+    backoff,      ///< waiting before the next connection attempt
+    connecting,   ///< waiting for the session to become ready
+    verifying,    ///< waiting for the Sentinels to confirm that the server is still the master
     ready,        ///< requests are sent immediately
   };
-  enum class Question {
+  enum class CommandKind {
     script,
     role,
     wait,
     subscribe,
     unsubscribe,
     asking,
-    hash_slots,
-    heir,
+    cluster_slots,
+    cluster_nodes,
     memory
   };
-  struct Expected {
-    Question question = Question::script;
+  struct PendingReply {
+    CommandKind command = CommandKind::script;
     /// script, role, wait, subscribe: the request whose outcome depends on it.
     Request request = {};
     /// role, wait, subscribe: the provisional result from the script's reply.
-    Judgement claim = {};
+    Judgement provisional = {};
     TimePoint since = {};
     /// subscribe: the script before it was not executed here.
     bool redirected = false;
     /// wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
-    Duration piece = {};
-    Duration patience = {};
-    Reply heard = {.kind = Reply::Kind::integer};
+    Duration wait_timeout = {};
+    Duration wait_budget = {};
+    Reply last_reply = {.kind = Reply::Kind::integer};
 
     /// Whether its reply is the last one that the outcome of `request` waits for.
-    bool settles() const;
+    bool completes_request() const;
   };
 
   // Discovery and connection setup (node_connect.cpp).
-  void look();
+  void discover();
   void open_next();
   Sentinels::Need required_sentinels() const;
   void confirm_master(const Sentinels::Found& found);
   void on_found(const Sentinels::Found& found);
-  void try_on(core::Outcome failure);
-  Login login() const;
+  void on_connect_failed(core::Outcome failure);
+  SessionOptions make_options() const;
   void on_ready();
   void become_ready();
 
   // Requests and replies (node.cpp, node_redirect.cpp).
-  void ask(const Request& request);
-  void expect(Question question, const Request& request);
-  void on_news(const Session::News& news);
-  void note_missing_right(const Reply& reply, const char* what) const;
+  void send_script(const Request& request);
+  void expect(CommandKind command, const Request& request);
+  void on_events(const Session::Events& events);
+  void warn_if_denied(const Reply& reply, const char* what) const;
   void on_reply(const Reply& reply);
-  bool simplify(Request& request, const Judgement& verdict, const Reply& reply);
+  bool simplify(Request& request, const Judgement& parsed, const Reply& reply);
   void on_script_reply(const Request& request, const Reply& reply);
-  void ask_wait(Expected expected);
+  void send_wait(PendingReply pending_reply);
   bool is_redirected(Request request, const Reply& reply);
   void reroute(const Request& request);
-  void settle(const Request& request, Judgement verdict);
+  void complete(const Request& request, Judgement parsed);
   bool wants_new_lock() const;
   void report_unconfirmed();
   void follow_redirect();
-  void leave();
-  void give_up(const core::Outcome& outcome);
+  void disconnect();
+  void fail_all(const core::Outcome& outcome);
   void set_alarm();
   void on_alarm();
 
   const Url url_;
-  NodeLimits limits_;
-  const Outside outside_;
+  NodeLimits timeouts_;
+  const Outside io_;
   const LockIdentity& identity_;
   const Sinks sinks_;
   const std::string name_;
@@ -163,7 +163,7 @@ class Node {
 
   State state_ = State::idle;
   /// The servers not yet tried, and the first failure.
-  std::deque<Endpoint> leads_;
+  std::deque<Endpoint> candidates_;
   core::Outcome failure_;
   /// Why the target of a redirect was unreachable; cleared when a request completes.
   core::Outcome unreachable_;
@@ -174,11 +174,11 @@ class Node {
   os::Alarm alarm_;
   std::unique_ptr<Session> session_;
   bool password_used_ = false;
-  bool asked_for_memory_ = false;
+  bool eviction_checked_ = false;
   std::optional<Peer> peer_;
   /// Requests that wait for a connection, then replies that are due on it, both oldest first.
   std::deque<Request> waiting_;
-  std::deque<Expected> expected_;
+  std::deque<PendingReply> pending_replies_;
   /// Sentinel: outcomes of renewals and releases whose server may no longer be the master. They are
   /// deferred until the Sentinels reply, or until `confirm_until_`.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
@@ -194,9 +194,9 @@ class Node {
   /// The redirect to follow once no reply is pending, and the requests to send there first.
   std::optional<Redirect> redirect_;
   std::deque<Request> redirected_;
-  int redirections_ = 0;
+  int redirects_ = 0;
   /// The connection follows an ASK and is used only for the redirected requests.
-  bool visiting_ = false;
+  bool follows_ask_ = false;
   bool knows_hash_slots_ = false;
 };
 

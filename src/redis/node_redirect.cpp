@@ -11,7 +11,7 @@ namespace redlock::redis {
 void Node::reroute(const Request& request) {
   redirect_ = Redirect{.to = session_->endpoint(), .guessed = true};
   redirected_.push_back(request);
-  redirections_ = 0;
+  redirects_ = 0;
 }
 
 /// If the request was not executed here, or only in part, queues it again and returns true.
@@ -28,13 +28,13 @@ bool Node::is_redirected(Request request, const Reply& reply) {
   } else {
     return false;
   }
-  if (redirect_->nameless_hash_slot) {
+  if (redirect_->unresolved_slot) {
     // The reply arrives before follow_redirect() is called.
     session_->command(address_request(*redirect_));
     session_->flush();
-    expect(redirect_->once ? Question::heir : Question::hash_slots, {});
+    expect(redirect_->is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots, {});
   }
-  if (request.kind == core::RequestKind::queue) expected_.front().redirected = true;
+  if (request.kind == core::RequestKind::queue) pending_replies_.front().redirected = true;
   return true;
 }
 
@@ -42,12 +42,12 @@ bool Node::is_redirected(Request request, const Reply& reply) {
 /// redirected request.
 void Node::follow_redirect() {
   const std::optional<Redirect> redirect = std::exchange(redirect_, std::nullopt);
-  leave();
-  leads_.clear();
-  visiting_ = redirect && redirect->once;
-  if (redirect && !router_.follow(*redirect, redirections_)) {
-    redirections_ = 0;
-    visiting_ = false;
+  disconnect();
+  candidates_.clear();
+  follows_ask_ = redirect && redirect->is_ask;
+  if (redirect && !router_.follow(*redirect, redirects_)) {
+    redirects_ = 0;
+    follows_ask_ = false;
     core::Outcome disagreement = with_reason(core::Answer::failed, kTooManyRedirects);
     disagreement.transient = true;
     const core::Outcome outcome =
@@ -56,11 +56,11 @@ void Node::follow_redirect() {
       sinks_.outcome(request.id, outcome);
     }
   } else if (redirect) {
-    leads_ = {redirect->to};
+    candidates_ = {redirect->to};
   }
   if (redirected_.empty() && waiting_.empty()) return;
-  if (leads_.empty()) return look();
-  deadline_ = os::EventLoop::now() + limits_.connect;
+  if (candidates_.empty()) return discover();
+  deadline_ = os::EventLoop::now() + timeouts_.connect;
   open_next();
 }
 

@@ -14,7 +14,7 @@
 namespace redlock::redis {
 namespace {
 
-constexpr std::size_t kPasswordMost = 65'536;
+constexpr std::size_t kMaxPasswordBytes = 65'536;
 
 std::string first_line(std::string_view text) {
   std::string_view line = text.substr(0, text.find('\n'));
@@ -22,14 +22,14 @@ std::string first_line(std::string_view text) {
   return std::string(line);
 }
 
-std::string how_it_ended(int status) {
+std::string describe_exit(int status) {
   if (WIFSIGNALED(status)) return fmt::format("was killed by signal {}", WTERMSIG(status));
-  return fmt::format("ended with status {}", WEXITSTATUS(status));
+  return fmt::format("exited with status {}", WEXITSTATUS(status));
 }
 
 Result<std::string> from_file(const std::string& name) {
   const std::string shown = printable(name);
-  const Result<std::string> text = read_small_file(name, kPasswordMost);
+  const Result<std::string> text = read_small_file(name, kMaxPasswordBytes);
   if (!text.ok()) {
     return Error{fmt::format("the password file {}: {}", shown, text.error().message)};
   }
@@ -40,14 +40,15 @@ Result<std::string> from_file(const std::string& name) {
 
 Result<std::string> from_command(const std::string& command) {
   const char* const shell[] = {"/bin/sh", "-c", command.c_str(), nullptr};
-  const auto output = os::output_of(shell, os::Until::line_end, kPasswordMost);
+  const auto output = os::output_of(shell, os::Until::line_end, kMaxPasswordBytes);
   if (!output) {
     return Error{fmt::format("--password-command cannot be started: {}", std::strerror(errno))};
   }
   std::string password = first_line(output->text);
-  if (output->status != 0) return Error{"--password-command " + how_it_ended(output->status)};
+  if (output->status != 0) return Error{"--password-command " + describe_exit(output->status)};
   if (password.empty()) return Error{"--password-command printed nothing"};
-  if (password.size() > kPasswordMost) return Error{"--password-command printed more than 64 KiB"};
+  if (password.size() > kMaxPasswordBytes)
+    return Error{"--password-command printed more than 64 KiB"};
   return password;
 }
 

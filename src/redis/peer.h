@@ -11,7 +11,7 @@ struct Peer {
   std::string address;
   /// 0 for a Unix socket.
   std::uint16_t port = 0;
-  bool this_host = false;
+  bool is_local = false;
 };
 
 /// `fd` is a connected socket. Returns an empty Peer on error.

@@ -7,60 +7,62 @@
 
 namespace redlock::redis {
 
-Query::Query(const Outside& outside, const Endpoint& server, Login login, Next next, Done done)
+Query::Query(const Outside& io, const Endpoint& server, SessionOptions options, Next next,
+             Done done)
     : server_(server),
       next_(std::move(next)),
       done_(std::move(done)),
-      session_(std::make_unique<Session>(outside, server, std::move(login),
-                                         [this](const Session::News& news) { on_news(news); })),
-      alarm_(outside.loop, [this] { on_alarm(); }) {}
+      session_(
+          std::make_unique<Session>(io, server, std::move(options),
+                                    [this](const Session::Events& events) { on_events(events); })),
+      alarm_(io.loop, [this] { on_alarm(); }) {}
 
-void Query::start(Duration limit, bool allows_stale) {
-  limit_ = limit;
-  asked_ = os::EventLoop::now();
-  session_->start(asked_ + limit, allows_stale);
+void Query::start(Duration timeout, bool allows_stale) {
+  timeout_ = timeout;
+  step_started_ = os::EventLoop::now();
+  session_->start(step_started_ + timeout, allows_stale);
 }
 
-void Query::limit_to(Duration limit) {
-  if (!session_ || limit >= limit_) return;
-  limit_ = limit;
-  session_->limit_to(asked_ + limit);
-  if (!batch_.empty()) alarm_.set(asked_ + limit);
+void Query::limit_to(Duration timeout) {
+  if (!session_ || timeout >= timeout_) return;
+  timeout_ = timeout;
+  session_->limit_to(step_started_ + timeout);
+  if (!batch_.empty()) alarm_.set(step_started_ + timeout);
 }
 
 std::string Query::pending() const {
-  return session_ ? session_->pending() : "no answer";
+  return session_ ? session_->pending() : "no reply";
 }
 
-void Query::on_news(const Session::News& news) {
-  if (news.ready) {
+void Query::on_events(const Session::Events& events) {
+  if (events.ready) {
     certificate_ends_ = session_->certificate_ends();
-    batch_.empty() ? ask_next({}) : send_batch();
+    batch_.empty() ? next_batch({}) : send_batch();
   }
-  for (const Reply& reply : news.replies) {
+  for (const Reply& reply : events.replies) {
     if (!session_) return;
     replies_.push_back(reply);
     if (replies_.size() < batch_.size()) continue;
     const std::vector<Reply> replies = std::exchange(replies_, {});
-    if (session_->can_log_in() && requires_login(reply.text)) {
+    if (session_->can_authenticate() && requires_login(reply.text)) {
       alarm_.set(TimePoint::never());
-      session_->log_in();
+      session_->authenticate();
     } else {
-      ask_next(replies);
+      next_batch(replies);
     }
   }
-  if (news.end && session_) end(news.end);
+  if (events.end && session_) end(events.end);
 }
 
-void Query::ask_next(const std::vector<Reply>& replies) {
-  batch_ = next_(replies, os::EventLoop::now() - asked_);
+void Query::next_batch(const std::vector<Reply>& replies) {
+  batch_ = next_(replies, os::EventLoop::now() - step_started_);
   if (batch_.empty()) return end(std::nullopt);
   send_batch();
 }
 
 void Query::send_batch() {
-  asked_ = os::EventLoop::now();
-  alarm_.set(asked_ + limit_);
+  step_started_ = os::EventLoop::now();
+  alarm_.set(step_started_ + timeout_);
   for (const Command& command : batch_) session_->command(command);
   session_->flush();
 }
@@ -72,7 +74,7 @@ void Query::end(std::optional<core::Outcome> failure) {
 }
 
 void Query::on_alarm() {
-  if (session_) return end(transient("no answer for " + printable(limit_)));
+  if (session_) return end(transient("no reply for " + printable(timeout_)));
   const Done done = done_;
   done();  // may destroy this
 }

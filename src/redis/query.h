@@ -24,16 +24,16 @@ class Query {
   using Batch = std::vector<Command>;
   /// Returns the next batch, given the replies to the previous one (none at first) and its
   /// round-trip time. An empty batch ends the query.
-  using Next = std::function<Batch(const std::vector<Reply>& replies, Duration took)>;
+  using Next = std::function<Batch(const std::vector<Reply>& replies, Duration elapsed)>;
   /// Called once, from the event loop, when the query has ended. May destroy the query.
   using Done = std::function<void()>;
 
-  Query(const Outside& outside, const Endpoint& server, Login login, Next next, Done done);
+  Query(const Outside& io, const Endpoint& server, SessionOptions options, Next next, Done done);
 
   /// `timeout` applies to connecting, and to each batch. For `allows_stale` see Session::start().
-  void start(Duration limit, bool allows_stale = false);
+  void start(Duration timeout, bool allows_stale = false);
   /// Lowers the timeout, also for the current step.
-  void limit_to(Duration limit);
+  void limit_to(Duration timeout);
   /// The timeout message for the current step.
   std::string pending() const;
   /// Why it ended early, if it did.
@@ -43,9 +43,9 @@ class Query {
   std::optional<std::int64_t> certificate_ends() const { return certificate_ends_; }
 
  private:
-  void on_news(const Session::News& news);
+  void on_events(const Session::Events& events);
   void on_alarm();
-  void ask_next(const std::vector<Reply>& replies);
+  void next_batch(const std::vector<Reply>& replies);
   void send_batch();
   void end(std::optional<core::Outcome> failure);
 
@@ -56,8 +56,8 @@ class Query {
   std::unique_ptr<Session> session_;
   /// The timeout of the current batch; after the end of the query, it calls `done_`.
   os::Alarm alarm_;
-  Duration limit_;
-  TimePoint asked_;
+  Duration timeout_;
+  TimePoint step_started_;
   /// The commands whose replies are due.
   Batch batch_;
   std::vector<Reply> replies_;

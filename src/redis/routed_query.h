@@ -41,7 +41,7 @@ class QueryHandler : public ServerResult {
   virtual ~QueryHandler() = default;
 
   /// See Query::Next.
-  virtual Query::Batch next(const std::vector<Reply>& replies, Duration took) = 0;
+  virtual Query::Batch next(const std::vector<Reply>& replies, Duration elapsed) = 0;
 
   const Routing routing;
 };
@@ -50,7 +50,7 @@ class RoutedQuery {
  public:
   /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
   /// applies to each connection attempt and each batch.
-  RoutedQuery(const Outside& outside, Router& router, Login login, QueryHandler& handler,
+  RoutedQuery(const Outside& io, Router& router, SessionOptions options, QueryHandler& handler,
               Duration timeout);
 
   bool finished() const { return !query_; }
@@ -66,14 +66,14 @@ class RoutedQuery {
   };
 
   void connect(const Endpoint& server);
-  Query::Batch next(const std::vector<Reply>& replies, Duration took);
+  Query::Batch next(const std::vector<Reply>& replies, Duration elapsed);
   void on_replies(const std::vector<Reply>& replies);
   void resend(Pending request);
   void on_closed();
 
-  const Outside outside_;
+  const Outside io_;
   Router& router_;
-  const Login login_;
+  const SessionOptions options_;
   QueryHandler& handler_;
   Duration timeout_;
   std::unique_ptr<Query> query_;

@@ -10,17 +10,17 @@ constexpr int kMaxRedirects = 5;
 
 /// Whether the node has lost contact with its cluster. With cluster-allow-reads-when-down, scripts
 /// still start and fail with a different error.
-bool is_cut_off(std::string_view error) {
+bool is_partitioned(std::string_view error) {
   return error.starts_with("CLUSTERDOWN") || error.starts_with("NOREPLICAS") ||
          error.find("while the cluster is down") != std::string_view::npos;
 }
 
 }  // namespace
 
-Router::Router(const Outside& outside, const Url& url, SentinelLogin login,
+Router::Router(const Outside& io, const Url& url, SentinelCredentials credentials,
                Sentinels::Done on_found)
     : kind_(url.kind),
-      sentinels_(outside, url, std::move(login), std::move(on_found)),
+      sentinels_(io, url, std::move(credentials), std::move(on_found)),
       cluster_(url.endpoints) {}
 
 std::deque<Endpoint> Router::discover(Duration timeout, Sentinels::Need need) {
@@ -32,7 +32,7 @@ std::deque<Endpoint> Router::discover(Duration timeout, Sentinels::Need need) {
 std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint& from) {
   if (auto redirect = parse_redirect(reply, from)) return redirect;
   if (kind_ != Url::Kind::cluster || reply.kind != Reply::Kind::error) return std::nullopt;
-  if (!is_cut_off(reply.text)) return std::nullopt;
+  if (!is_partitioned(reply.text)) return std::nullopt;
   // The other nodes may have elected a new owner for the slot.
   cluster_.avoid(from);
   partitioned_.push_back(from);
@@ -46,18 +46,18 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
 bool Router::follow(const Redirect& redirect, int& redirects) {
   if (redirect.guessed) return true;
   if (++redirects > kMaxRedirects) return false;
-  if (!redirect.once) cluster_.note_owner(redirect.to);
+  if (!redirect.is_ask) cluster_.set_owner(redirect.to);
   return true;
 }
 
 Command address_request(const Redirect& redirect) {
-  return {"CLUSTER", redirect.once ? "NODES" : "SLOTS"};
+  return {"CLUSTER", redirect.is_ask ? "NODES" : "SLOTS"};
 }
 
 void resolve_address(Redirect& redirect, const Reply& reply, const Endpoint& from) {
-  if (!redirect.nameless_hash_slot) return;
-  const auto parse = reply.kind == Reply::Kind::array ? parse_owner : parse_heir;
-  redirect.to = parse(reply, *redirect.nameless_hash_slot, from).value_or(redirect.to);
+  if (!redirect.unresolved_slot) return;
+  const auto parse = reply.kind == Reply::Kind::array ? parse_owner : parse_importing_node;
+  redirect.to = parse(reply, *redirect.unresolved_slot, from).value_or(redirect.to);
 }
 
 bool needs_fewer_keys(const Reply& reply) {

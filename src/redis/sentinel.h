@@ -23,13 +23,13 @@ namespace redlock::redis {
 
 /// Credentials for the Sentinels. If there are none and a Sentinel requires authentication, those
 /// of the URL are used.
-struct SentinelLogin {
+struct SentinelCredentials {
   std::string user;
   std::optional<std::string> password;
 };
 
 /// For a session with one of the Sentinels of `url`.
-Login login_to_sentinel(const Url& url, const SentinelLogin& login);
+SessionOptions sentinel_session_options(const Url& url, const SentinelCredentials& credentials);
 /// The request for the address of the master of `url`.
 Command master_address_request(const Url& url);
 /// The request for the state and the settings of that master.
@@ -58,23 +58,23 @@ class Sentinels {
   using Done = std::function<void(const Found&)>;
 
   /// `url` must outlive it.
-  Sentinels(const Outside& outside, const Url& url, SentinelLogin login, Done done);
+  Sentinels(const Outside& io, const Url& url, SentinelCredentials credentials, Done done);
   ~Sentinels();
 
   /// Starts a new query. The timeout applies to each step.
-  void start(Duration limit, Need need);
+  void start(Duration timeout, Need need);
   /// Of the last start().
   Need need() const { return need_; }
   /// Cancels the query without calling `done`.
   void stop();
-  bool in_progress() const { return !inquiries_.empty(); }
+  bool in_progress() const { return !votes_.empty(); }
   /// The errors or timeout messages of the Sentinels that have not reported a master.
   std::string pending() const { return found().failure.reason; }
 
  private:
-  struct Inquiry {
+  struct Vote {
     std::unique_ptr<Query> query;
-    bool over = false;
+    bool finished = false;
     std::optional<Endpoint> master = {};
     /// The version of its configuration, and whether it is promoting a replica.
     std::uint64_t epoch = 0;
@@ -83,22 +83,22 @@ class Sentinels {
     core::Outcome failure = {};
   };
 
-  void note(Inquiry& inquiry, const Reply& answer) const;
-  static void parse_state(Inquiry& inquiry, const Reply& state);
+  void parse_address(Vote& vote, const Reply& reply) const;
+  static void parse_state(Vote& vote, const Reply& state);
   bool is_superseded(const Endpoint& master) const;
-  void judge();
+  void check_complete();
   void finish();
   Found found() const;
 
-  const Outside outside_;
+  const Outside io_;
   const Url& url_;
-  const SentinelLogin login_;
+  const SentinelCredentials credentials_;
   const Done done_;
   Need need_ = Need::any;
   TimePoint started_at_;
   /// The end of the grace period for the remaining Sentinels.
-  os::Alarm patience_;
-  std::vector<std::unique_ptr<Inquiry>> inquiries_;
+  os::Alarm grace_timer_;
+  std::vector<std::unique_ptr<Vote>> votes_;
 };
 
 }  // namespace redlock::redis

@@ -18,7 +18,7 @@ struct ServerConfig {
   bool is_default = false;
   /// Supplies the password for URLs that have none. It may change during a run.
   PasswordSource password;
-  SentinelLogin sentinel;
+  SentinelCredentials sentinel;
   TlsOptions tls;
   /// The number of replicas that must acknowledge a write before the server's vote counts.
   std::int64_t wait_replicas = 0;

@@ -1,5 +1,7 @@
 #include "redis/session.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -15,43 +17,43 @@ constexpr Duration kMaxRefreshWait = Duration::milliseconds(100);
 
 }  // namespace
 
-Login login_to(const Url& url) {
-  Login login{.tls = url.tls,
-              .user = url.user,
-              .password = url.password,
-              .password_changes = url.password_changes,
-              .db = url.db};
+SessionOptions session_options(const Url& url) {
+  SessionOptions options{.tls = url.tls,
+                         .user = url.user,
+                         .password = url.password,
+                         .password_changes = url.password_changes,
+                         .db = url.db};
   // A cluster may announce its nodes by address while their certificates are for a common name.
   for (const Endpoint& seed : url.endpoints) {
     const bool named = url.kind == Url::Kind::cluster && !is_numeric(seed.host);
-    if (named) login.names.push_back(seed.host);
+    if (named) options.names.push_back(seed.host);
   }
-  return login;
+  return options;
 }
 
-Session::Session(const Outside& outside, Endpoint endpoint, Login login, Listener listener)
-    : outside_(outside),
+Session::Session(const Outside& io, Endpoint endpoint, SessionOptions options, Listener listener)
+    : io_(io),
       endpoint_(std::move(endpoint)),
-      login_(std::move(login)),
+      options_(std::move(options)),
       listener_(std::move(listener)),
-      alarm_(outside.loop, [this] { on_alarm(); }) {}
+      alarm_(io.loop, [this] { on_alarm(); }) {}
 
 Session::~Session() = default;
 
 void Session::start(TimePoint deadline, bool allows_stale) {
   started_at_ = os::EventLoop::now();
-  limit_ = deadline - started_at_;
+  timeout_ = deadline - started_at_;
   deadline_ = deadline;
   addresses_ = known_addresses(endpoint_);
   if (!addresses_.empty()) return connect_next();
-  if (allows_stale) stale_ = outside_.lookups.addresses(endpoint_).last();
+  if (allows_stale) stale_ = io_.lookups.addresses(endpoint_).last();
   resolve();
 }
 
 void Session::resolve() {
-  auto& shared = outside_.lookups.addresses(endpoint_);
+  auto& shared = io_.lookups.addresses(endpoint_);
   if (shared.is_reusable()) return connect_to(*shared.last());
-  alarm_.set(stale_ ? deadline_ - limit_ / 2 : deadline_);
+  alarm_.set(stale_ ? deadline_ - timeout_ / 2 : deadline_);
   lookup_ = shared.request([this](const Result<std::vector<Address>>& found) {
     if (found.ok()) return connect_to(found.value());
     if (stale_) return connect_to(*stale_);
@@ -71,13 +73,13 @@ void Session::connect_next() {
     address_ = addresses_.front();
     addresses_.pop_front();
     std::unique_ptr<TlsSession> tls;
-    if (login_.tls) {
+    if (options_.tls) {
       std::vector<std::string> names{endpoint_.host};
-      names.insert(names.end(), login_.names.begin(), login_.names.end());
-      tls = outside_.tls->session(std::move(names), login_.sentinel);
+      names.insert(names.end(), options_.names.begin(), options_.names.end());
+      tls = io_.tls->session(std::move(names), options_.sentinel);
     }
-    auto opened = Connection::open(outside_.loop, address_, std::move(tls),
-                                   [this](const Connection::News& news) { on_news(news); });
+    auto opened = Connection::open(io_.loop, address_, std::move(tls),
+                                   [this](const Connection::Events& events) { on_events(events); });
     if (opened.ok()) {
       connection_ = std::move(opened).value();
       state_ = State::connecting;
@@ -98,90 +100,92 @@ void Session::fail_address(core::Outcome failure) {
   connect_next();
 }
 
-void Session::log_in() {
-  login_.on_demand = false;
+void Session::authenticate() {
+  options_.on_demand = false;
   on_connected();
 }
 
 void Session::on_connected() {
   failure_.reset();
-  if (!login_.password_changes || login_.on_demand || password_is_current_) return greet();
-  const auto& shared = outside_.lookups.password();
-  if (shared.last()) login_.password = shared.last();
-  if (login_.password && (!login_.refreshes_password || shared.is_reusable())) return greet();
+  if (!options_.password_changes || options_.on_demand || password_is_current_) return send_setup();
+  const auto& shared = io_.lookups.password();
+  if (shared.last()) options_.password = shared.last();
+  if (options_.password && (!options_.refreshes_password || shared.is_reusable()))
+    return send_setup();
   fetch_password();
   // A slow command must not cost the lease while the previous password may still be valid.
-  if (login_.password) alarm_.set(os::EventLoop::now() + std::min(limit_ / 4, kMaxRefreshWait));
+  if (options_.password) alarm_.set(os::EventLoop::now() + std::min(timeout_ / 4, kMaxRefreshWait));
 }
 
 void Session::fetch_password() {
-  state_ = State::fetching;
+  state_ = State::fetching_password;
   alarm_.set(TimePoint::never());
-  lookup_ = outside_.lookups.password().request(
+  lookup_ = io_.lookups.password().request(
       [this](const Result<std::string>& password) { on_password(password); });
 }
 
 void Session::on_password(const Result<std::string>& password) {
-  deadline_ = os::EventLoop::now() + limit_;
+  deadline_ = os::EventLoop::now() + timeout_;
   if (!password.ok()) {
     // The file may be in the middle of being replaced.
-    if (login_.password && !rejection_) return greet();
+    if (options_.password && !rejection_) return send_setup();
     return end(refused(password.error().message));
   }
-  if (rejection_ && login_.password == password.value()) return end(*rejection_);
-  login_.password = password.value();
+  if (rejection_ && options_.password == password.value()) return end(*rejection_);
+  options_.password = password.value();
   password_is_current_ = true;
-  if (connection_) return greet();
+  if (connection_) return send_setup();
   addresses_.push_front(address_);
   connect_next();
 }
 
-void Session::on_greeting_failed(Greeting greeting, core::Outcome failure) {
-  const bool rejected = greeting == Greeting::auth && failure.answer == core::Answer::refused;
-  if (!rejected || !login_.password_changes || password_is_current_) return end(std::move(failure));
+void Session::on_setup_failed(SetupStep setup, core::Outcome failure) {
+  const bool rejected = setup == SetupStep::auth && failure.answer == core::Answer::refused;
+  if (!rejected || !options_.password_changes || password_is_current_)
+    return end(std::move(failure));
   // Some servers close the connection after a failed AUTH, so the next one uses a new connection.
   connection_.reset();
-  greetings_.clear();
+  setup_steps_.clear();
   rejection_ = std::move(failure);
-  const std::optional<std::string>& latest = outside_.lookups.password().last();
-  if (latest && latest != login_.password) return on_password(*latest);
+  const std::optional<std::string>& latest = io_.lookups.password().last();
+  if (latest && latest != options_.password) return on_password(*latest);
   fetch_password();
 }
 
-void Session::greet() {
-  state_ = State::greeting;
+void Session::send_setup() {
+  state_ = State::setup;
   lookup_.reset();
   alarm_.set(deadline_);
-  if (!login_.on_demand && (login_.password || !login_.user.empty())) {
+  if (!options_.on_demand && (options_.password || !options_.user.empty())) {
     std::vector<std::string> auth{"AUTH"};
     // Redis 5 has only the default user, and its AUTH takes no user name.
-    const bool is_default = login_.user.empty() || login_.user == "default";
-    if (!is_default || !login_.password) auth.push_back(login_.user);
-    auth.push_back(login_.password.value_or(""));
+    const bool is_default = options_.user.empty() || options_.user == "default";
+    if (!is_default || !options_.password) auth.push_back(options_.user);
+    auth.push_back(options_.password.value_or(""));
     connection_->command(auth);
-    greetings_.push_back(Greeting::auth);
+    setup_steps_.push_back(SetupStep::auth);
   }
-  if (login_.db != 0) {
-    connection_->command({"SELECT", std::to_string(login_.db)});
-    greetings_.push_back(Greeting::select);
+  if (options_.db != 0) {
+    connection_->command({"SELECT", std::to_string(options_.db)});
+    setup_steps_.push_back(SetupStep::select);
   }
-  if (login_.master) {
+  if (options_.master) {
     connection_->command({"ROLE"});
-    greetings_.push_back(Greeting::role);
+    setup_steps_.push_back(SetupStep::role);
   }
-  if (login_.cluster) {
+  if (options_.cluster) {
     // Both fail outside of a cluster. ASKING affects the next command, and READWRITE is harmless.
     for (const char* command : {"ASKING", "READWRITE"}) {
       connection_->command({command});
-      greetings_.push_back(Greeting::cluster);
+      setup_steps_.push_back(SetupStep::cluster);
     }
   }
-  if (login_.waits) {
+  if (options_.checks_wait) {
     connection_->command({"WAIT", "0", "0"});
-    greetings_.push_back(Greeting::wait);
+    setup_steps_.push_back(SetupStep::wait);
   }
   // No request may be pipelined with these: after a failed SELECT it would use the wrong database.
-  if (!greetings_.empty()) return connection_->flush();
+  if (!setup_steps_.empty()) return connection_->flush();
   become_ready();
   report({.ready = true});
 }
@@ -191,77 +195,78 @@ void Session::become_ready() {
   alarm_.set(TimePoint::never());
 }
 
-std::optional<core::Outcome> Session::judge(Greeting greeting, const Reply& reply) const {
-  switch (greeting) {
-    case Greeting::auth: {
+std::optional<core::Outcome> Session::check_setup_reply(SetupStep setup, const Reply& reply) const {
+  switch (setup) {
+    case SetupStep::auth: {
       std::optional<core::Outcome> failure = judge_auth(reply);
-      if (failure && !login_.password) {
-        failure->reason += " (a user without a password; a password alone is :PASSWORD@ in a URL)";
+      if (failure && !options_.password) {
+        failure->reason +=
+            " (the URL has a user but no password; for only a password, use :PASSWORD@)";
       }
       return failure;
     }
-    case Greeting::select:
+    case SetupStep::select:
       return judge_select(reply);
-    case Greeting::role:
+    case SetupStep::role:
       return judge_role(reply);
-    case Greeting::cluster:
+    case SetupStep::cluster:
       return judge_cluster(reply);
-    case Greeting::wait:
+    case SetupStep::wait:
       return judge_right_to_wait(reply);
   }
   RR_UNREACHABLE();
 }
 
-void Session::on_news(const Connection::News& news) {
-  if (news.connected) return on_connected();
-  heard_ = heard_ || !news.replies.empty();
-  News ours;
-  if (state_ == State::greeting) {
-    for (const Reply& reply : news.replies) {
-      const Greeting greeting = greetings_.front();
-      greetings_.pop_front();
-      if (auto failure = judge(greeting, reply)) {
-        return on_greeting_failed(greeting, std::move(*failure));
+void Session::on_events(const Connection::Events& events) {
+  if (events.connected) return on_connected();
+  has_replied_ = has_replied_ || !events.replies.empty();
+  Events session_events;
+  if (state_ == State::setup) {
+    for (const Reply& reply : events.replies) {
+      const SetupStep setup = setup_steps_.front();
+      setup_steps_.pop_front();
+      if (auto failure = check_setup_reply(setup, reply)) {
+        return on_setup_failed(setup, std::move(*failure));
       }
-      ours.hides_role =
-          ours.hides_role || (greeting == Greeting::role && reply.kind == Reply::Kind::error);
+      session_events.role_denied = session_events.role_denied ||
+                                   (setup == SetupStep::role && reply.kind == Reply::Kind::error);
     }
-    ours.ready = greetings_.empty();
-    if (ours.ready) become_ready();
+    session_events.ready = setup_steps_.empty();
+    if (session_events.ready) become_ready();
   } else {
-    ours.replies = news.replies;
-    ours.messages = news.messages;
+    session_events.replies = events.replies;
+    session_events.messages = events.messages;
   }
-  if (news.breakdown) {
-    if (news.breakdown->end == Connection::End::refused) {
-      return fail_address(unknown(news.breakdown->reason));
+  if (events.error) {
+    if (events.error->kind == Connection::ErrorKind::refused) {
+      return fail_address(unknown(events.error->reason));
     }
-    ours.end = outcome_of(*news.breakdown);
+    session_events.end = outcome_of(*events.error);
   }
-  if (state_ == State::ready || ours.end) report(ours);
+  if (state_ == State::ready || session_events.end) report(session_events);
 }
 
-core::Outcome Session::outcome_of(const Connection::Breakdown& breakdown) const {
-  const std::string& reason = breakdown.reason;
-  switch (breakdown.end) {
-    case Connection::End::distrust:
+core::Outcome Session::outcome_of(const Connection::Failure& error) const {
+  const std::string& reason = error.reason;
+  switch (error.kind) {
+    case Connection::ErrorKind::distrust:
       return refused(reason);
-    case Connection::End::dismissed:
+    case Connection::ErrorKind::server_error:
       return judge_error(reason).outcome;
-    case Connection::End::not_redis:
+    case Connection::ErrorKind::not_redis:
       return not_redis(reason);
-    case Connection::End::refused:
-    case Connection::End::lost:
+    case Connection::ErrorKind::refused:
+    case Connection::ErrorKind::lost:
       break;
   }
   // A TLS port usually closes a plain-text connection without an error message.
-  if (heard_ || login_.tls) return transient(reason);
-  return transient(reason + " before any answer (is this a port for TLS? then write rediss://)");
+  if (has_replied_ || options_.tls) return transient(reason);
+  return transient(reason + " before any reply (for a TLS port, use rediss://)");
 }
 
-void Session::report(const News& news) {
+void Session::report(const Events& events) {
   const Listener listener = listener_;
-  listener(news);  // may destroy this
+  listener(events);  // may destroy this
 }
 
 void Session::end(core::Outcome outcome) {
@@ -272,27 +277,28 @@ void Session::end(core::Outcome outcome) {
 
 void Session::limit_to(TimePoint deadline) {
   if (state_ == State::ready || deadline >= deadline_) return;
-  limit_ = deadline - started_at_;
+  timeout_ = deadline - started_at_;
   deadline_ = deadline;
-  if (state_ != State::fetching) alarm_.set(deadline);
+  if (state_ != State::fetching_password) alarm_.set(deadline);
 }
 
 std::string Session::timeout_text(Duration waited) const {
   if (state_ == State::resolving) return dns_timeout_text(endpoint_.host);
-  if (state_ == State::fetching) return password_timeout_text(waited);
+  if (state_ == State::fetching_password) return password_timeout_text(waited);
   const std::string span = printable(waited);
-  if (state_ == State::ready) return "no answer";
-  if (state_ == State::greeting) return "connected, but no answer within " + span;
-  if (connection_ && connection_->shakes_hands()) {
-    return "no answer to TLS within " + span + " (is this a plain-text port? then write redis://)";
+  if (state_ == State::ready) return "no reply";
+  if (state_ == State::setup) return "connected, but no reply within " + span;
+  if (connection_ && connection_->in_handshake()) {
+    return fmt::format(
+        "no reply to the TLS handshake within {} (for a plain-text port, use redis://)", span);
   }
   return "no connection within " + span;
 }
 
 void Session::on_alarm() {
   if (state_ == State::resolving && stale_) return connect_to(*stale_);
-  if (state_ == State::fetching) return greet();
-  core::Outcome timeout = transient(timeout_text(limit_));
+  if (state_ == State::fetching_password) return send_setup();
+  core::Outcome timeout = transient(timeout_text(timeout_));
   if (state_ == State::connecting && !addresses_.empty()) return fail_address(std::move(timeout));
   end(std::move(timeout));
 }

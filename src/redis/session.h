@@ -31,7 +31,7 @@ struct Outside {
 };
 
 /// Credentials, and the checks that a server must pass before the session is ready.
-struct Login {
+struct SessionOptions {
   bool tls = false;
   /// TLS: additional host names to accept in the server's certificate.
   std::vector<std::string> names = {};
@@ -51,29 +51,29 @@ struct Login {
   /// Require cluster mode.
   bool cluster = false;
   /// Require the permission for WAIT.
-  bool waits = false;
+  bool checks_wait = false;
 };
 
 /// For a data server of `url`, whether listed or discovered.
-Login login_to(const Url& url);
+SessionOptions session_options(const Url& url);
 
 /// Calls the listener from start() or the event loop, always last, so the listener may destroy the
 /// session. The destructor flushes without blocking, closes the connection and reports nothing.
 class Session {
  public:
-  struct News {
+  struct Events {
     bool ready = false;
     std::vector<Reply> replies = {};
     /// Pub/Sub messages.
     std::vector<std::string> messages = {};
     /// With `ready`: ROLE was denied, so the server may be a replica.
-    bool hides_role = false;
+    bool role_denied = false;
     /// The outcome of all pending commands. This is the last event.
     std::optional<core::Outcome> end = {};
   };
-  using Listener = std::function<void(const News&)>;
+  using Listener = std::function<void(const Events&)>;
 
-  Session(const Outside& outside, Endpoint endpoint, Login login, Listener listener);
+  Session(const Outside& io, Endpoint endpoint, SessionOptions options, Listener listener);
   ~Session();
 
   /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
@@ -81,10 +81,10 @@ class Session {
   void start(TimePoint deadline, bool allows_stale = false);
   /// Moves the deadline of start() forward to `deadline`, unless it is earlier already.
   void limit_to(TimePoint deadline);
-  /// Whether credentials were withheld (Login::on_demand).
-  bool can_log_in() const { return login_.on_demand; }
+  /// Whether credentials were withheld (SessionOptions::on_demand).
+  bool can_authenticate() const { return options_.on_demand; }
   /// Sends them, and reports `ready` again. Only when it is ready and no reply is due.
-  void log_in();
+  void authenticate();
   /// The timeout message for the current step.
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
   /// Queues one command; only when it is ready.
@@ -101,33 +101,33 @@ class Session {
   enum class State {
     resolving,
     connecting,  ///< includes the TLS handshake
-    fetching,
-    greeting,  ///< waiting for the replies to AUTH, SELECT and the checks
+    fetching_password,
+    setup,  ///< waiting for the replies to AUTH, SELECT and the checks
     ready,
   };
-  enum class Greeting { auth, select, role, cluster, wait };
+  enum class SetupStep { auth, select, role, cluster, wait };
 
   void resolve();
   void connect_to(const std::vector<Address>& addresses);
   void connect_next();
   void fail_address(core::Outcome failure);
-  void on_news(const Connection::News& news);
+  void on_events(const Connection::Events& events);
   void on_connected();
   void on_alarm();
   void fetch_password();
   void on_password(const Result<std::string>& password);
-  void on_greeting_failed(Greeting greeting, core::Outcome failure);
-  void greet();
+  void on_setup_failed(SetupStep setup, core::Outcome failure);
+  void send_setup();
   void become_ready();
-  std::optional<core::Outcome> judge(Greeting greeting, const Reply& reply) const;
-  core::Outcome outcome_of(const Connection::Breakdown& breakdown) const;
+  std::optional<core::Outcome> check_setup_reply(SetupStep setup, const Reply& reply) const;
+  core::Outcome outcome_of(const Connection::Failure& error) const;
   std::string timeout_text(Duration waited) const;
-  void report(const News& news);
+  void report(const Events& events);
   void end(core::Outcome outcome);
 
-  const Outside outside_;
+  const Outside io_;
   const Endpoint endpoint_;
-  Login login_;
+  SessionOptions options_;
   const Listener listener_;
 
   State state_ = State::resolving;
@@ -138,15 +138,15 @@ class Session {
   std::optional<core::Outcome> failure_;
   /// resolving: the addresses to fall back on.
   std::optional<std::vector<Address>> stale_;
-  /// login_.password was fetched for this session.
+  /// options_.password was fetched for this session.
   bool password_is_current_ = false;
   /// Why the server rejected an older password.
   std::optional<core::Outcome> rejection_;
   std::unique_ptr<Connection> connection_;
-  std::deque<Greeting> greetings_;
-  bool heard_ = false;
+  std::deque<SetupStep> setup_steps_;
+  bool has_replied_ = false;
   /// How long it may take to become ready.
-  Duration limit_;
+  Duration timeout_;
   TimePoint started_at_;
   TimePoint deadline_;
   /// The deadline; while connecting, the time to try the next address.

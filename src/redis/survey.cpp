@@ -18,7 +18,7 @@ class Survey::Deployment {
         scope_(scope),
         add_handler_(add_handler),
         timeout_(client.timing_.connect_timeout),
-        router_(client.outside(), url_, client.servers_.sentinel,
+        router_(client.io(), url_, client.servers_.sentinel,
                 [this](const Sentinels::Found& found) { on_found(found); }) {}
 
   void start() {
@@ -32,13 +32,13 @@ class Survey::Deployment {
   }
 
   void query(const std::vector<Endpoint>& nodes) {
-    const Login login = scope_ == Scope::sentinels
-                            ? login_to_sentinel(url_, client_.servers_.sentinel)
-                            : login_to(url_);
+    const SessionOptions options = scope_ == Scope::sentinels
+                                       ? sentinel_session_options(url_, client_.servers_.sentinel)
+                                       : session_options(url_);
     for (const Endpoint& node : nodes) {
       QueryHandler& handler = new_handler();
       handler.endpoint = node;
-      queries_.emplace_back(client_.outside(), router_, login, handler, timeout_);
+      queries_.emplace_back(client_.io(), router_, options, handler, timeout_);
     }
   }
 
@@ -80,7 +80,7 @@ class Survey::Deployment {
       query(scope_ == Scope::one || masters.empty() ? std::vector{seed} : masters);
       return Query::Batch();
     };
-    seed_query_ = std::make_unique<Query>(client_.outside(), seed, login_to(url_), next,
+    seed_query_ = std::make_unique<Query>(client_.io(), seed, session_options(url_), next,
                                           [this] { on_seed_closed(); });
     const Duration share = std::min(timeout_, client_.timing_.initial_connect_limit());
     seed_query_->start(seeds_.empty() ? timeout_ : share);

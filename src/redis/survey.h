@@ -57,7 +57,7 @@ class Survey {
 
   void run(Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<Endpoint>& nodes, const AddHandler& add_handler);
-  Outside outside() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
+  Outside io() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
 
   const ServerConfig& servers_;
   const core::Timing timing_;

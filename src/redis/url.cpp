@@ -41,8 +41,7 @@ constexpr std::array kSchemes = {
 };
 
 Error bad_url(std::string_view what, std::string_view example) {
-  return Error{"bad Redis URL: " + std::string(what) + "; right is for example " +
-               std::string(example)};
+  return Error{fmt::format("invalid Redis URL: {}; example: {}", what, example)};
 }
 
 bool has_scheme(std::string_view text, std::string_view scheme) {
@@ -84,12 +83,12 @@ bool has_control_characters(std::string_view text) {
 }
 
 /// nullopt on success.
-using Complaint = std::optional<std::string_view>;
+using ParseError = std::optional<std::string_view>;
 
 constexpr std::string_view kBadPercent =
-    "a '%' must be followed by two hexadecimal digits (a '%' itself is written %25)";
+    "a '%' must be followed by two hexadecimal digits (encode a literal '%' as %25)";
 
-Complaint read_credentials(std::string_view text, Url& url) {
+ParseError parse_credentials(std::string_view text, Url& url) {
   const std::size_t colon = text.find(':');
   const auto user = percent_decoded(text.substr(0, colon));
   if (!user) return kBadPercent;
@@ -100,14 +99,14 @@ Complaint read_credentials(std::string_view text, Url& url) {
   return std::nullopt;
 }
 
-Complaint read_port(std::string_view text, Endpoint& endpoint) {
+ParseError parse_url_port(std::string_view text, Endpoint& endpoint) {
   const auto port = whole_number<std::uint16_t>(text);
   if (!port || *port == 0) return "the port must be a number from 1 to 65535";
   endpoint.port = *port;
   return std::nullopt;
 }
 
-Complaint read_db(std::string_view text, Url& url) {
+ParseError parse_db(std::string_view text, Url& url) {
   const auto db = whole_number<std::uint32_t>(text);
   if (!db || *db > static_cast<std::uint32_t>(std::numeric_limits<std::int32_t>::max())) {
     return "the database must be a number such as 0";
@@ -116,57 +115,57 @@ Complaint read_db(std::string_view text, Url& url) {
   return std::nullopt;
 }
 
-Complaint read_bracketed_host(std::string_view text, Endpoint& endpoint) {
+ParseError parse_bracketed_host(std::string_view text, Endpoint& endpoint) {
   const std::size_t end = text.find(']');
   if (end == std::string_view::npos) return "the '[' of an IPv6 address has no ']'";
   endpoint.host = std::string(text.substr(1, end - 1));
   in6_addr ignored{};
   if (endpoint.host.find('\0') != std::string::npos ||
       ::inet_pton(AF_INET6, endpoint.host.c_str(), &ignored) != 1) {
-    return "between '[' and ']' must stand an IPv6 address";
+    return "expected an IPv6 address between '[' and ']'";
   }
   const std::string_view rest = text.substr(end + 1);
   if (rest.empty()) return std::nullopt;
-  if (rest.front() != ':') return "after the ']' only a port may follow";
-  return read_port(rest.substr(1), endpoint);
+  if (rest.front() != ':') return "only a port may follow the ']'";
+  return parse_url_port(rest.substr(1), endpoint);
 }
 
-Complaint read_host(std::string_view text, Endpoint& endpoint) {
-  if (!text.empty() && text.front() == '[') return read_bracketed_host(text, endpoint);
+ParseError parse_host(std::string_view text, Endpoint& endpoint) {
+  if (!text.empty() && text.front() == '[') return parse_bracketed_host(text, endpoint);
   const std::size_t colon = text.find(':');
-  if (colon != text.rfind(':')) return "an IPv6 address must stand in brackets, as in [::1]";
+  if (colon != text.rfind(':')) return "an IPv6 address must be enclosed in brackets, as in [::1]";
   const auto host = percent_decoded(text.substr(0, colon));
   if (!host) return kBadPercent;
   if (host->empty()) return "the host is missing";
   if (has_control_characters(*host) || host->find_first_of(" []/") != std::string::npos) {
-    return "the host contains a character that no host name has";
+    return "the host contains an invalid character";
   }
   endpoint.host = *host;
   if (colon == std::string_view::npos) return std::nullopt;
-  return read_port(text.substr(colon + 1), endpoint);
+  return parse_url_port(text.substr(colon + 1), endpoint);
 }
 
-Complaint read_hosts(std::string_view text, Url& url) {
+ParseError parse_hosts(std::string_view text, Url& url) {
   const bool several = url.kind != Url::Kind::server;
   while (true) {
     const std::size_t comma = several ? text.find(',') : std::string_view::npos;
     Endpoint endpoint{.port = url.kind == Url::Kind::sentinel ? kSentinelPort : kRedisPort};
-    if (const Complaint bad = read_host(text.substr(0, comma), endpoint)) return bad;
+    if (const ParseError error = parse_host(text.substr(0, comma), endpoint)) return error;
     url.endpoints.push_back(std::move(endpoint));
     if (comma == std::string_view::npos) return std::nullopt;
     text.remove_prefix(comma + 1);
   }
 }
 
-Complaint read_path(std::string_view path, Url& url) {
+ParseError parse_path(std::string_view path, Url& url) {
   if (path.find_first_of("?#") != std::string_view::npos) {
-    return "no '?' and no '#' can stand behind the host";
+    return "'?' and '#' are not allowed after the host";
   }
   if (!path.empty()) path.remove_prefix(1);
   switch (url.kind) {
     case Url::Kind::server:
     case Url::Kind::cluster:
-      return path.empty() ? std::nullopt : read_db(path, url);
+      return path.empty() ? std::nullopt : parse_db(path, url);
     case Url::Kind::sentinel:
       break;
   }
@@ -177,31 +176,31 @@ Complaint read_path(std::string_view path, Url& url) {
   if (has_control_characters(*master)) return "the name of the master has a control character";
   url.master = *master;
   if (slash == std::string_view::npos || slash + 1 == path.size()) return std::nullopt;
-  return read_db(path.substr(slash + 1), url);
+  return parse_db(path.substr(slash + 1), url);
 }
 
-Complaint read_tcp(std::string_view rest, Url& url) {
+ParseError parse_tcp(std::string_view rest, Url& url) {
   const std::size_t end = std::min(rest.find_first_of("/?#"), rest.size());
   const std::string_view authority = rest.substr(0, end);
   const std::string_view tail = rest.substr(end);
   if (tail.find('@') != std::string_view::npos) {
-    return "a '/', '?' or '#' in the user or password must be written %2F, %3F or %23";
+    return "a '/', '?' or '#' in the user or password must be encoded as %2F, %3F or %23";
   }
   const std::size_t at = authority.rfind('@');
   if (at != std::string_view::npos) {
-    if (const Complaint bad = read_credentials(authority.substr(0, at), url)) return bad;
+    if (const ParseError error = parse_credentials(authority.substr(0, at), url)) return error;
   }
   const std::string_view hosts =
       at == std::string_view::npos ? authority : authority.substr(at + 1);
   if (url.kind == Url::Kind::server && hosts.find(',') != std::string_view::npos) {
-    return "one server has one host: repeat -r for each server, or, for the several hosts of one "
-           "deployment, begin with redis+sentinel:// or redis+cluster://";
+    return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
+           "redis+cluster:// for the hosts of one deployment";
   }
-  if (const Complaint bad = read_hosts(hosts, url)) return bad;
-  return read_path(tail, url);
+  if (const ParseError error = parse_hosts(hosts, url)) return error;
+  return parse_path(tail, url);
 }
 
-Complaint read_unix(std::string_view rest, Url& url) {
+ParseError parse_unix(std::string_view rest, Url& url) {
   const std::size_t slash = rest.find('/');
   const std::string_view authority = rest.substr(0, slash);
   if (!authority.empty()) {
@@ -209,7 +208,7 @@ Complaint read_unix(std::string_view rest, Url& url) {
       return "the socket must be an absolute path, after three slashes";
     }
     const std::string_view credentials = authority.substr(0, authority.size() - 1);
-    if (const Complaint bad = read_credentials(credentials, url)) return bad;
+    if (const ParseError error = parse_credentials(credentials, url)) return error;
   }
   const std::string_view tail =
       slash == std::string_view::npos ? std::string_view() : rest.substr(slash);
@@ -225,8 +224,8 @@ Complaint read_unix(std::string_view rest, Url& url) {
   if (question == std::string_view::npos) return std::nullopt;
   const std::string_view query = tail.substr(question + 1);
   constexpr std::string_view kDb = "db=";
-  if (query.substr(0, kDb.size()) != kDb) return "after the path only ?db=N may follow";
-  return read_db(query.substr(kDb.size()), url);
+  if (query.substr(0, kDb.size()) != kDb) return "only ?db=N may follow the path";
+  return parse_db(query.substr(kDb.size()), url);
 }
 
 }  // namespace
@@ -260,19 +259,19 @@ bool is_url(std::string_view text) {
 
 Result<Url> parse_url(std::string_view text) {
   // Lists of URLs are separated by spaces, and password redaction relies on that.
-  const std::size_t blank = text.find(' ');
-  if (blank != std::string_view::npos) {
-    const bool several = text.find("://", blank) != std::string_view::npos;
-    return bad_url(several ? "there is more than one; repeat -r for each server"
-                           : "there is a blank in it (one that belongs there is written %20)",
-                   kSchemes.front().example);
+  const std::size_t space = text.find(' ');
+  if (space != std::string_view::npos) {
+    const bool several = text.find("://", space) != std::string_view::npos;
+    return bad_url(
+        several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20",
+        kSchemes.front().example);
   }
   for (const Scheme& scheme : kSchemes) {
     if (!has_scheme(text, scheme.text)) continue;
     Url url{.kind = scheme.kind, .tls = scheme.tls};
     const std::string_view rest = text.substr(scheme.text.size());
-    const Complaint bad = scheme.socket ? read_unix(rest, url) : read_tcp(rest, url);
-    if (bad) return bad_url(*bad, scheme.example);
+    const ParseError error = scheme.socket ? parse_unix(rest, url) : parse_tcp(rest, url);
+    if (error) return bad_url(*error, scheme.example);
     return url;
   }
   return bad_url(

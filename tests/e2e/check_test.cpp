@@ -57,7 +57,7 @@ TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is 
                   .env(row.variable, row.value)
                   .on_terminal(terminal.path())
                   .start();
-    REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), "at worst of"); }));
+    REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), " ms, max "); }));
     CHECK(contains(shown, "\x1b[32mOK\x1b[0m") == row.coloured);
     CHECK_ENDING(run.wait(), exit_with(0));
   }
@@ -69,13 +69,13 @@ TEST_CASE("--check warns about eviction, missing persistence and low memory, wit
   CHECK_ENDING(ending, exit_with(0));
   CHECK(contains(ending.out, "WARN  eviction     allkeys-lru: "));
   // An empty server may be a cache that was restarted.
-  CHECK(contains(check(server.url(), {"--json"}).out, "keep them on one that is no cache"));
+  CHECK(contains(check(server.url(), {"--json"}).out, "use a server that is not a cache"));
   server.set(kJobFence, "7");
   CHECK(contains(check(server.url(), {"--json"}).out, "CONFIG SET maxmemory-policy noeviction"));
   CHECK(contains(ending.out, "WARN  persistence"));
   // Without eviction an application could not write to its cache when memory is full.
   server.set("session:4711", "x");
-  CHECK(contains(check(server.url()).out, "it serves as a cache"));
+  CHECK(contains(check(server.url()).out, "it is used as a cache"));
   CHECK(!contains(check(server.url()).out, "noeviction"));
   server.command({"DEL", "session:4711"});
   server.command({"SELECT", "1"});
@@ -112,7 +112,7 @@ TEST_CASE("a server with constant replies is rejected, and an endless SCAN is ab
   });
   const Ending list = redlock({"-r", endless.url(), "--list"}).run();
   CHECK_ENDING(list, exit_with(69));
-  CHECK(contains(list.err, "without an end"));
+  CHECK(contains(list.err, "SCAN does not terminate"));
 }
 
 TEST_CASE("--check distinguishes a missing or wrong password from a missing permission") {
@@ -140,7 +140,7 @@ TEST_CASE("--check lists missing permissions and fails only for required ones") 
   };
   const Ending minimal = with("+eval +get +set +pttl +pexpire +del");
   CHECK_ENDING(minimal, exit_with(0));
-  CHECK(contains(minimal.out, "INFO is refused"));
+  CHECK(contains(minimal.out, "INFO is denied"));
   CHECK(contains(minimal.out, "without +role"));
   CHECK(contains(minimal.out, "+zadd"));
   CHECK(!contains(minimal.out, "FAIL"));
@@ -177,10 +177,10 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   }
   const Ending too_few = check(group.url(), {"--wait-replicas", "2"});
   CHECK_ENDING(too_few, exit_with(78));
-  CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas wants"));
+  CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas requires"));
   const Ending replica = check(group.server(1).url());
   CHECK_ENDING(replica, exit_with(78));
-  CHECK(contains(replica.out, "it is a replica"));
+  CHECK(contains(replica.out, "the server is a replica"));
 }
 
 TEST_CASE("--check reports a replica whose fast clock would expire locks early after a failover") {

@@ -15,9 +15,9 @@ namespace redlock::test {
 namespace {
 
 Launch run_at(const std::string& url, const std::vector<std::string>& args) {
-  std::vector<std::string> words{"-r", url};
-  words.insert(words.end(), args.begin(), args.end());
-  return redlock(words);
+  std::vector<std::string> arguments{"-r", url};
+  arguments.insert(arguments.end(), args.begin(), args.end());
+  return redlock(arguments);
 }
 
 /// Every name whose keys share a hash slot can be locked through every node.
@@ -53,7 +53,7 @@ void check_single_node(Cluster& cluster) {
 }
 
 /// The lease survives while its keys are migrated one by one.
-void check_moving_slot(Cluster& cluster) {
+void check_slot_migration(Cluster& cluster) {
   const TempDir dir;
   const std::string go = dir.file("go");
   Run run =
@@ -82,7 +82,7 @@ void check_moving_slot(Cluster& cluster) {
 }
 
 /// A job that ends during a migration leaves no lock behind.
-void check_end_on_the_move(Cluster& cluster) {
+void check_release_during_migration(Cluster& cluster) {
   const TempDir dir;
   const std::string go = dir.file("go");
   Run run = run_at(cluster.url(), {"job", probe(), "await", go}).start();
@@ -119,15 +119,15 @@ TEST_CASE("a cluster lock supports all names, waiting and slot migration") {
   check_names(cluster);
   check_single_node(cluster);
   check_waiting(cluster);
-  check_moving_slot(cluster);
-  check_end_on_the_move(cluster);
+  check_slot_migration(cluster);
+  check_release_during_migration(cluster);
 }
 
 TEST_CASE("a run follows a slot migration when redirects have no host name") {
   Cluster cluster(3, 0, [](std::size_t) {
     return RedisServer::Options{.arguments = {"--cluster-preferred-endpoint-type", "hostname"}};
   });
-  check_moving_slot(cluster);
+  check_slot_migration(cluster);
 }
 
 TEST_CASE("the lease survives the failure of the slot owner, even if it is the only seed") {
@@ -162,18 +162,19 @@ TEST_CASE("other nodes are tried when the slot owner, which is the first seed, h
       run_at(url, {"--ttl", "12s", "job", probe(), "touch", in, "await", go, "exit", "4"}).start();
   REQUIRE(wait_until([&in] { return exists(in); }));
   // Wait until the replica has the lock, the counter and the history.
-  RedisServer* heir = nullptr;
+  RedisServer* replica = nullptr;
   REQUIRE(wait_until([&] {
     for (std::size_t i = 3; i < 6; ++i) {
-      if (cluster.node(i).command({"DBSIZE"}).integer == 3) heir = &cluster.node(i);
+      if (cluster.node(i).command({"DBSIZE"}).integer == 3) replica = &cluster.node(i);
     }
-    return heir != nullptr;
+    return replica != nullptr;
   }));
   owner.pause();
-  REQUIRE(wait_until([heir] { return heir->info("replication", "role") == "master"; }));
+  REQUIRE(wait_until([replica] { return replica->info("replication", "role") == "master"; }));
   // The holder must switch to the new master at its next renewal.
-  REQUIRE_MESSAGE(wait_until([heir] { return heir->script_calls() > 0; }, milliseconds(25'000)),
-                  run.err());
+  REQUIRE_MESSAGE(
+      wait_until([replica] { return replica->script_calls() > 0; }, milliseconds(25'000)),
+      run.err());
   CHECK_ENDING(run_at(url, {"job", "true"}).run(), exit_with(75));
   touch(go);
   CHECK_ENDING(run.wait(), exit_with(4));

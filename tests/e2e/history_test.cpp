@@ -117,8 +117,9 @@ TEST_CASE("after a host crash a run is listed as running until its lease expires
     REQUIRE(wait_until([&] { return quorum.count(kJobKey) == 0; }));
     CHECK(outcomes(quorum, "job") == StringList{"unknown"});
     const Ending shown = redlock(quorum, {"--history", "job"}).run();
-    CHECK_MESSAGE(contains(shown.out, "  -     no end known: host or network may have died\n"),
-                  shown.out);
+    CHECK_MESSAGE(
+        contains(shown.out, "  -     no end recorded: possible host or network failure\n"),
+        shown.out);
   }
 }
 
@@ -284,7 +285,7 @@ TEST_CASE("--history lists the last run of every job, or of the jobs that match 
   CHECK(none.out + none.err == "");
   const Ending nothing = redlock(quorum, {"-q", "--history", "no*", "--within", "1h"}).run();
   CHECK_ENDING(nothing, exit_with(1));
-  CHECK(contains(nothing.err, "no run of a job like 'no*' is known"));
+  CHECK(contains(nothing.err, "no runs recorded for jobs matching 'no*'"));
 }
 
 TEST_CASE("--history lists 100 jobs with full histories quickly") {
@@ -308,7 +309,7 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
   };
   const Ending never = query({"job"});
   CHECK_ENDING(never, exit_with(1));
-  CHECK(never.out == "job: no success is known\n");
+  CHECK(never.out == "job: no success recorded\n");
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
   const Ending recent = query({"job"});
@@ -318,12 +319,12 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
   redlock(server, {"other", "false"}).run();
   const Ending one = query({"-q", "*"});
   CHECK_ENDING(one, exit_with(1));
-  CHECK(contains(one.out, "other: no success is known; last run 20"));
+  CHECK(contains(one.out, "other: no success recorded; last run 20"));
   CHECK(!contains(one.out, "job"));
   pace(milliseconds(100));
   const Ending late = redlock(server, {"--history", "job", "--within", "50ms"}).run();
   CHECK_ENDING(late, exit_with(1));
-  CHECK(contains(late.out, "job: no success in the last 50ms, but "));
+  CHECK(contains(late.out, "job: no success in the last 50ms (last success "));
   CHECK_ENDING(redlock(server, {"--history", "job", "--within", "inf"}).run(), exit_with(0));
   CHECK_ENDING(redlock(server, {"--history", "other", "--within", "inf"}).run(), exit_with(1));
   server.stop();

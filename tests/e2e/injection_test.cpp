@@ -166,7 +166,7 @@ TEST_CASE("KILL at any startup system call leaves no process, and an unfinished 
     // The lease may not have expired yet.
     const Ending listing = redlock(server, {"--history", "job" + std::to_string(i)}).run();
     const bool unfinished =
-        contains(listing.out, "no end known") || contains(listing.out, "running");
+        contains(listing.out, "no end recorded") || contains(listing.out, "running");
     CHECK_MESSAGE(unfinished, listing.out);
   }
 }

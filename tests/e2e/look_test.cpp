@@ -61,7 +61,7 @@ TEST_CASE("--status shows the holder, remaining lease and waiters of a held lock
   CHECK(held.out.starts_with("job: held by "));
   CHECK(contains(held.out, ", lease ends in 2"));
   CHECK(contains(held.out, ", fencing token "));
-  CHECK(contains(held.out, ", 1 in line\n"));
+  CHECK(contains(held.out, ", 1 waiting\n"));
   CHECK(held.err.empty());
 
   const Json json = json_of(redlock(server, {"--status", "job", "--json"}).run());
@@ -91,7 +91,7 @@ TEST_CASE("--status with --slots counts the held slots and exits 0 while one is 
   const HeldLock one(server, "job", {"--slots", "2"});
   const Ending ending = redlock(server, {"--slots", "2", "--status", "job"}).run();
   CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.out.starts_with("job: 1 of 2 slots taken\n"));
+  CHECK(ending.out.starts_with("job: 1 of 2 slots held\n"));
   const HeldLock two(server, "job", {"--slots", "2"});
   CHECK_ENDING(redlock(server, {"--slots", "2", "--status", "job"}).run(), exit_with(75));
   server.stop();
@@ -159,7 +159,7 @@ TEST_CASE("--list scans all masters of a cluster") {
   CHECK_ENDING(in_cluster({"--break", "e", "--yes"}).run(), exit_with(0));
   CHECK_ENDING(in_cluster({"--status", "e"}).run(), exit_with(0));
   const Ending part = redlock({"-r", "redis://" + cluster.url().substr(16), "--list"}).run();
-  CHECK(contains(part.err, "write redis+cluster://"));
+  CHECK(contains(part.err, "use redis+cluster://"));
 }
 
 TEST_CASE("--break deletes the lock on all servers, which stops the holder and starts a waiter") {
@@ -171,7 +171,7 @@ TEST_CASE("--break deletes the lock on all servers, which stops the holder and s
     const Ending ending = redlock(quorum, {"--break", "--yes", "job"}).run();
     CHECK_ENDING(ending, exit_with(0));
     CHECK(ending.out.starts_with("job: held by "));
-    CHECK(ending.out.ends_with("job: taken away\n"));
+    CHECK(ending.out.ends_with("job: lock broken\n"));
     CHECK_ENDING(waiter.wait(), exit_with(0));
     CHECK_ENDING(holder.run().wait(), exit_with(122));
     CHECK_ENDING(redlock(quorum, {"--break", "--yes", "job"}).run(), exit_with(0));

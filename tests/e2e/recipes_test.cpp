@@ -195,7 +195,7 @@ TEST_CASE("the monitoring recipe reports a job without a recent success to cron 
   script.replace(script.find(file), file.size(), "/srv/jobs.prom");
 
   run("redlock-run dump false");
-  CHECK(contains(run(check).out, "dump: no success is known; last run 20"));
+  CHECK(contains(run(check).out, "dump: no success recorded; last run 20"));
   CHECK_ENDING(run(script), exit_with(0));
   const std::string series = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} ";
   CHECK(sandbox.read("/srv/jobs.prom") == series + "0\n");

@@ -271,7 +271,7 @@ TEST_CASE("a request to a paused server times out, and requests succeed after it
   server.pause();
   const RequestId renew = driver.renew();
   CHECK(driver.outcome(renew).answer == Answer::unknown);
-  CHECK(driver.outcome(renew).reason == "no answer for 300ms");
+  CHECK(driver.outcome(renew).reason == "no reply for 300ms");
   server.resume();
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
 }

@@ -173,7 +173,7 @@ TEST_CASE("a password command that fails, hangs or prints nothing causes exit st
     std::string message;
   };
   const std::vector<Row> rows = {
-      {"echo s3cret; exit 3", 77, "--password-command ended with status 3"},
+      {"echo s3cret; exit 3", 77, "--password-command exited with status 3"},
       {"kill -9 $$", 77, "--password-command was killed by signal 9"},
       {"true", 77, "--password-command printed nothing"},
       {"sleep 60", 77, "no password within"},

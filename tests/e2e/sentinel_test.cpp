@@ -138,10 +138,10 @@ TEST_CASE("a wrong master name or server type exits 78 with a specific message")
   const std::string url = group.url();
   const Ending name = job(url.substr(0, url.rfind('/')) + "/other", {}, {}).run();
   CHECK_ENDING(name, exit_with(78));
-  CHECK(contains(name.err, "knows no master 'other'"));
+  CHECK(contains(name.err, "unknown master name 'other'"));
   const Ending port = job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
   CHECK_ENDING(port, exit_with(78));
-  CHECK(contains(port.err, "write redis://HOST:PORT"));
+  CHECK(contains(port.err, "use redis://HOST:PORT"));
   const Ending sentinel = job(group.sentinel(0).url(), {}, {}).run();
   CHECK_ENDING(sentinel, exit_with(78));
   CHECK(contains(sentinel.err, "redis+sentinel://"));
@@ -213,7 +213,7 @@ TEST_CASE("--check suggests a TTL that outlasts a Sentinel failover") {
   const auto check = [&](const char* ttl) {
     return redlock({"-r", group.url(), "--ttl", ttl, "--check", "--json"}).run().out;
   };
-  CHECK(contains(check("30s"), "33s (down-after-milliseconds), which can stop a running job"));
+  CHECK(contains(check("30s"), "33.0s (down-after-milliseconds), which can stop a running job"));
   CHECK(contains(check("65s"), "use --ttl 70s"));
   CHECK(contains(check("70s"), "the lease outlasts it"));
 }

@@ -89,7 +89,7 @@ TEST_CASE("a release timeout reports the server and when the lock will expire") 
                                          "kill -STOP " + std::to_string(server.pid()) + "; exit 4"})
                             .run();
   CHECK_ENDING(ending, exit_with(4));
-  CHECK(ending.err.find("redlock-run: job: not released: " + server.name() + ": no answer") == 0);
+  CHECK(ending.err.find("redlock-run: job: not released: " + server.name() + ": no reply") == 0);
   CHECK(contains(ending.err, "the lock expires automatically within 5"));
 }
 

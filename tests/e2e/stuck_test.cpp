@@ -57,7 +57,7 @@ struct StuckJob {
     CHECK(contains(ending.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
     CHECK(contains(ending.err, "not released"));
     const Ending history = redlock(server, {"--history", "job"}).run();
-    CHECK_MESSAGE(contains(history.out, "not all of it could be killed"), history.out);
+    CHECK_MESSAGE(contains(history.out, "some processes could not be killed"), history.out);
     CHECK(!is_running(unblocked_child(command)));
   }
 };

@@ -164,7 +164,7 @@ TEST_CASE("a scheme that does not match the port fails with a hint") {
   const Ending encrypted = run("rediss://" + tls.server.name(),
                                {"--cacert", certificates.authority(), "--connect-timeout", "1s"});
   CHECK_ENDING(encrypted, exit_with(69));
-  CHECK(contains(encrypted.err, "plain-text port?"));
+  CHECK(contains(encrypted.err, "plain-text port, use redis://"));
   const Ending plain = run("redis" + tls.url().substr(6), {"--connect-timeout", "1s"});
   CHECK(plain.how != exit_with(0));
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);

@@ -23,26 +23,26 @@ namespace redlock::test {
 /// Completes lookups from a table on demand. Lookups of other names stay pending.
 class FakeLookups : public redis::Lookups {
  public:
-  std::map<std::string, Result<std::vector<redis::Address>>> answers;
-  std::size_t questions = 0;
+  std::map<std::string, Result<std::vector<redis::Address>>> results;
+  std::size_t resolve_count = 0;
 
   std::unique_ptr<Lookup> resolve(const std::string& host, std::uint16_t /*port*/,
                                   Addresses done) override {
-    ++questions;
+    ++resolve_count;
     auto lookup = std::make_unique<Pending>();
-    open_.push_back({lookup->alive, host, std::move(done)});
+    resolutions_.push_back({lookup->alive, host, std::move(done)});
     return lookup;
   }
   /// The next of `passwords`; an error when there is none left.
   std::unique_ptr<Lookup> fetch_password(Password done) override {
     auto lookup = std::make_unique<Pending>();
-    asked_.push_back({lookup->alive, std::move(done)});
+    password_requests_.push_back({lookup->alive, std::move(done)});
     return lookup;
   }
   std::deque<std::string> passwords;
 
-  void answer() {
-    for (const auto& [alive, done] : std::exchange(asked_, {})) {
+  void complete() {
+    for (const auto& [alive, done] : std::exchange(password_requests_, {})) {
       if (alive.expired()) continue;
       if (passwords.empty()) {
         done(Error{"the vault is closed"});
@@ -51,13 +51,13 @@ class FakeLookups : public redis::Lookups {
         passwords.pop_front();
       }
     }
-    for (const Question& question : std::exchange(open_, {})) {
-      const auto known = answers.find(question.host);
-      if (question.alive.expired()) continue;
-      if (known == answers.end()) {
-        open_.push_back(question);
+    for (const Resolution& resolution : std::exchange(resolutions_, {})) {
+      const auto known = results.find(resolution.host);
+      if (resolution.alive.expired()) continue;
+      if (known == results.end()) {
+        resolutions_.push_back(resolution);
       } else {
-        question.done(known->second);
+        resolution.done(known->second);
       }
     }
   }
@@ -66,13 +66,13 @@ class FakeLookups : public redis::Lookups {
   struct Pending : Lookup {
     std::shared_ptr<int> alive = std::make_shared<int>();
   };
-  struct Question {
+  struct Resolution {
     std::weak_ptr<int> alive;
     std::string host;
     Addresses done;
   };
-  std::vector<Question> open_;
-  std::vector<std::pair<std::weak_ptr<int>, Password>> asked_;
+  std::vector<Resolution> resolutions_;
+  std::vector<std::pair<std::weak_ptr<int>, Password>> password_requests_;
 };
 
 inline const std::string kRunId = "00112233445566778899aabbccddeeff";
@@ -94,7 +94,7 @@ class NodeDriver {
     Duration min_uptime = {};
     bool several = false;
     std::int64_t wait_replicas = 0;
-    redis::SentinelLogin sentinel = {};
+    redis::SentinelCredentials sentinel = {};
     bool password_changes = false;
   };
 
@@ -174,9 +174,9 @@ class NodeDriver {
     REQUIRE(turn_until([this, id] { return answered(id); }));
     return outcomes_.at(id);
   }
-  [[nodiscard]] bool turn_until(const std::function<bool()>& fact) {
+  [[nodiscard]] bool turn_until(const std::function<bool()>& condition) {
     const Stopwatch watch;
-    while (!fact()) {
+    while (!condition()) {
       if (watch.elapsed() > kPatience) return false;
       turn();
     }
@@ -184,7 +184,7 @@ class NodeDriver {
   }
   void turn() {
     loop_.wait_until(now() + Duration::milliseconds(5));
-    lookups.answer();
+    lookups.complete();
     ++turns;
   }
 

@@ -12,7 +12,7 @@ namespace {
 
 constexpr std::int64_t kNow = 1'800'000'000;
 
-config::Config some_options() {
+config::Config default_config() {
   config::Config config;
   config.lock.prefix = "lock:";
   config.lock.timing = core::Timing::for_ttl(Duration::seconds(30));
@@ -38,10 +38,10 @@ ServerFacts good_server() {
 
 /// The warnings and failures, each as "category: text".
 std::vector<std::string> faults(const ServerFacts& facts,
-                                const config::Config& config = some_options()) {
+                                const config::Config& config = default_config()) {
   std::vector<std::string> texts;
   for (const Finding& finding : findings_of(facts, config, kNow)) {
-    if (finding.tone != report::Tone::good) texts.push_back(finding.about + ": " + finding.text);
+    if (finding.tone != report::Tone::good) texts.push_back(finding.category + ": " + finding.text);
   }
   return texts;
 }
@@ -55,36 +55,37 @@ TEST_CASE("a correctly configured server has no warnings and a one-line summary"
 TEST_CASE("each fault produces exactly one finding") {
   struct Row {
     std::string name;
-    void (*spoil)(ServerFacts&);
+    void (*inject_fault)(ServerFacts&);
     std::string begins;
   };
   for (const Row& row : {
-           Row{"replica", [](ServerFacts& f) { f.role = "slave"; }, "role: it is a replica"},
+           Row{"replica", [](ServerFacts& f) { f.role = "slave"; },
+               "role: the server is a replica"},
            Row{"full", [](ServerFacts& f) { f.failures["set"] = "OOM command not allowed"; },
-               "locks: none can be taken now: OOM"},
+               "locks: cannot be acquired now: OOM"},
            Row{"rights", [](ServerFacts& f) { f.failures["del"] = "NOPERM this user"; },
-               "rights: no lock without these: ACL SETUSER default +del"},
+               "rights: missing permissions: ACL SETUSER default +del"},
            Row{"keys",
                [](ServerFacts& f) {
                  f.failures["get"] = f.failures["set"] = "NOPERM No permissions to access a key";
                },
-               "rights: no lock without these: ACL SETUSER default ~lock:* ~{lock:*"},
+               "rights: missing permissions: ACL SETUSER default ~lock:* ~{lock:*"},
            Row{"channels",
                [](ServerFacts& f) {
                  f.failures["subscribe"] = "NOPERM No permissions to access a channel";
                },
-               "rights: without &{lock:*: runs that wait poll"},
+               "rights: without &{lock:*: waiters poll"},
            Row{"certificate", [](ServerFacts& f) { f.certificate_ends = kNow + 259'200; },
                "certificate: expires in 3 days"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
                "clock: 1m30s behind this host"},
            Row{"distance",
                [](ServerFacts& f) { f.round_trips.push_back(Duration::milliseconds(900)); },
-               "distance: 2.00 ms for a round trip, 900.00 ms at worst of 3: near"},
+               "distance: round trip: median 2.00 ms, max 900.00 ms of 3: near"},
        }) {
     CAPTURE(row.name);
     ServerFacts facts = good_server();
-    row.spoil(facts);
+    row.inject_fault(facts);
     const std::vector<std::string> found = faults(facts);
     REQUIRE(found.size() == 1);
     CHECK_MESSAGE(found[0].starts_with(row.begins), found[0]);
@@ -96,11 +97,11 @@ TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl")
   facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   REQUIRE(faults(facts).size() == 1);
   CHECK(faults(facts)[0].find("--min-uptime 30s") != std::string::npos);
-  config::Config patient = some_options();
-  patient.lock.min_uptime = patient.lock.timing.ttl;
-  CHECK(faults(facts, patient).empty());
+  config::Config with_min_uptime = default_config();
+  with_min_uptime.lock.min_uptime = with_min_uptime.lock.timing.ttl;
+  CHECK(faults(facts, with_min_uptime).empty());
   facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");
-  CHECK(faults(facts, patient).size() == 1);
+  CHECK(faults(facts, with_min_uptime).size() == 1);
 }
 
 }  // namespace

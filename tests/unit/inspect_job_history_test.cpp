@@ -41,7 +41,7 @@ redis::LockStatus free_lock(std::uint64_t fence = 0) {
   return lock;
 }
 
-JobMemory memory(std::vector<redis::PastRun> runs, redis::LockStatus lock = free_lock(),
+JobRecord record(std::vector<redis::PastRun> runs, redis::LockStatus lock = free_lock(),
                  std::uint64_t fence = 1) {
   return {.history = {.fence = fence, .success_ago = {}, .runs = std::move(runs)},
           .locks = {std::move(lock)}};
@@ -56,36 +56,36 @@ std::string shown(const JobHistory& job) {
 
 TEST_CASE("a run without a recorded end is running while it holds the lock, then unknown") {
   const redis::PastRun run = run_of("aaaaaaaa", 5);
-  CHECK(shown(join({memory({run}, lock_of("aaaaaaaa", kToday - 5))}, 1, 0, kToday)) ==
+  CHECK(shown(merge_history({record({run}, lock_of("aaaaaaaa", kToday - 5))}, 1, 0, kToday)) ==
         "aaaaaaaa running;");
-  CHECK(shown(join({memory({run}, lock_of("bbbbbbbb", kToday))}, 1, 0, kToday)) ==
+  CHECK(shown(merge_history({record({run}, lock_of("bbbbbbbb", kToday))}, 1, 0, kToday)) ==
         "bbbbbbbb running;aaaaaaaa unknown;");
-  CHECK(shown(join({memory({run})}, 1, 0, kToday)) == "aaaaaaaa unknown;");
+  CHECK(shown(merge_history({record({run})}, 1, 0, kToday)) == "aaaaaaaa unknown;");
 }
 
 TEST_CASE("runs are sorted latest first, regardless of the stored order") {
-  const auto job =
-      join({memory({run_of("aaaaaaaa", 90, 80), run_of("bbbbbbbb", 20, 5)})}, 1, 0, kToday);
+  const auto job = merge_history({record({run_of("aaaaaaaa", 90, 80), run_of("bbbbbbbb", 20, 5)})},
+                                 1, 0, kToday);
   CHECK(shown(job) == "bbbbbbbb success;aaaaaaaa success;");
 }
 
 TEST_CASE("an end recorded on one server is sufficient") {
-  const std::vector<JobMemory> memories = {memory({run_of("aaaaaaaa", 9)}),
-                                           memory({run_of("aaaaaaaa", 9, 2)}),
-                                           memory({run_of("aaaaaaaa", 9)})};
-  CHECK(shown(join(memories, 3, 0, kToday)) == "aaaaaaaa success;");
+  const std::vector<JobRecord> records = {record({run_of("aaaaaaaa", 9)}),
+                                          record({run_of("aaaaaaaa", 9, 2)}),
+                                          record({run_of("aaaaaaaa", 9)})};
+  CHECK(shown(merge_history(records, 3, 0, kToday)) == "aaaaaaaa success;");
 }
 
 TEST_CASE("an attempt on a minority of servers is omitted, unless other servers failed") {
-  const std::vector<JobMemory> memories = {memory({run_of("aaaaaaaa", 9)}), memory({})};
-  CHECK(shown(join(memories, 3, 0, kToday)).empty());
-  CHECK(shown(join(memories, 3, 1, kToday)) == "aaaaaaaa unknown;");
+  const std::vector<JobRecord> records = {record({run_of("aaaaaaaa", 9)}), record({})};
+  CHECK(shown(merge_history(records, 3, 0, kToday)).empty());
+  CHECK(shown(merge_history(records, 3, 1, kToday)) == "aaaaaaaa unknown;");
 }
 
 TEST_CASE("the start time is corrected for a wrong host clock, but not for a late record") {
   const auto started = [](redis::PastRun run, std::int64_t ahead) {
     run.who.since += ahead;
-    return join({memory({run})}, 1, 0, kToday).runs[0].started;
+    return merge_history({record({run})}, 1, 0, kToday).runs[0].started;
   };
   const redis::PastRun ended = run_of("aaaaaaaa", 60, 10);
   CHECK(started(ended, 2) == kToday - 58);
@@ -97,18 +97,18 @@ TEST_CASE("the start time is corrected for a wrong host clock, but not for a lat
 }
 
 TEST_CASE("a success that one server recorded late gets its time from the others") {
-  JobMemory late = memory({run_of("aaaaaaaa", 12, 10)});
+  JobRecord late = record({run_of("aaaaaaaa", 12, 10)});
   late.history.success_ago = seconds(2);
-  JobMemory other = memory({run_of("aaaaaaaa", 60, 10)});
+  JobRecord other = record({run_of("aaaaaaaa", 60, 10)});
   other.history.success_ago = seconds(50);
-  CHECK(join({late, other, other}, 3, 0, kToday).success_ago == seconds(50));
+  CHECK(merge_history({late, other, other}, 3, 0, kToday).success_ago == seconds(50));
 }
 
 TEST_CASE("the age of a reply is added to the times in it") {
-  JobMemory early = memory({run_of("aaaaaaaa", 60, 10)});
+  JobRecord early = record({run_of("aaaaaaaa", 60, 10)});
   early.history.success_ago = seconds(50);
-  early.since = seconds(7);
-  const JobHistory job = join({early}, 1, 0, kToday);
+  early.reply_age = seconds(7);
+  const JobHistory job = merge_history({early}, 1, 0, kToday);
   CHECK(job.runs[0].ago == seconds(57));
   CHECK(job.success_ago == seconds(57));
 }
@@ -117,47 +117,51 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   const auto counter = static_cast<std::uint64_t>(kToday - 60) * 1000;
   const redis::PastRun before = run_of("aaaaaaaa", 900, 10);
   SUBCASE("while it runs") {
-    const auto job = join({memory({before}, lock_of("bbbbbbbb", kToday - 60))}, 1, 0, kToday);
+    const auto job =
+        merge_history({record({before}, lock_of("bbbbbbbb", kToday - 60))}, 1, 0, kToday);
     CHECK(shown(job) == "bbbbbbbb running;aaaaaaaa success;");
     CHECK(job.runs[0].who.host == "old");
   }
   SUBCASE("while its lock is retained") {
-    const auto job = join({memory({before}, lock_of("bbbbbbbb", kToday - 60, "+"))}, 1, 0, kToday);
+    const auto job =
+        merge_history({record({before}, lock_of("bbbbbbbb", kToday - 60, "+"))}, 1, 0, kToday);
     CHECK(shown(job) == "bbbbbbbb unrecorded;aaaaaaaa success;");
   }
   SUBCASE("afterwards") {
-    const auto job = join({memory({before}, free_lock(counter), counter - 9)}, 1, 0, kToday);
+    const auto job =
+        merge_history({record({before}, free_lock(counter), counter - 9)}, 1, 0, kToday);
     CHECK(shown(job) == " unrecorded;aaaaaaaa success;");
     CHECK(job.runs[0].started == kToday - 60);
     CHECK(job.runs[0].who.host.empty());
   }
   SUBCASE("not if the token belongs to a recorded run") {
-    CHECK(shown(join({memory({before}, free_lock(counter), counter)}, 1, 0, kToday)) ==
+    CHECK(shown(merge_history({record({before}, free_lock(counter), counter)}, 1, 0, kToday)) ==
           "aaaaaaaa success;");
   }
   SUBCASE("not if only a minority issued the token") {
-    const JobMemory other = memory({before}, free_lock(counter - 9), counter - 9);
-    const JobMemory one = memory({before}, free_lock(counter), counter - 9);
-    CHECK(shown(join({one, other, other}, 3, 0, kToday)) == "aaaaaaaa success;");
+    const JobRecord other = record({before}, free_lock(counter - 9), counter - 9);
+    const JobRecord one = record({before}, free_lock(counter), counter - 9);
+    CHECK(shown(merge_history({one, other, other}, 3, 0, kToday)) == "aaaaaaaa success;");
   }
   SUBCASE("not if the history was lost and recreated") {
-    CHECK(shown(join({memory({before}, free_lock(counter), 0)}, 1, 0, kToday)) ==
+    CHECK(shown(merge_history({record({before}, free_lock(counter), 0)}, 1, 0, kToday)) ==
           "aaaaaaaa success;");
   }
   SUBCASE("not after 90 days") {
-    CHECK(shown(join({memory({}, free_lock(counter), 0)}, 1, 0, kToday + std::int64_t{91} * 86'400))
+    CHECK(shown(merge_history({record({}, free_lock(counter), 0)}, 1, 0,
+                              kToday + std::int64_t{91} * 86'400))
               .empty());
   }
 }
 
 TEST_CASE("a success counts from its end, and a later unrecorded run makes the result unknown") {
-  JobMemory known = memory({run_of("aaaaaaaa", 900, 10)});
+  JobRecord known = record({run_of("aaaaaaaa", 900, 10)});
   known.history.success_ago = seconds(890);
-  const JobHistory job = join({known, memory({})}, 2, 0, kToday);
+  const JobHistory job = merge_history({known, record({})}, 2, 0, kToday);
   CHECK(has_succeeded(job, seconds(890)) == Succeeded::yes);
   CHECK(has_succeeded(job, seconds(889)) == Succeeded::no);
   known.locks = {lock_of("bbbbbbbb", kToday - 60, "+")};
-  const JobHistory later = join({known}, 1, 0, kToday);
+  const JobHistory later = merge_history({known}, 1, 0, kToday);
   CHECK(has_succeeded(later, seconds(900)) == Succeeded::yes);
   CHECK(has_succeeded(later, seconds(100)) == Succeeded::unknown);
   CHECK(has_succeeded(later, seconds(50)) == Succeeded::no);

@@ -18,9 +18,9 @@ State state_of(const std::string& servers) {
   for (const char c : servers) {
     LockView::Server server{.name = "s"};
     if (c != '?') {
-      server.seen = redis::LockStatus();
-      server.seen->exists = c != '-';
-      server.seen->holder = c == '-' ? "" : std::string(1, c);
+      server.status = redis::LockStatus();
+      server.status->exists = c != '-';
+      server.status->holder = c == '-' ? "" : std::string(1, c);
     }
     all.push_back(server);
   }

@@ -21,7 +21,7 @@ const Endpoint kFrom{.host = "seed.example", .port = 7000};
 
 std::string target(const std::string& error) {
   const auto redirect = parse_redirect({.kind = Reply::Kind::error, .text = error}, kFrom);
-  return redirect ? redirect->to.display() + (redirect->once ? " once" : "") : "none";
+  return redirect ? redirect->to.display() + (redirect->is_ask ? " once" : "") : "none";
 }
 
 TEST_CASE("all address forms of MOVED and ASK are parsed") {
@@ -64,7 +64,7 @@ TEST_CASE("an unresolvable redirect target is reported instead of a redirect loo
     return Reaction{test::resp::ok()};
   });
   NodeDriver driver("redis+cluster://127.0.0.1:" + std::to_string(seed.port()));
-  driver.lookups.answers.emplace("node-2.example", Error{"no such host"});
+  driver.lookups.results.emplace("node-2.example", Error{"no such host"});
   const core::Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::unknown);
   CHECK(outcome.reason == "node-2.example:6379: no such host");
@@ -92,8 +92,8 @@ TEST_CASE("the owner is tried first, then the nodes of the URL, then others, eac
     return listed({all.begin(), all.end()});
   };
   CHECK(order() == "one:1 two:2 ");
-  nodes.note_owner(two);
-  nodes.note_all({three, one});
+  nodes.set_owner(two);
+  nodes.set_nodes({three, one});
   CHECK(order() == "two:2 one:1 three:3 ");
 }
 
@@ -201,7 +201,7 @@ std::string cluster_url(const FakeRedis& first, const FakeRedis& second) {
 }
 
 TEST_CASE("the next node is tried if one is unresponsive, partitioned or denies access") {
-  const std::vector<FakeRedis::Script> useless = {
+  const std::vector<FakeRedis::Script> failing = {
       [](const FakeRedis::Command&) { return Reaction{""}; },
       node([](const FakeRedis::Command&) {
         return Reaction{test::resp::error("CLUSTERDOWN The cluster is down")};
@@ -214,7 +214,7 @@ TEST_CASE("the next node is tried if one is unresponsive, partitioned or denies 
       [](const FakeRedis::Command&) { return Reaction{test::resp::error("NOAUTH no")}; },
       [](const FakeRedis::Command&) { return Reaction{"", true}; },
   };
-  for (const FakeRedis::Script& script : useless) {
+  for (const FakeRedis::Script& script : failing) {
     FakeRedis first(script);
     FakeRedis second(grants());
     NodeDriver::Options options;

@@ -59,7 +59,7 @@ TEST_CASE("localhost needs no resolver") {
   FakeRedis server(grant);
   NodeDriver driver("redis://LocalHost:" + std::to_string(server.port()));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(driver.lookups.questions == 0);
+  CHECK(driver.lookups.resolve_count == 0);
 }
 
 TEST_CASE("names are resolved again for every connection") {
@@ -68,13 +68,13 @@ TEST_CASE("names are resolved again for every connection") {
   });
   FakeRedis second(grant);
   NodeDriver driver("redis://db.example:1");
-  driver.lookups.answers.emplace("db.example", std::vector{address_of("127.0.0.1", first.port())});
+  driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", first.port())});
   CHECK(driver.outcome(driver.acquire()).answer == Answer::failed);
-  driver.lookups.answers.clear();
-  driver.lookups.answers.emplace("db.example", std::vector{address_of("127.0.0.1", second.port())});
+  driver.lookups.results.clear();
+  driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", second.port())});
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(driver.lookups.questions == 2);
+  CHECK(driver.lookups.resolve_count == 2);
 }
 
 TEST_CASE("when DNS fails, renewals use the cached address but acquires do not") {
@@ -85,15 +85,15 @@ TEST_CASE("when DNS fails, renewals use the cached address but acquires do not")
     return Reaction{resp::array({resp::integer(1), resp::integer(0)}), ++renewals == 1};
   });
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(600), kLong));
-  driver.lookups.answers.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
+  driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
   driver.outcome(driver.renew());
   REQUIRE(driver.turn_until([&driver] { return driver.links.back() == false; }));
   SUBCASE("silent") {
-    driver.lookups.answers.clear();
+    driver.lookups.results.clear();
   }
   SUBCASE("failing") {
-    driver.lookups.answers.insert_or_assign("db.example", Error{"no such host"});
+    driver.lookups.results.insert_or_assign("db.example", Error{"no such host"});
   }
   CHECK(driver.outcome(driver.acquire(2)).answer == Answer::unknown);
   CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
@@ -101,7 +101,7 @@ TEST_CASE("when DNS fails, renewals use the cached address but acquires do not")
 
 TEST_CASE("an unresolvable name yields unknown with the resolver's error") {
   NodeDriver driver("redis://db.example");
-  driver.lookups.answers.emplace("db.example", Error{"db.example: no such host"});
+  driver.lookups.results.emplace("db.example", Error{"db.example: no such host"});
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::unknown);
   CHECK(outcome.reason == "db.example: no such host");
@@ -113,7 +113,7 @@ TEST_CASE("all addresses of a name are tried within the connect timeout") {
   const FullListener hanging;
   FakeRedis server(grant);
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(900), kLong));
-  driver.lookups.answers.emplace(
+  driver.lookups.results.emplace(
       "db.example",
       std::vector{address_of("127.0.0.1", refusing.number()),
                   address_of("127.0.0.1", hanging.port()), address_of("127.0.0.1", server.port())});
@@ -124,7 +124,7 @@ TEST_CASE("the error of the first address is reported") {
   const ReservedPort refusing;
   const FullListener hanging;
   NodeDriver driver("redis://db.example", limits(kShort, kLong));
-  driver.lookups.answers.emplace("db.example",
+  driver.lookups.results.emplace("db.example",
                                  std::vector{address_of("127.0.0.1", hanging.port()),
                                              address_of("127.0.0.1", refusing.number())});
   CHECK(driver.outcome(driver.acquire()).reason == "no connection within 200ms");
@@ -132,7 +132,7 @@ TEST_CASE("the error of the first address is reported") {
 
 TEST_CASE("the connect timeout covers resolving, connecting and the setup commands") {
   std::string url;
-  std::string reason = "connected, but no answer within 200ms";
+  std::string reason = "connected, but no reply within 200ms";
   const FullListener hanging;
   FakeRedis silent([](const FakeRedis::Command&) { return Reaction{}; });
   SUBCASE("resolving") {
@@ -161,20 +161,20 @@ TEST_CASE("the connect timeout covers resolving, connecting and the setup comman
   }
   CHECK(watch.elapsed() >= milliseconds(200));
   // Only a lookup outlives the connection attempt.
-  CHECK(driver.wakeup().is_never() == (driver.lookups.questions == 0));
+  CHECK(driver.wakeup().is_never() == (driver.lookups.resolve_count == 0));
 }
 
 TEST_CASE("a lookup that exceeds the connect timeout is used by the next connection") {
   FakeRedis server(grant);
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(900), kLong));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);
-  driver.lookups.answers.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
+  driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
   SUBCASE("still running") {}
   SUBCASE("finished in between") {
     driver.turn();
   }
   CHECK(driver.outcome(driver.acquire(2)).answer == Answer::granted);
-  CHECK(driver.lookups.questions == 1);
+  CHECK(driver.lookups.resolve_count == 1);
 }
 
 }  // namespace

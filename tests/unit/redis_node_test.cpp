@@ -62,7 +62,7 @@ TEST_CASE("a queue request and its SUBSCRIBE fit into one TCP segment") {
 }
 
 TEST_CASE("the server's run ID and uptime are requested only when needed") {
-  const auto least_uptime = [](RequestKind kind, Duration min_uptime, bool several) {
+  const auto uptime_argument = [](RequestKind kind, Duration min_uptime, bool several) {
     FakeRedis server(grant);
     NodeDriver::Options options;
     options.min_uptime = min_uptime;
@@ -71,11 +71,11 @@ TEST_CASE("the server's run ID and uptime are requested only when needed") {
     driver.outcome(driver.send(kind));
     return server.commands().at(0).at(9);
   };
-  CHECK(least_uptime(RequestKind::acquire, Duration(), true) == "0");
-  CHECK(least_uptime(RequestKind::acquire, Duration::seconds(30), false) == "31");
-  CHECK(least_uptime(RequestKind::acquire, Duration::milliseconds(1), true) == "2");
-  CHECK(least_uptime(RequestKind::heal, Duration::seconds(30), true) == "0");
-  CHECK(least_uptime(RequestKind::heal, Duration::seconds(30), false).empty());
+  CHECK(uptime_argument(RequestKind::acquire, Duration(), true) == "0");
+  CHECK(uptime_argument(RequestKind::acquire, Duration::seconds(30), false) == "31");
+  CHECK(uptime_argument(RequestKind::acquire, Duration::milliseconds(1), true) == "2");
+  CHECK(uptime_argument(RequestKind::heal, Duration::seconds(30), true) == "0");
+  CHECK(uptime_argument(RequestKind::heal, Duration::seconds(30), false).empty());
 }
 
 TEST_CASE("a heal passes the issued fencing token instead of the current time") {
@@ -102,7 +102,7 @@ TEST_CASE("requests are sent only after AUTH and SELECT have succeeded") {
   struct Row {
     std::string userinfo;
     std::string path;
-    std::vector<FakeRedis::Command> greeting;
+    std::vector<FakeRedis::Command> setup;
   };
   const std::vector<Row> rows = {
       {":s3cret", "", {{"AUTH", "s3cret"}}},
@@ -121,10 +121,10 @@ TEST_CASE("requests are sent only after AUTH and SELECT have succeeded") {
     CHECK(driver.outcome(first).answer == Answer::granted);
     driver.outcome(second);
     auto commands = server.commands();
-    REQUIRE(commands.size() == row.greeting.size() + 2);
+    REQUIRE(commands.size() == row.setup.size() + 2);
     CHECK(commands.back()[0] == "EVAL");
-    commands.resize(row.greeting.size());
-    CHECK(commands == row.greeting);
+    commands.resize(row.setup.size());
+    CHECK(commands == row.setup);
   }
 }
 
@@ -170,9 +170,9 @@ TEST_CASE("a reply timeout drops the connection, and the next request reconnects
   const std::vector<RequestId> requests = {driver.acquire(), driver.release()};
   for (const RequestId request : requests) {
     CHECK(driver.outcome(request).answer == Answer::unknown);
-    CHECK(driver.outcome(request).reason == "no answer for 200ms");
+    CHECK(driver.outcome(request).reason == "no reply for 200ms");
   }
-  CHECK(driver.outcome(driver.acquire()).reason == "no answer for 200ms");
+  CHECK(driver.outcome(driver.acquire()).reason == "no reply for 200ms");
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
   CHECK(server.connections() == 3);
 }
@@ -188,10 +188,10 @@ TEST_CASE("the reply timeout counts from the oldest pending request") {
   const RequestId unanswered = driver.renew();
   CHECK(driver.wakeup() >= sent + kShort);
   pace(milliseconds(50));
-  const RequestId younger = driver.renew();
+  const RequestId newer = driver.renew();
   CHECK(driver.wakeup() <= sent + kShort + Duration::milliseconds(40));
   CHECK(driver.outcome(unanswered).answer == Answer::unknown);
-  CHECK(driver.answered(younger));
+  CHECK(driver.answered(newer));
 }
 
 TEST_CASE("a connection lost during a reply yields unknown, and the next request reconnects") {
@@ -219,7 +219,7 @@ TEST_CASE("no request fails when the server closes an idle connection") {
   for (int i = 0; i < 3; ++i) {
     CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
     // EOF is detected with the reply or in one of the next loop iterations.
-    for (int turn = 0; turn < 3; ++turn) driver.turn();
+    for (int n = 0; n < 3; ++n) driver.turn();
   }
   CHECK(server.connections() == 3);
 }
@@ -371,7 +371,7 @@ TEST_CASE("a destroyed node calls no sink") {
   }
   const auto links = driver.links;
   driver.destroy_node();
-  driver.lookups.answers.emplace("never.answered", Error{"too late"});
+  driver.lookups.results.emplace("never.answered", Error{"too late"});
   for (int i = 0; i < 3; ++i) driver.turn();
   CHECK(!driver.answered(request));
   CHECK(driver.links == links);

@@ -12,10 +12,10 @@ namespace redlock::redis {
 namespace {
 
 TEST_CASE("peers with the same address may be the same server only if the ports match") {
-  const Peer here{"10.0.0.1", 6379, false};
-  CHECK(may_be_one(here, here));
-  CHECK(!may_be_one(here, {"10.0.0.1", 6380, false}));
-  CHECK(!may_be_one(here, {"10.0.0.2", 6379, false}));
+  const Peer local{"10.0.0.1", 6379, false};
+  CHECK(may_be_one(local, local));
+  CHECK(!may_be_one(local, {"10.0.0.1", 6380, false}));
+  CHECK(!may_be_one(local, {"10.0.0.2", 6379, false}));
 }
 
 TEST_CASE("two local addresses may be the same server if the ports match") {
@@ -55,7 +55,7 @@ TEST_CASE("peer_of detects a local connection and its port") {
     const UniqueFd client(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
     REQUIRE(::connect(client.get(), raw, length) == 0);
     const Peer peer = peer_of(client.get());
-    CHECK(peer.this_host);
+    CHECK(peer.is_local);
     // The port has the same offset in both address families.
     CHECK(peer.port == ntohs(reinterpret_cast<sockaddr_in&>(address).sin_port));
   }

@@ -362,7 +362,7 @@ TEST_CASE("the outcome is unknown if the connection closes without a reply") {
     const Outcome outcome = driver.outcome(driver.send(kind));
     CHECK(outcome.answer == Answer::unknown);
     CHECK(outcome.reason ==
-          "the server closed the connection before any answer (is this a port for TLS? then write "
+          "the server closed the connection before any reply (for a TLS port, use "
           "rediss://)");
   }
 }

@@ -30,7 +30,7 @@ FakeRedis::Script server(const std::string& role) {
   };
 }
 
-FakeRedis::Script says(const std::string& bytes) {
+FakeRedis::Script replies_with(const std::string& bytes) {
   return [bytes](const FakeRedis::Command&) { return Reaction{bytes}; };
 }
 
@@ -54,9 +54,9 @@ NodeDriver::Options brief() {
 
 TEST_CASE("an unresponsive Sentinel causes no timeout if a majority replies") {
   FakeRedis master(server("master"));
-  FakeRedis silent(says(""));
-  FakeRedis good(says(address_of(master)));
-  FakeRedis second(says(address_of(master)));
+  FakeRedis silent(replies_with(""));
+  FakeRedis good(replies_with(address_of(master)));
+  FakeRedis second(replies_with(address_of(master)));
   NodeDriver driver(url_of({&silent, &good, &second}));
   const test::Stopwatch watch;
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
@@ -68,10 +68,10 @@ TEST_CASE("an unresponsive Sentinel causes no timeout if a majority replies") {
 
 TEST_CASE("one Sentinel of three is enough to renew, but not to acquire") {
   FakeRedis master(server("master"));
-  FakeRedis silent(says(""));
-  FakeRedis ignorant(says(resp::nil()));
-  FakeRedis good(says(address_of(master)));
-  NodeDriver driver(url_of({&silent, &ignorant, &good}), brief());
+  FakeRedis silent(replies_with(""));
+  FakeRedis unconfigured(replies_with(resp::nil()));
+  FakeRedis good(replies_with(address_of(master)));
+  NodeDriver driver(url_of({&silent, &unconfigured, &good}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::unknown);
   CHECK(outcome.reason.find("majority of the Sentinels") != std::string::npos);
@@ -97,9 +97,9 @@ TEST_CASE("a renewal counts once the Sentinels confirm the master") {
 TEST_CASE("the majority determines the master, regardless of the order in the URL") {
   FakeRedis old(server("master"));
   FakeRedis master(server("master"));
-  FakeRedis stale(says(address_of(old)));
-  FakeRedis second(says(address_of(master)));
-  FakeRedis third(says(address_of(master)));
+  FakeRedis stale(replies_with(address_of(old)));
+  FakeRedis second(replies_with(address_of(master)));
+  FakeRedis third(replies_with(address_of(master)));
   NodeDriver driver(url_of({&stale, &second, &third}));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
   CHECK(old.connections() == 0);
@@ -133,10 +133,10 @@ TEST_CASE("each acquire queries the Sentinels again") {
       [&named](const FakeRedis::Command&) { return Reaction{address_of(*named.load())}; });
   NodeDriver driver(url_of({&sentinel}));
   CHECK(driver.outcome(driver.acquire(1)).answer == Answer::granted);
-  const std::size_t asked = old.commands().size();
+  const std::size_t previous = old.commands().size();
   named = &next;
   CHECK(driver.outcome(driver.acquire(2)).answer == Answer::granted);
-  CHECK(old.commands().size() == asked);
+  CHECK(old.commands().size() == previous);
   CHECK(next.connections() == 1);
 }
 
@@ -146,39 +146,39 @@ TEST_CASE("the master is verified again after a slow connect") {
     return server("master")(command);
   });
   FakeRedis next(server("master"));
-  std::atomic<int> questions = 0;
+  std::atomic<int> queries = 0;
   FakeRedis sentinel([&](const FakeRedis::Command& command) {
     if (command[1] == "master") return Reaction{resp::array({})};
-    return Reaction{address_of(questions++ == 0 ? old : next)};
+    return Reaction{address_of(queries++ == 0 ? old : next)};
   });
   NodeDriver driver(url_of({&sentinel}));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(questions == 2);
+  CHECK(queries == 2);
   for (const auto& command : old.commands()) CHECK(command[0] != "EVAL");
 }
 
 TEST_CASE("a minority of Sentinels that reports another master is ignored") {
   FakeRedis master(server("master"));
   FakeRedis other(server("master"));
-  std::atomic<bool> cut_off = false;
+  std::atomic<bool> partitioned = false;
   const auto sentinel = [&] {
     return [&](const FakeRedis::Command&) {
-      return cut_off.load() ? Reaction{""} : Reaction{address_of(master)};
+      return partitioned.load() ? Reaction{""} : Reaction{address_of(master)};
     };
   };
   FakeRedis first([&](const FakeRedis::Command&) {
-    return Reaction{address_of(cut_off.load() ? other : master)};
+    return Reaction{address_of(partitioned.load() ? other : master)};
   });
   FakeRedis second(sentinel());
   FakeRedis third(sentinel());
   NodeDriver driver(url_of({&first, &second, &third}));
   CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  cut_off = true;
-  const std::size_t asked = first.connections();
+  partitioned = true;
+  const std::size_t previous = first.connections();
   REQUIRE(test::wait_until([&] {
     driver.outcome(driver.renew(1, 7));
     for (int i = 0; i < 50; ++i) driver.turn();
-    return first.connections() > asked + 1;
+    return first.connections() > previous + 1;
   }));
   CHECK(driver.links == std::vector<bool>{true});
   CHECK(other.connections() == 0);
@@ -186,7 +186,7 @@ TEST_CASE("a minority of Sentinels that reports another master is ignored") {
 
 TEST_CASE("discovery is retried, and nothing is acquired, while the server is still a replica") {
   FakeRedis replica(server("slave"));
-  FakeRedis sentinel(says(address_of(replica)));
+  FakeRedis sentinel(replies_with(address_of(replica)));
   NodeDriver driver(url_of({&sentinel}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.answer == Answer::failed);
@@ -213,7 +213,7 @@ TEST_CASE("invalid replies and errors from a Sentinel are classified") {
   };
   for (const Row& row : rows) {
     CAPTURE(row.bytes);
-    FakeRedis sentinel(says(row.bytes));
+    FakeRedis sentinel(replies_with(row.bytes));
     NodeDriver driver(url_of({&sentinel}), brief());
     const Outcome outcome = driver.outcome(driver.acquire());
     CHECK(outcome.answer == row.answer);

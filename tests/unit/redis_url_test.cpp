@@ -20,7 +20,7 @@ Url good(const std::string& text) {
   return url.value();
 }
 
-std::string complaint(const std::string& text) {
+std::string parse_error(const std::string& text) {
   CAPTURE(text);
   const auto url = parse_url(text);
   REQUIRE(!url.ok());
@@ -120,10 +120,10 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"redis://h/1/2", "the database must be"},
       {"redis://h/2147483648", "the database must be"},
       {"redis://h/99999999999", "the database must be"},
-      {"redis://h?db=1", "no '?' and no '#'"},
-      {"redis://h/1?x=1", "no '?' and no '#'"},
-      {"redis://h/1#x", "no '?' and no '#'"},
-      {"redis://h#x", "no '?' and no '#'"},
+      {"redis://h?db=1", "'?' and '#' are not allowed"},
+      {"redis://h/1?x=1", "'?' and '#' are not allowed"},
+      {"redis://h/1#x", "'?' and '#' are not allowed"},
+      {"redis://h#x", "'?' and '#' are not allowed"},
       {"redis://::1", "in brackets"},
       {"redis://:sesame@::1:6379", "in brackets"},
       {"redis://[::1", "has no ']'"},
@@ -140,8 +140,8 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"redis://:sesame?oh@h", "%2F, %3F or %23"},
       {"redis://:sesame#oh@h", "%2F, %3F or %23"},
       {"redis://a b", "%20"},
-      {"redis://a%0Ab", "no host name has"},
-      {"redis://a%00b", "no host name has"},
+      {"redis://a%0Ab", "an invalid character"},
+      {"redis://a%00b", "an invalid character"},
       {"unix://", "the path of the socket is missing"},
       {"unix:///", "the path of the socket is missing"},
       {"unix:///?db=1", "the path of the socket is missing"},
@@ -158,7 +158,7 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
   };
   for (const Row& row : rows) {
     CAPTURE(row.url);
-    const std::string text = complaint(row.url);
+    const std::string text = parse_error(row.url);
     CHECK_MESSAGE(contains(text, row.fault), text);
     const bool of_unix = row.url.starts_with("unix");
     const char* const example = of_unix                    ? "unix:///run/"
@@ -223,7 +223,7 @@ TEST_CASE("errors for Sentinel and cluster URLs contain an example and no passwo
       {"redis+sentinel://:sesame@,s1/m", "the host is missing"},
       {"redis+sentinel://:sesame@s1,s2:x/m", "the port must be"},
       {"redis+sentinel://:sesame@s1/m/x", "the database must be"},
-      {"redis+sentinel://:sesame@s1/m?x", "no '?' and no '#'"},
+      {"redis+sentinel://:sesame@s1/m?x", "'?' and '#' are not allowed"},
       {"redis+sentinel://:sesame@s1/m%0a", "control character"},
       {"redis+cluster://:sesame@n1/x", "must be a number"},
       {"redis+cluster://:sesame@n1,,n2", "the host is missing"},
@@ -232,9 +232,9 @@ TEST_CASE("errors for Sentinel and cluster URLs contain an example and no passwo
   };
   for (const Row& row : rows) {
     CAPTURE(row.url);
-    const std::string text = complaint(row.url);
+    const std::string text = parse_error(row.url);
     CHECK_MESSAGE(contains(text, row.fault), text);
-    CHECK(contains(text, "right is for example " + row.url.substr(0, row.url.find(':'))));
+    CHECK(contains(text, "example: " + row.url.substr(0, row.url.find(':'))));
     CHECK(!contains(text, "sesame"));
   }
 }

@@ -16,14 +16,14 @@
 namespace redlock::inspect {
 
 /// Covers the configured lock or, without a name, all locks that match the glob.
-class JobTalk : public KeyScan {
+class JobQuery : public KeyScan {
  public:
-  JobTalk(const config::Config& config, std::size_t index);
+  JobQuery(const config::Config& config, std::size_t index);
 
   struct Job {
     LockKey key;
-    JobMemory memory = {};
-    TimePoint heard = {};
+    JobRecord record = {};
+    TimePoint received_at = {};
     /// The name refers to one slot of a job with several.
     bool is_slot = false;
   };
@@ -32,13 +32,13 @@ class JobTalk : public KeyScan {
   /// With a name: the status reply for each slot, by key.
   std::map<std::string, redis::Reply> locks;
   /// Why the history could not be read or interpreted.
-  std::optional<core::Outcome> refusal;
+  std::optional<core::Outcome> read_error;
 
  private:
-  bool note_key(const std::string& key) override;
-  void look_up(const std::string& name, const LockKey& key);
-  void look_up_slot(Job& job, const LockKey& whole, std::uint32_t slot);
-  void read_history(const LockKey& key, const std::function<void(redis::History)>& take);
+  bool on_key(const std::string& key) override;
+  void read_job(const std::string& name, const LockKey& key);
+  void read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot);
+  void read_history(const LockKey& key, const std::function<void(redis::History)>& on_history);
   void read_lock(Job& job, const LockKey& key);
 
   const config::Config& config_;
@@ -48,10 +48,10 @@ class JobTalk : public KeyScan {
 };
 
 /// Queries one server of each deployment or, without a name, all masters.
-std::list<JobTalk> visit_jobs(const config::Config& config, redis::Survey& survey);
+std::list<JobQuery> query_jobs(const config::Config& config, redis::Survey& client);
 
 /// The jobs with at least one run, sorted by name. `now` is in seconds since the epoch.
-std::vector<NamedHistory> join_all(const config::Config& config, const std::list<JobTalk>& visits,
-                                   std::int64_t now);
+std::vector<NamedHistory> merge_histories(const config::Config& config,
+                                          const std::list<JobQuery>& queries, std::int64_t now);
 
 }  // namespace redlock::inspect

@@ -1,4 +1,4 @@
-#include "inspect/job_talk.h"
+#include "inspect/job_query.h"
 
 #include <fnmatch.h>
 
@@ -21,120 +21,121 @@ std::vector<std::string> patterns(const config::Config& config) {
 }
 
 /// The records of one job from all deployments.
-struct Memories {
+struct JobRecords {
   LockKey key;
   bool is_slot = false;
-  std::vector<JobMemory> servers;
+  std::vector<JobRecord> servers;
   std::set<std::size_t> deployments;
 };
 
 }  // namespace
 
-JobTalk::JobTalk(const config::Config& config, std::size_t index)
+JobQuery::JobQuery(const config::Config& config, std::size_t index)
     : KeyScan(patterns(config), is_cluster(config, index)),
       config_(config),
       in_cluster_(is_cluster(config, index)) {
   if (config.lock.name.get().empty()) return;
   slots_ = config.lock.slot_keys;
-  look_up(config.lock.name.get(), config.lock.key);
+  read_job(config.lock.name.get(), config.lock.key);
 }
 
-bool JobTalk::note_key(const std::string& key) {
+bool JobQuery::on_key(const std::string& key) {
   const LockKey lock = redis::lock_beside(key).value_or(LockKey(key));
   const std::optional<std::string> name = redis::name_of(lock.get(), config_.lock.prefix);
   const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
   if (!wanted || jobs.contains(*name)) return false;
-  look_up(*name, lock);
+  read_job(*name, lock);
   return true;
 }
 
-void JobTalk::look_up(const std::string& name, const LockKey& key) {
+void JobQuery::read_job(const std::string& name, const LockKey& key) {
   Job& job = jobs.emplace(name, Job{key}).first->second;
   read_history(key, [this, &job, key](redis::History history) {
     const auto slot = redis::split_slot(key);
-    if (history.runs.empty() && slot) look_up_slot(job, slot->first, slot->second);
+    if (history.runs.empty() && slot) read_slot_history(job, slot->first, slot->second);
     for (const redis::PastRun& run : history.runs) {
-      const bool asked = slots_.size() > 1 && run.slot <= slots_.size();
-      if (run.took || run.slot == 0 || asked) continue;
+      const bool requested = slots_.size() > 1 && run.slot <= slots_.size();
+      if (run.took || run.slot == 0 || requested) continue;
       read_lock(job, redis::slot_key(job.key, run.slot, in_cluster_));
     }
-    job.memory.history = std::move(history);
-    job.heard = os::EventLoop::now();
+    job.record.history = std::move(history);
+    job.received_at = os::EventLoop::now();
   });
   if (slots_.empty()) return read_lock(job, key);
   for (const LockKey& slot : slots_) read_lock(job, slot);
 }
 
-void JobTalk::look_up_slot(Job& job, const LockKey& whole, std::uint32_t slot) {
-  read_history(whole, [&job, slot](redis::History history) {
+void JobQuery::read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot) {
+  read_history(base_key, [&job, slot](redis::History history) {
     if (history.runs.empty() || history.runs.front().slot == 0) return;
     std::erase_if(history.runs, [slot](const redis::PastRun& run) { return run.slot != slot; });
     job.is_slot = true;
-    job.memory.history = std::move(history);
+    job.record.history = std::move(history);
   });
 }
 
-void JobTalk::read_history(const LockKey& key, const std::function<void(redis::History)>& take) {
+void JobQuery::read_history(const LockKey& key,
+                            const std::function<void(redis::History)>& on_history) {
   const auto standard = std::make_shared<redis::Reply>();
   send(redis::recall(key, redis::HistoryKey::standard),
        [standard](const redis::Reply& reply) { *standard = reply; });
   send(redis::recall(key, redis::HistoryKey::tagged),
-       [this, take, standard](const redis::Reply& tagged) {
+       [this, on_history, standard](const redis::Reply& tagged) {
          std::optional<redis::History> history = redis::parse_history(tagged);
          const std::optional<redis::History> shared = redis::parse_history(*standard);
          // Without permission for the tagged key, runs cannot have written it either.
          const bool unused = redis::is_denied_a_key(tagged.text);
          if (!shared) {
-           refusal = redis::judge_instead(*standard);
+           read_error = redis::judge_instead(*standard);
          } else if (!history && !unused) {
-           refusal = redis::judge_instead(tagged);
+           read_error = redis::judge_instead(tagged);
          } else {
            redis::History all = std::move(history).value_or(redis::History());
            all.merge(*shared);
-           take(std::move(all));
+           on_history(std::move(all));
          }
        });
 }
 
-void JobTalk::read_lock(Job& job, const LockKey& key) {
+void JobQuery::read_lock(Job& job, const LockKey& key) {
   read_status(key, job.key, [this, &job, key](const redis::Reply& reply) {
     if (!slots_.empty()) locks.emplace(key.get(), reply);
-    const std::optional<redis::LockStatus> seen = redis::parse_lock_status(reply);
-    if (seen) job.memory.locks.push_back(*seen);
+    const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply);
+    if (status) job.record.locks.push_back(*status);
     // Without its lock, a running job would be reported as dead.
-    if (!seen && !refusal) refusal = redis::judge_instead(reply);
+    if (!status && !read_error) read_error = redis::judge_instead(reply);
   });
 }
 
-std::list<JobTalk> visit_jobs(const config::Config& config, redis::Survey& survey) {
-  if (config.lock.name.get().empty()) return scan_masters<JobTalk>(config, survey);
-  return survey.query<JobTalk>(redis::Scope::one, config);
+std::list<JobQuery> query_jobs(const config::Config& config, redis::Survey& client) {
+  if (config.lock.name.get().empty()) return scan_masters<JobQuery>(config, client);
+  return client.query<JobQuery>(redis::Scope::one, config);
 }
 
-std::vector<NamedHistory> join_all(const config::Config& config, const std::list<JobTalk>& visits,
-                                   std::int64_t now) {
-  std::map<std::string, Memories> jobs;
-  std::vector<bool> silent(config.servers.urls.size());
-  for (const JobTalk& visit : visits) {
-    if (visit.failure || visit.refusal) {
-      silent[visit.deployment] = true;
+std::vector<NamedHistory> merge_histories(const config::Config& config,
+                                          const std::list<JobQuery>& queries, std::int64_t now) {
+  std::map<std::string, JobRecords> jobs;
+  std::vector<bool> failed(config.servers.urls.size());
+  for (const JobQuery& query : queries) {
+    if (query.failure || query.read_error) {
+      failed[query.deployment] = true;
       continue;
     }
-    for (const auto& [name, job] : visit.jobs) {
-      Memories& memories = jobs[name];
-      if (!memories.deployments.insert(visit.deployment).second) continue;
-      memories.key = job.key;
-      memories.is_slot = memories.is_slot || job.is_slot;
-      memories.servers.push_back(job.memory);
-      memories.servers.back().since = os::EventLoop::now() - job.heard;
+    for (const auto& [name, job] : query.jobs) {
+      JobRecords& records = jobs[name];
+      if (!records.deployments.insert(query.deployment).second) continue;
+      records.key = job.key;
+      records.is_slot = records.is_slot || job.is_slot;
+      records.servers.push_back(job.record);
+      records.servers.back().reply_age = os::EventLoop::now() - job.received_at;
     }
   }
-  const auto count = static_cast<std::size_t>(std::count(silent.begin(), silent.end(), true));
+  const auto count = static_cast<std::size_t>(std::count(failed.begin(), failed.end(), true));
   std::vector<NamedHistory> histories;
-  for (const auto& [name, memories] : jobs) {
-    if (memories.is_slot && config.lock.name.get().empty()) continue;
-    JobHistory job = join(memories.servers, config.servers.urls.size(), count, now);
-    if (!job.runs.empty()) histories.push_back({name, memories.key, std::move(job)});
+  for (const auto& [name, records] : jobs) {
+    if (records.is_slot && config.lock.name.get().empty()) continue;
+    JobHistory job = merge_history(records.servers, config.servers.urls.size(), count, now);
+    if (!job.runs.empty()) histories.push_back({name, records.key, std::move(job)});
   }
   return histories;
 }

@@ -12,12 +12,12 @@
 
 namespace redlock::inspect {
 
-struct LockAnswers {
+struct LockSnapshot {
   /// One view for each slot.
   std::vector<NamedView> slots;
   JobHistory job = {};
 };
-LockAnswers ask_for_lock(const config::Config& config, redis::Survey& survey);
+LockSnapshot query_lock(const config::Config& config, redis::Survey& client);
 
 bool has_state(const std::vector<NamedView>& slots, LockView::State state);
 
@@ -27,8 +27,8 @@ const LockView& first_unknown(const std::vector<NamedView>& slots);
 int unknown_code(const std::vector<NamedView>& slots);
 
 /// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
-int judge_failures(const config::Config& config, const std::vector<redis::ServerResult>& visits,
-                   Log& log);
+int report_failures(const config::Config& config, const std::vector<redis::ServerResult>& queries,
+                    Log& log);
 
 /// Writes `text` to stdout; errors are detected when stdout is flushed.
 void print(const std::string& text);
