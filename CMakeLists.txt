@@ -133,9 +133,10 @@ if(static_libc)
     $<IF:$<AND:$<BOOL:${RR_HAVE_STATIC_PIE}>,$<BOOL:${CMAKE_POSITION_INDEPENDENT_CODE}>>,-static-pie,-static>)
 else()
   check_pie_supported()
+  target_link_options(redlock-run PRIVATE $<$<BOOL:${RR_STATIC}>:-static-libstdc++ -static-libgcc>)
 endif()
 if(RR_STATIC)
-  target_link_options(redlock-run PRIVATE -static-libstdc++ -static-libgcc -Wl,--gc-sections,--as-needed)
+  target_link_options(redlock-run PRIVATE -Wl,--gc-sections,--as-needed)
 endif()
 
 # ---- Installation
