@@ -145,16 +145,16 @@ install(TARGETS redlock-run DESTINATION ${CMAKE_INSTALL_BINDIR})
 install(FILES man/redlock-run.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES man/redlock-run-limits.7 man/redlock-run-recipes.7 man/redlock-run-servers.7
         DESTINATION ${CMAKE_INSTALL_MANDIR}/man7)
-install(FILES README.md CHANGELOG.md src/share/copyright src/share/redlock-run.rules.yml
+install(FILES README.md CHANGELOG.md scripts/packaging/copyright scripts/packaging/redlock-run.rules.yml
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES src/share/redlock-run.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
-install(FILES src/share/redlock-run.bash RENAME redlock-run
+install(FILES scripts/packaging/redlock-run.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+install(FILES scripts/packaging/redlock-run.bash RENAME redlock-run
         DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
-install(FILES src/share/_redlock-run DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
+install(FILES scripts/packaging/_redlock-run DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
 install(FILES man/pictures/cost.svg man/pictures/lease.svg  # where README.md looks for them
         DESTINATION ${CMAKE_INSTALL_DOCDIR}/man/pictures)
 # Not CMAKE_INSTALL_LIBDIR: systemd looks here, below /usr and /usr/local.
-install(FILES src/share/redlock-run@.service src/share/redlock-run@.timer
+install(FILES scripts/packaging/redlock-run@.service scripts/packaging/redlock-run@.timer
         DESTINATION lib/systemd/system)
 
 if(BUILD_TESTING)

@@ -37,12 +37,12 @@
 #include "os/descriptors.h"
 #include "os/procfs.h"
 #include "os/signals.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 #include "report/command_text.h"
 #include "report/metrics.h"
 #include "report/report_writer.h"
 #include "report/result_file.h"
-#include "report/server_watch.h"
+#include "report/server_warnings.h"
 #include "run/runtime.h"
 
 namespace redlock {
@@ -78,28 +78,27 @@ using Parsed = std::variant<config::Config, cli::Information, cli::UsageError>;
 
 std::string text_of(cli::Information what) {
   switch (what) {
-    case cli::Information::daily_help:
+    case cli::Information::short_help:
       return cli::short_help();
-    case cli::Information::all_help:
+    case cli::Information::long_help:
       return cli::long_help();
     case cli::Information::version:
       return cli::version();
   }
-  RR_ASSERT(false);
-  return {};
+  RR_UNREACHABLE();
 }
 
 /// Returns nullptr if no server uses TLS.
-Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& options) {
-  if (std::ranges::none_of(options.servers.urls, &redis::Url::tls))
+Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& config) {
+  if (std::ranges::none_of(config.servers.urls, &redis::Url::tls))
     return std::unique_ptr<redis::Tls>();
-  return redis::make_tls(options.servers.tls);
+  return redis::make_tls(config.servers.tls);
 }
 
 /// Returns 0 if a run can start; otherwise logs the error and returns the exit status.
-int check_preconditions(const config::Config& options, char* const* environment, Log& log) {
+int check_preconditions(const config::Config& config, char* const* environment, Log& log) {
   for (const std::string& warning : cli::unknown_variables(environment)) log.warning(warning);
-  if (const std::string advice = report::advice_on_name(options.lock.name); !advice.empty())
+  if (const std::string advice = report::lock_name_warning(config.lock.name); !advice.empty())
     log.warning(advice);
   if (!os::prepare_procfs()) {
     log.error(
@@ -108,10 +107,10 @@ int check_preconditions(const config::Config& options, char* const* environment,
     return config::kExitOsError;
   }
   // Check that COMMAND is executable before waiting for the lock.
-  const std::string& command = options.job.command.front();
-  const int error = options.lock.wait > Duration() ? check_executable(command) : 0;
+  const std::string& command = config.job.command.front();
+  const int error = config.lock.wait > Duration() ? check_executable(command) : 0;
   if (error == 0) return 0;
-  log.error(report::cannot_run(command, error, options.lock.name));
+  log.error(report::exec_error_text(command, error, config.lock.name));
   return config::exec_failure_code(error);
 }
 
@@ -119,87 +118,87 @@ int check_preconditions(const config::Config& options, char* const* environment,
 constexpr Duration kReportTimeout = Duration::seconds(2);
 
 /// Runs after the release. A failure is only a warning and does not change the exit status.
-void write_reports(const config::Config& options, const std::optional<report::RunRecord>& record,
-                   const core::Verdict& verdict, const config::ProcessEnd& end, Log& log) {
+void write_reports(const config::Config& config, const std::optional<report::RunRecord>& record,
+                   const core::Verdict& verdict, const config::ProcessExit& end, Log& log) {
   if (!record) return;
-  const auto write = [&log](const std::string& path, report::Sharing sharing,
-                            const report::MakeText& make_text) {
+  const auto write = [&log](const std::string& path, report::WriteMode mode,
+                            const report::ContentBuilder& build_content) {
     if (path.empty()) return;
-    const auto failure = report::write_report(path, sharing, make_text, kReportTimeout);
+    const auto failure = report::write_report(path, mode, build_content, kReportTimeout);
     if (failure) log.warning(failure->message);
   };
-  write(options.output.result_file, report::Sharing::alone, [&](const std::string&) {
-    return report::result_text(options.lock, *record, verdict, end);
+  write(config.output.result_file, report::WriteMode::exclusive, [&](const std::string&) {
+    return report::result_text(config.lock, *record, verdict, end);
   });
-  write(options.output.metrics_file, report::Sharing::shared, [&](const std::string& before) {
-    return report::metrics_text(options.lock.name, *record, verdict, end, before);
+  write(config.output.metrics_file, report::WriteMode::shared, [&](const std::string& before) {
+    return report::metrics_text(config.lock.name, *record, verdict, end, before);
   });
 }
 
-config::ProcessEnd run_command(const config::Config& options, const run::Surroundings& surroundings,
-                               Log& log) {
-  const bool skips = options.lock.on_error == config::OnError::skip;
+config::ProcessExit run_command(const config::Config& config, const run::ProcessContext& context,
+                                Log& log) {
+  const bool skips = config.lock.on_error == config::OnError::skip;
   const auto finish = [&](const config::Config& what, const run::Runtime& runtime,
                           const core::Verdict& verdict) {
-    const config::ProcessEnd end = config::process_end(verdict, options.output.held_code, skips);
+    const config::ProcessExit end = config::process_exit(verdict, config.output.held_code, skips);
     write_reports(what, runtime.record(), verdict, end, log);
     return end;
   };
-  for (const config::LockFacts& outer : job::find_outer_leases(options.lock, get_environment)) {
-    const config::Config joined = job::joining(options, outer);
+  for (const config::LeaseDetails& outer : job::find_outer_leases(config.lock, get_environment)) {
+    const config::Config joined = job::joined_config(config, outer);
     ::prctl(PR_SET_NAME, job::kJoinedName);
-    run::Runtime runtime(joined, surroundings, log);
+    run::Runtime runtime(joined, context, log);
     const core::Verdict verdict = runtime.run();
     // `misconfigured` means that the outer lease has ended, so the lock must be acquired normally.
     if (verdict.ending != core::Ending::misconfigured) return finish(joined, runtime, verdict);
     ::prctl(PR_SET_NAME, "redlock-run");
   }
-  run::Runtime runtime(options, surroundings, log);
+  run::Runtime runtime(config, context, log);
   const core::Verdict verdict = runtime.run();
-  return finish(options, runtime, verdict);
+  return finish(config, runtime, verdict);
 }
 
-int run_inspection(const config::Config& options, const os::InheritedSignals& signals,
+int run_inspection(const config::Config& config, const os::InheritedSignals& signals,
                    redis::Tls* tls, Log& log) {
   // Let ^C interrupt the inspection.
   os::restore_signals(signals);
   ::signal(SIGPIPE, SIG_IGN);
   // --check reports this itself.
-  if (options.servers.is_default && options.action != config::Action::check)
-    log.warning(report::kNoServerNamed);
-  redis::Survey survey(options.servers, options.lock.timing, tls, signals);
+  if (config.servers.is_default && config.action != config::Action::check)
+    log.warning(report::kDefaultServerWarning);
+  redis::QueryClient client(config.servers, config.lock.timing, tls, signals);
   int code = 0;
-  switch (options.action) {
+  switch (config.action) {
     case config::Action::status:
-      code = inspect::show_status(options, survey);
+      code = inspect::show_status(config, client);
       break;
     case config::Action::list:
-      code = inspect::list_locks(options, survey, log);
+      code = inspect::list_locks(config, client, log);
       break;
     case config::Action::history:
-      code = inspect::show_history(options, survey, log);
+      code = inspect::show_history(config, client, log);
       break;
     case config::Action::break_lock:
-      code = inspect::take_lock_away(options, survey, log);
+      code = inspect::break_lock(config, client, log);
       break;
     case config::Action::check:
-      code = inspect::check_servers(options, survey, log);
+      code = inspect::check_servers(config, client, log);
       break;
     case config::Action::run:
-      RR_ASSERT(false);
+      RR_UNREACHABLE();
   }
   return flush_output(code, log);
 }
 
-config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
+config::ProcessExit dispatch(int argc, char** argv, char** environment) {
   // Keep passwords out of core dumps. exec resets the flag for COMMAND.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
-  os::occupy_standard_descriptors();
+  os::reserve_standard_descriptors();
   const std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
   // Parse before blocking signals, because reading the configuration from a pipe can block.
   Parsed parsed = cli::parse_options(arguments, get_environment);
   const os::InheritedSignals signals = os::block_signals();
-  const job::KeptEnvironment for_command = job::hide_passwords(argc, argv, environment);
+  const job::SavedEnvironment for_command = job::hide_passwords(argc, argv, environment);
   if (const auto* information = std::get_if<cli::Information>(&parsed)) {
     const std::string text = text_of(*information);
     std::fwrite(text.data(), 1, text.size(), stdout);
@@ -208,30 +207,30 @@ config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
   }
   if (const auto* error = std::get_if<cli::UsageError>(&parsed)) {
     Log log("redlock-run", LogLevel::error);
-    if (error->json) log.write_objects("");
+    if (error->json) log.enable_json("");
     log.error(error->message);
     return {.code = error->code};
   }
-  const config::Config& options = std::get<config::Config>(parsed);
-  const std::string name = printable(options.lock.name.get());
-  Log log(name.empty() ? "redlock-run" : "redlock-run: " + name, options.output.log_level);
-  if (options.output.json) log.write_objects(options.lock.name.get());
-  const auto tls = make_tls(options);
+  const config::Config& config = std::get<config::Config>(parsed);
+  const std::string name = printable(config.lock.name.get());
+  Log log(name.empty() ? "redlock-run" : "redlock-run: " + name, config.output.log_level);
+  if (config.output.json) log.enable_json(config.lock.name.get());
+  const auto tls = make_tls(config);
   if (!tls.ok()) {
     log.error(tls.error().message);
     return {.code = config::kExitConfig};
   }
-  if (options.action != config::Action::run) {
-    return {.code = run_inspection(options, signals, tls.value().get(), log)};
+  if (config.action != config::Action::run) {
+    return {.code = run_inspection(config, signals, tls.value().get(), log)};
   }
-  if (const int code = check_preconditions(options, environment, log); code != 0)
+  if (const int code = check_preconditions(config, environment, log); code != 0)
     return {.code = code};
-  const auto cgroup = job::make_job_cgroup(options.job.cgroup, log);
+  const auto cgroup = job::make_job_cgroup(config.job.cgroup, log);
   if (!cgroup.ok()) {
     log.error(cgroup.error().message);
     return {.code = config::kExitConfig};
   }
-  return run_command(options,
+  return run_command(config,
                      {.signals = signals,
                       .environment = for_command.entries.data(),
                       .cgroup = cgroup.value().get(),
@@ -240,7 +239,7 @@ config::ProcessEnd dispatch(int argc, char** argv, char** environment) {
                      log);
 }
 
-config::ProcessEnd run_or_fail(int argc, char** argv, char** environment) {
+config::ProcessExit run_or_fail(int argc, char** argv, char** environment) {
   try {
     return dispatch(argc, argv, environment);
   } catch (const std::system_error& error) {
@@ -258,8 +257,8 @@ config::ProcessEnd run_or_fail(int argc, char** argv, char** environment) {
 }  // namespace redlock
 
 int main(int argc, char** argv) {
-  const redlock::config::ProcessEnd end = redlock::run_or_fail(argc, argv, environ);
-  if (end.signal != 0) redlock::os::die_by(end.signal);
+  const redlock::config::ProcessExit end = redlock::run_or_fail(argc, argv, environ);
+  if (end.signal != 0) redlock::os::exit_with_signal(end.signal);
   // All output is flushed, so the exit handlers are not needed.
   _exit(end.code);
 }

@@ -23,13 +23,13 @@ target_include_directories(rr_doctest PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest)
 
 # Code for test jobs. A separate library, because e2e/probe.cpp does not use doctest.
-set(job support/beat.cpp support/escapees.cpp support/job_log.cpp support/wait.cpp)
+set(job support/heartbeat.cpp support/escaping_processes.cpp support/job_log.cpp support/wait.cpp)
 add_library(rr_test_job STATIC ${job})
 target_include_directories(rr_test_job PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_test_job PUBLIC rr_options)
 
 file(GLOB support CONFIGURE_DEPENDS support/*.cpp support/*.h)
-list(FILTER support EXCLUDE REGEX "/(machine|runner|beat|escapees|job_log|wait)\\.cpp$")
+list(FILTER support EXCLUDE REGEX "/(machine|runner|heartbeat|escaping_processes|job_log|wait)\\.cpp$")
 add_library(rr_test_support STATIC ${support})
 target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base PkgConfig::HIREDIS doctest::doctest)
 target_compile_definitions(rr_test_support
@@ -80,7 +80,7 @@ file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
 rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
-target_sources(e2e PRIVATE e2e/undertaker.cpp)
+target_sources(e2e PRIVATE e2e/orphan_reaper.cpp)
 # LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
 add_library(next_minute MODULE preload/next_minute.cpp)
@@ -90,7 +90,7 @@ target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>"
 add_dependencies(e2e slow_exec next_minute clock_ahead)
 
 file(GLOB helpers CONFIGURE_DEPENDS e2e/*.cpp)
-list(FILTER helpers EXCLUDE REGEX "(_test|/undertaker)\\.cpp$")
+list(FILTER helpers EXCLUDE REGEX "(_test|/orphan_reaper)\\.cpp$")
 foreach(source IN LISTS helpers)
   cmake_path(GET source STEM name)
   add_executable(${name} ${source})
@@ -98,8 +98,8 @@ foreach(source IN LISTS helpers)
   add_dependencies(e2e ${name} redlock-run)
 endforeach()
 # A separate directory keeps its machine lock and retry log apart from those of the real tests.
-set_target_properties(shaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY shaky)
-target_compile_definitions(e2e PRIVATE RR_SHAKY="$<TARGET_FILE:shaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
+set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
+target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
@@ -119,7 +119,7 @@ foreach(server redis-7 redis-8 valkey-8)
   if(NOT EXISTS "${program}" OR server STREQUAL installed)
     continue()
   endif()
-  foreach(name redis_node redis_line redis_refusals quorum tls sentinel cluster release)
+  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")

@@ -10,9 +10,9 @@ namespace redlock {
 namespace {
 
 /// Formats a code point as JSON escapes, using a UTF-16 surrogate pair above U+FFFF.
-std::string escape_code_point(std::uint32_t point) {
-  if (point < 0x10000) return fmt::format("\\u{:04x}", point);
-  const std::uint32_t rest = point - 0x10000;
+std::string escape_code_point(std::uint32_t code_point) {
+  if (code_point < 0x10000) return fmt::format("\\u{:04x}", code_point);
+  const std::uint32_t rest = code_point - 0x10000;
   return fmt::format("\\u{:04x}\\u{:04x}", 0xD800 + (rest >> 10U), 0xDC00 + (rest & 0x3FFU));
 }
 
@@ -32,8 +32,8 @@ std::string json_string(std::string_view text) {
       json.append(1, '\\').append(1, kLetters[special]);
     } else {
       // Escape all control characters, because the output may be displayed on a terminal.
-      json += is_control(character.point) ? escape_code_point(character.point)
-                                          : std::string(text.substr(0, bytes));
+      json += is_control(character.code_point) ? escape_code_point(character.code_point)
+                                               : std::string(text.substr(0, bytes));
     }
     text.remove_prefix(bytes);
   }

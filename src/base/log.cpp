@@ -51,7 +51,7 @@ std::string sanitize(std::string_view text) {
     const Utf8Character character = first_character(text);
     if (text.front() == '\n' || text.front() == '\r') {
       line += ' ';
-    } else if (character.bytes == 0 || is_control(character.point)) {
+    } else if (character.bytes == 0 || is_control(character.code_point)) {
       line += '?';
     } else {
       line += text.substr(0, character.bytes);
@@ -69,7 +69,7 @@ Log::Log(std::string prefix, LogLevel max_level)
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
 }
 
-void Log::write_objects(const std::string& name) {
+void Log::enable_json(const std::string& name) {
   name_ = name;
 }
 
@@ -97,7 +97,7 @@ std::string Log::line_start(LogLevel level) const {
 }
 
 void Log::write(LogLevel level, std::string_view text) {
-  if (!shows(level)) return;
+  if (!is_enabled(level)) return;
   const int saved_errno = errno;
   if (dropped_ > 0) {
     const std::string message =

@@ -22,9 +22,9 @@ class Log {
   Log(std::string prefix, LogLevel max_level);
 
   /// Switches to JSON lines with the time, the level and the lock `name`. Disables show_status().
-  void write_objects(const std::string& name);
+  void enable_json(const std::string& name);
 
-  bool shows(LogLevel level) const { return level <= max_level_; }
+  bool is_enabled(LogLevel level) const { return level <= max_level_; }
   /// Writes one line, truncated to 4096 bytes so that the write is atomic even on a pipe shared
   /// with COMMAND. Preserves errno.
   void write(LogLevel level, std::string_view text);

@@ -17,7 +17,7 @@ std::string absolute_path(const std::string& path) {
   return cwd.empty() ? path : cwd + "/" + path;
 }
 
-std::string target_of_link(const std::string& path) {
+std::string read_symlink(const std::string& path) {
   std::array<char, PATH_MAX> target{};
   const ssize_t length = ::readlink(path.c_str(), target.data(), target.size());
   return {target.data(), length > 0 ? static_cast<std::size_t>(length) : 0};

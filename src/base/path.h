@@ -12,6 +12,6 @@ std::string current_directory();
 std::string absolute_path(const std::string& path);
 
 /// The target of the symbolic link `path`; empty on failure.
-std::string target_of_link(const std::string& path);
+std::string read_symlink(const std::string& path);
 
 }  // namespace redlock

@@ -10,7 +10,7 @@ namespace {
 /// The length in bytes of the first character; 0 if it is invalid or not printable.
 std::size_t character_length(std::string_view text) {
   const Utf8Character character = first_character(text);
-  return is_control(character.point) ? 0 : character.bytes;
+  return is_control(character.code_point) ? 0 : character.bytes;
 }
 
 }  // namespace

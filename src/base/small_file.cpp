@@ -59,7 +59,7 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   }
 }
 
-Result<LibraryFile> for_library(const std::string& path) {
+Result<LibraryFile> prepare_library_file(const std::string& path) {
   struct stat file{};
   if (::stat(path.c_str(), &file) != 0) return LibraryFile{path, {}};
   if (S_ISREG(file.st_mode)) {

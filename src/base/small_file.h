@@ -21,7 +21,7 @@ struct LibraryFile {
 };
 /// Fails if `path` is too large or is neither a regular file nor a pipe. A missing file is left for
 /// the library to report.
-Result<LibraryFile> for_library(const std::string& path);
+Result<LibraryFile> prepare_library_file(const std::string& path);
 
 bool is_pipe(const std::string& path);
 

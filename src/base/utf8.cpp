@@ -13,25 +13,27 @@ bool is_continuation(char c) {
 
 Utf8Character first_character(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.front());
-  if (first < 0x80) return {.bytes = 1, .point = first};
+  if (first < 0x80) return {.bytes = 1, .code_point = first};
   const std::size_t length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
   if (first < 0xC2 || first > 0xF4 || text.size() < length) return {};
-  std::uint32_t point = first & (0xFFU >> (length + 1));
+  std::uint32_t code_point = first & (0xFFU >> (length + 1));
   for (std::size_t i = 1; i < length; ++i) {
     if (!is_continuation(text[i])) return {};
-    point = (point << 6U) | (static_cast<unsigned char>(text[i]) & 0x3FU);
+    code_point = (code_point << 6U) | (static_cast<unsigned char>(text[i]) & 0x3FU);
   }
-  const bool overlong = (length == 3 && point < 0x800) || (length == 4 && point < 0x10000);
-  const bool surrogate = point >= 0xD800 && point <= 0xDFFF;
-  if (overlong || surrogate || point > 0x10FFFF) return {};
-  return {.bytes = length, .point = point};
+  const bool overlong =
+      (length == 3 && code_point < 0x800) || (length == 4 && code_point < 0x10000);
+  const bool surrogate = code_point >= 0xD800 && code_point <= 0xDFFF;
+  if (overlong || surrogate || code_point > 0x10FFFF) return {};
+  return {.bytes = length, .code_point = code_point};
 }
 
-bool is_control(std::uint32_t point) {
-  return point < 0x20 || (point >= 0x7F && point <= 0x9F) || (point >= 0x2028 && point <= 0x202E) ||
-         point == 0x061C || point == 0x200E || point == 0x200F ||
-         (point >= 0x2066 && point <= 0x2069) || point == 0xFEFF ||
-         (point >= 0xE0000 && point <= 0xE007F);
+bool is_control(std::uint32_t code_point) {
+  return code_point < 0x20 || (code_point >= 0x7F && code_point <= 0x9F) ||
+         (code_point >= 0x2028 && code_point <= 0x202E) || code_point == 0x061C ||
+         code_point == 0x200E || code_point == 0x200F ||
+         (code_point >= 0x2066 && code_point <= 0x2069) || code_point == 0xFEFF ||
+         (code_point >= 0xE0000 && code_point <= 0xE007F);
 }
 
 std::string escaped_byte(char byte) {

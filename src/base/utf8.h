@@ -10,7 +10,7 @@ namespace redlock {
 
 struct Utf8Character {
   std::size_t bytes = 0;  ///< 0 for invalid UTF-8
-  std::uint32_t point = 0;
+  std::uint32_t code_point = 0;
 };
 
 /// Decodes the first character of `text`, which must not be empty.
@@ -18,7 +18,7 @@ Utf8Character first_character(std::string_view text);
 
 /// Whether a character is unsafe to print on a terminal: a control code, a line separator, a
 /// bidirectional control or an invisible character.
-bool is_control(std::uint32_t point);
+bool is_control(std::uint32_t code_point);
 
 /// Formats `byte` as \xNN.
 std::string escaped_byte(char byte);

@@ -63,7 +63,7 @@ void add_value(CommandLine& line, const Option& option, const std::string& text)
 /// Whether one of `args` might name `option`. False positives are harmless.
 bool may_occur(const Option& option, const std::vector<std::string_view>& args) {
   for (std::string_view names = option.names; !names.empty();) {
-    const std::string_view name = take_piece(names, ",");
+    const std::string_view name = take_field(names, ",");
     for (const std::string_view arg : args) {
       const bool both_short = name[1] != '-' && arg[1] != '-';
       if (both_short ? arg.find(name[1]) != std::string_view::npos : arg.starts_with(name))

@@ -80,7 +80,7 @@ Result<std::vector<ConfigLine>> read_config(const std::string& path) {
   std::vector<ConfigLine> lines;
   int number = 0;
   while (!rest.empty()) {
-    std::string_view text = take_piece(rest, "\n");
+    std::string_view text = take_field(rest, "\n");
     const std::string location = fmt::format("{}:{}", shown, ++number);
     if (number == 1 && text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);  // UTF-8 BOM
     const std::string_view line = trimmed(text);

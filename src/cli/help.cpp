@@ -17,7 +17,7 @@ std::string format_option(const Option& option) {
   std::string text;
   if (left.size() >= kHelpColumn) text = std::exchange(left, "") + '\n';
   for (std::string_view help = option.help; !help.empty(); left.clear()) {
-    text += fmt::format("{:<{}}{}\n", left, kHelpColumn, take_piece(help, "\n"));
+    text += fmt::format("{:<{}}{}\n", left, kHelpColumn, take_field(help, "\n"));
   }
   return text;
 }

@@ -30,7 +30,7 @@ Duration OptionValue::duration() const {
 }
 
 int OptionValue::integer(int min, int max) const {
-  const auto parsed = whole_number<int>(text);
+  const auto parsed = parse_integer<int>(text);
   if (parsed && *parsed >= min && *parsed <= max) return *parsed;
   reject(fmt::format("'{}' is not a number from {} to {}", text, min, max));
 }

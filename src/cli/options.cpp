@@ -125,23 +125,23 @@ void check_timing(const core::Timing& timing) {
     fail("--connect-timeout must be greater than 0; use inf for no limit");
   }
   switch (core::check(timing)) {
-    case core::TimingFault::none:
+    case core::TimingError::none:
       return;
-    case core::TimingFault::ttl_out_of_range:
+    case core::TimingError::ttl_out_of_range:
       RR_UNREACHABLE();  // checked when --ttl is stored
-    case core::TimingFault::node_timeout_too_long:
+    case core::TimingError::node_timeout_too_long:
       fail(
           fmt::format("--node-timeout {} must be shorter than the renewal interval, ttl/3 = {}",
                       format_duration(timing.node_timeout), format_duration(timing.renew_interval)),
           config::kExitConfig);
-    case core::TimingFault::does_not_fit:
+    case core::TimingError::does_not_fit:
       fail(fmt::format(
                "--ttl {} is too short: renewal interval {} + 2 x node timeout {} + --kill-after {} "
                "+ --kill-margin {} + drift {} = {}; raise --ttl or lower the others",
                format_duration(timing.ttl), format_duration(timing.renew_interval),
                format_duration(timing.node_timeout), format_duration(timing.kill_after),
                format_duration(timing.kill_margin), format_duration(timing.drift()),
-               format_duration(core::least_ttl(timing))),
+               format_duration(core::required_ttl(timing))),
            config::kExitConfig);
   }
 }
@@ -169,7 +169,7 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
 Information requested_information(Settings& settings, const CommandLine& line) {
   line.information->store(settings, {});
   // Probably redis-cli's -h HOST. Printing the help would skip the job with exit status 0.
-  if (settings.information == Information::daily_help && line.name && !line.has_action) {
+  if (settings.information == Information::short_help && line.name && !line.has_action) {
     fail("-h shows the help; to specify a server, use -r redis://HOST:PORT");
   }
   return settings.information;

@@ -11,7 +11,7 @@
 namespace redlock::cli {
 
 /// A text to print on stdout instead of running: -h, --help or -V.
-enum class Information { daily_help, all_help, version };
+enum class Information { short_help, long_help, version };
 
 struct UsageError {
   /// The exit status, 64 or 78.

@@ -20,7 +20,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
   for (const OptionValue& value : values) {
     if (!value.is_preset()) urls.push_back(value);
     for (std::string_view rest = value.text; value.is_preset() && !rest.empty();) {
-      const std::string url(take_piece(rest, " \t\n"));
+      const std::string url(take_field(rest, " \t\n"));
       if (!url.empty()) urls.push_back({url, value.origin, value.source});
     }
   }
@@ -68,7 +68,7 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
   Result<redis::Url> url = redis::parse_url(value.text);
   if (!url) value.reject(url.error().message);
   for (const redis::Url& other : settings.servers.urls) {
-    if (!redis::certainly_same(url.value(), other)) continue;
+    if (!redis::is_same_server(url.value(), other)) continue;
     const std::string first = other.display();
     const std::string second = url.value().display();
     fail(fmt::format("{}: {} {}; a server votes once, so list each once", value.source, first,

@@ -25,7 +25,7 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
 
 bool is_listed(std::string_view name, std::string_view list) {
   while (!list.empty()) {
-    if (take_piece(list, ",") == name) return true;
+    if (take_field(list, ",") == name) return true;
   }
   return false;
 }

@@ -10,7 +10,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "config/exit_code.h"
-#include "config/lock_facts.h"
+#include "config/lease_details.h"
 #include "core/stop_schedule.h"
 #include "core/timing.h"
 #include "redis/server_config.h"
@@ -51,7 +51,7 @@ struct LockConfig {
   /// One key for each concurrent holder; just `key` without --slots.
   std::vector<LockKey> slot_keys;
   /// In a nested run, the lease to join instead of acquiring one.
-  std::optional<LockFacts> outer_lease;
+  std::optional<LeaseDetails> outer_lease;
   core::Timing timing;
   /// Servers started less than this ago do not vote for a new lock.
   Duration min_uptime;

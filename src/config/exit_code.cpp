@@ -10,7 +10,7 @@ ExitCode exec_failure_code(int error) {
   return error == ENOENT ? kExitNotFound : kExitNotExecutable;
 }
 
-ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skip_on_error) {
+ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_on_error) {
   switch (verdict.ending) {
     case core::Ending::command_exited:
       return {.code = verdict.value};

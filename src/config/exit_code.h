@@ -23,7 +23,7 @@ enum ExitCode : int {
 };
 
 /// The process terminates with `signal`, or exits with `code` if `signal` is 0 or is not fatal.
-struct ProcessEnd {
+struct ProcessExit {
   int code = 0;
   int signal = 0;
 };
@@ -32,6 +32,6 @@ struct ProcessEnd {
 ExitCode exec_failure_code(int error);
 
 /// `held_code` is the value of -E. With `skip_on_error`, it also replaces statuses 69 and 77.
-ProcessEnd process_end(const core::Verdict& verdict, int held_code, bool skip_on_error = false);
+ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_on_error = false);
 
 }  // namespace redlock::config

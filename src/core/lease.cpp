@@ -15,7 +15,7 @@ bool Lease::sets_key(RequestKind kind) {
 Lease::Lease(const LeaseConfig& config, const Random& random)
     : config_(config), random_(random), nodes_(config.nodes), backoff_(config.timing.ttl) {
   RR_ASSERT(config.nodes > 0 && config.slots > 0);
-  RR_ASSERT(check(config.timing) == TimingFault::none);
+  RR_ASSERT(check(config.timing) == TimingError::none);
 }
 
 LeaseEffects Lease::step(TimePoint now, const LeaseInput& input) {
@@ -53,7 +53,7 @@ void Lease::on(const NodeLink& link) {
   for (std::optional<PendingRequest>* request : {&node.pending, &node.pending_release}) {
     if (!request->has_value() || !(*request)->written_at.is_never()) continue;
     (*request)->written_at = now_;
-    node.report.silent = false;
+    node.report.overdue = false;
     record_written(node, **request);
   }
 }
@@ -65,7 +65,7 @@ void Lease::record_written(NodeState& node, const PendingRequest& request) {
   node.key_attempt = request.attempt;
 }
 
-void Lease::on(const NodeAnswer& reply) {
+void Lease::on(const NodeReply& reply) {
   const std::size_t index = reply.node.get();
   NodeState& node = nodes_.at(index);
   if (node.pending_release && node.pending_release->id == reply.request) {
@@ -86,7 +86,7 @@ void Lease::on(const NodeAnswer& reply) {
         handle_queue_reply(node, reply.outcome);
         break;
       case RequestKind::release:
-        RR_ASSERT(false);
+        RR_UNREACHABLE();
         break;
     }
   }
@@ -116,7 +116,7 @@ void Lease::on(const NodeAnswer& reply) {
   }
 }
 
-void Lease::on(const GiveBack& release) {
+void Lease::on(const Release& release) {
   if (state_ == State::releasing) return;
   const bool left_to_expire = release.keep_until.is_never();
   if (state_ == State::held || left_to_expire) keep_until_ = release.keep_until;
@@ -150,7 +150,7 @@ void Lease::on(const Abandon&) {
 
 /// Backdates the pending requests. A held lease is not shortened, because the clock may only have
 /// been set; an immediate renewal checks it against the servers instead.
-void Lease::on(const TimeSlipped& jump) {
+void Lease::on(const ClockJumped& jump) {
   for (NodeState& node : nodes_) {
     if (node.pending) node.pending->sent = node.pending->sent - jump.missed;
     if (state_ == State::acquiring) node.lease_end = node.lease_end - jump.missed;
@@ -255,8 +255,8 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   pending = request;
   if (node.up) record_written(node, request);
   if (kind == RequestKind::queue) node.in_queue = node.queue_requested = true;
-  const bool starts_waiting = kind != RequestKind::release && node.report.wanting_since.is_never();
-  if (starts_waiting) node.report.wanting_since = now_;
+  const bool starts_waiting = kind != RequestKind::release && node.report.awaiting_since.is_never();
+  if (starts_waiting) node.report.awaiting_since = now_;
   const bool ends = kind == RequestKind::release && attempt == attempt_;
   const Duration life = kind == RequestKind::release ? Duration() : min_key_life();
   effects_.emplace_back(Send{NodeIndex(index),
@@ -264,7 +264,7 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
                               .kind = kind,
                               .attempt = attempt,
                               .fence = fence_,
-                              .place = kind == RequestKind::queue ? ticket_ : 0,
+                              .ticket = kind == RequestKind::queue ? ticket_ : 0,
                               .hand_over = request.hand_over,
                               .keep = ends ? kept_for() : life,
                               .end = ends ? end_ : std::nullopt}});
@@ -285,32 +285,32 @@ Duration Lease::min_key_life() const {
 
 void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
   NodeReport& report = node.report;
-  report.answer = outcome.answer;
+  report.reply_code = outcome.reply_code;
   report.remaining = outcome.remaining;
   report.holder = outcome.holder;
   report.holder_id = outcome.holder_id;
   report.slots = outcome.slots;
-  report.calls_next = outcome.calls_next;
+  report.notifies_next = outcome.notifies_next;
   report.runs = outcome.runs;
   report.finished = outcome.finished;
   report.transient = outcome.transient;
   report.reason = outcome.reason;
   report.uptime_hidden = report.uptime_hidden || outcome.uptime_hidden;
-  report.silent = false;
-  report.said = now_;
-  switch (outcome.answer) {
-    case Answer::granted:
-    case Answer::held:
-    case Answer::foreign:
-    case Answer::gone:
-    case Answer::young:
-      report.wanting_since = TimePoint::never();
+  report.overdue = false;
+  report.received_at = now_;
+  switch (outcome.reply_code) {
+    case ReplyCode::granted:
+    case ReplyCode::held:
+    case ReplyCode::foreign:
+    case ReplyCode::gone:
+    case ReplyCode::below_min_uptime:
+      report.awaiting_since = TimePoint::never();
       break;
-    case Answer::failed:
-    case Answer::refused:
-    case Answer::misconfigured:
-    case Answer::misplaced:
-    case Answer::unknown:
+    case ReplyCode::failed:
+    case ReplyCode::refused:
+    case ReplyCode::misconfigured:
+    case ReplyCode::is_sentinel:
+    case ReplyCode::unknown:
       break;
   }
 }
@@ -347,8 +347,7 @@ TimePoint Lease::wakeup() const {
     case State::ended:
       return TimePoint::never();
   }
-  RR_ASSERT(false);
-  return TimePoint::never();
+  RR_UNREACHABLE();
 }
 
 }  // namespace redlock::core

@@ -117,7 +117,7 @@ class Lease {
     bool in_queue = false;         ///< may have us in its wait queue, or may have notified us
     bool queue_requested = false;  ///< during this pause
     bool notified = false;         ///< during this pause
-    QueueEntry standing;
+    QueueEntry queue_entry;
 
     // Holding.
     TimePoint confirmed = TimePoint::past();  ///< send time of the last successful renewal
@@ -137,12 +137,12 @@ class Lease {
 
   void on(const Begin&);
   void on(const NodeLink& link);
-  void on(const NodeAnswer& reply);
-  void on(const Called& notification);
-  void on(const GiveBack& release);
+  void on(const NodeReply& reply);
+  void on(const Notified& notification);
+  void on(const Release& release);
   void on(const TryAgain&);
   void on(const Abandon&);
-  void on(const TimeSlipped& jump);
+  void on(const ClockJumped& jump);
   void on(const RenewNow&);
   void on(const Suspend& suspend);
   void on(const Tick&);

@@ -48,7 +48,7 @@ void Lease::begin_attempt() {
     node.confirmed = TimePoint::past();
     node.missing = TimePoint::past();
     node.errors = 0;
-    node.report.silent = false;
+    node.report.overdue = false;
     send_acquire(i);
   }
   mark_overdue();
@@ -105,12 +105,12 @@ void Lease::send_acquire(std::size_t index) {
 void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& request,
                                  const Outcome& outcome) {
   NodeState& node = nodes_[index];
-  const bool denied = outcome.answer == Answer::held || outcome.answer == Answer::young ||
-                      outcome.answer == Answer::refused ||
-                      outcome.answer == Answer::misconfigured ||
-                      outcome.answer == Answer::misplaced;
+  const bool denied =
+      outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::below_min_uptime ||
+      outcome.reply_code == ReplyCode::refused || outcome.reply_code == ReplyCode::misconfigured ||
+      outcome.reply_code == ReplyCode::is_sentinel;
   if (denied && node.key_attempt == request.attempt) node.may_have_key = false;
-  if (outcome.answer != Answer::unknown && !request.written_at.is_never()) {
+  if (outcome.reply_code != ReplyCode::unknown && !request.written_at.is_never()) {
     node.report.round_trip = now_ - request.written_at;
     node.report.latency = now_ - request.sent;
   }
@@ -118,13 +118,13 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   node.replied = true;
   if (!outcome.server.empty()) node.server = outcome.server;
   // The server does not have our key, and its restart may have erased a contender's.
-  if (outcome.answer == Answer::young) node.missing = request.sent;
+  if (outcome.reply_code == ReplyCode::below_min_uptime) node.missing = request.sent;
   record_reply(node, outcome);
   if (state_ == State::held) {
     handle_heal_reply(index, request, outcome);
   } else if (state_ == State::acquiring) {
-    if (outcome.answer == Answer::held) last_held_ = node.report;
-    if (outcome.answer == Answer::granted) record_grant(node, request, outcome);
+    if (outcome.reply_code == ReplyCode::held) last_held_ = node.report;
+    if (outcome.reply_code == ReplyCode::granted) record_grant(node, request, outcome);
   }
 }
 
@@ -157,8 +157,8 @@ void Lease::evaluate_attempt() {
   std::size_t held = 0;
   std::size_t outstanding = 0;
   for (const NodeState& node : nodes_) {
-    if (node.replied && node.report.answer == Answer::held) ++held;
-    if (!node.replied && !node.report.silent) ++outstanding;
+    if (node.replied && node.report.reply_code == ReplyCode::held) ++held;
+    if (!node.replied && !node.report.overdue) ++outstanding;
   }
   if (grant_count() >= quorum() && other_holder_outlasts_ttl()) {
     fail_attempt(Refusal::contended, Retry::until_timeout);
@@ -190,9 +190,9 @@ bool Lease::detect_invalid_list() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     NodeState& node = nodes_[i];
     if (!node.replied) continue;
-    const std::optional<std::size_t> twin = find_duplicate(i);
-    if (twin) node.report.twin = NodeIndex(*twin);
-    invalid = invalid || twin || node.report.answer == Answer::misplaced;
+    const std::optional<std::size_t> duplicate_of = find_duplicate(i);
+    if (duplicate_of) node.report.duplicate_of = NodeIndex(*duplicate_of);
+    invalid = invalid || duplicate_of || node.report.reply_code == ReplyCode::is_sentinel;
   }
   return invalid;
 }
@@ -201,7 +201,7 @@ bool Lease::detect_invalid_list() {
 /// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
   return std::any_of(nodes_.begin(), nodes_.end(), [this](const NodeState& node) {
-    const bool held = node.replied && node.report.answer == Answer::held && node.report.runs;
+    const bool held = node.replied && node.report.reply_code == ReplyCode::held && node.report.runs;
     return held && !node.report.remaining.is_infinite() &&
            node.report.remaining > config_.timing.ttl;
   });
@@ -211,10 +211,10 @@ bool Lease::other_holder_outlasts_ttl() const {
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
   for (const NodeState& one : nodes_) {
-    if (!one.replied || one.report.answer != Answer::held) continue;
+    if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
     const auto same = static_cast<std::size_t>(
         std::count_if(nodes_.begin(), nodes_.end(), [&one](const NodeState& node) {
-          return node.replied && node.report.answer == Answer::held &&
+          return node.replied && node.report.reply_code == ReplyCode::held &&
                  node.report.holder_id == one.report.holder_id;
         }));
     max_count = std::max(max_count, same);
@@ -239,22 +239,23 @@ bool Lease::is_held() const {
 }
 
 Refusal Lease::refusal_of_votes() const {
-  const auto count_replies = [this](Answer answer) {
-    return static_cast<std::size_t>(std::count_if(
-        nodes_.begin(), nodes_.end(),
-        [answer](const NodeState& node) { return node.replied && node.report.answer == answer; }));
+  const auto count_replies = [this](ReplyCode reply_code) {
+    return static_cast<std::size_t>(
+        std::count_if(nodes_.begin(), nodes_.end(), [reply_code](const NodeState& node) {
+          return node.replied && node.report.reply_code == reply_code;
+        }));
   };
   const std::size_t blocking = nodes_.size() - quorum() + 1;
   if (max_held_by_other() >= quorum()) return is_held() ? Refusal::held : Refusal::contended;
-  if (count_replies(Answer::misconfigured) >= blocking) return Refusal::misconfigured;
-  if (count_replies(Answer::refused) >= blocking) return Refusal::denied;
+  if (count_replies(ReplyCode::misconfigured) >= blocking) return Refusal::misconfigured;
+  if (count_replies(ReplyCode::refused) >= blocking) return Refusal::denied;
   return Refusal::unavailable;
 }
 
 /// Whether all blocking keys were kept after a run. Even one such key proves that the job has run.
 bool Lease::is_blocked_by_finished_run() const {
   return std::ranges::all_of(nodes_, [](const NodeState& node) {
-    return !node.replied || node.report.answer != Answer::held || node.report.finished;
+    return !node.replied || node.report.reply_code != ReplyCode::held || node.report.finished;
   });
 }
 
@@ -264,7 +265,7 @@ bool Lease::may_be_held_on_unreachable() const {
   std::size_t unknown = 0;
   for (const NodeState& node : nodes_) {
     const NodeReport& report = node.report;
-    if (node.replied && report.answer == Answer::held) {
+    if (node.replied && report.reply_code == ReplyCode::held) {
       if (report.holder.empty() || report.holder != report.previous_holder) return false;
     } else if (!node.holds) {
       ++unknown;
@@ -292,7 +293,7 @@ void Lease::grant_or_raise() {
       continue;
     }
     const bool outstanding = node.pending || !node.replied;
-    if (outstanding && !node.report.silent) ++possible;
+    if (outstanding && !node.report.overdue) ++possible;
   }
   if (agreeing >= quorum()) {
     grant();
@@ -317,7 +318,7 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
   const bool within_timeout = now_ < stragglers_until_;
   // No reply is imminent from a server that is disconnected or has a release pending.
   return std::any_of(nodes_.begin(), nodes_.end(), [within_timeout](const NodeState& node) {
-    return node.up && !node.pending_release && !node.replied && !node.report.silent &&
+    return node.up && !node.pending_release && !node.replied && !node.report.overdue &&
            (within_timeout || node.suspect);
   });
 }
@@ -344,11 +345,11 @@ void Lease::grant() {
       continue;
     }
     // Below minimum uptime only a confirmed heal can set the key, so begin the next round early.
-    if (node.report.answer == Answer::young) {
+    if (node.report.reply_code == ReplyCode::below_min_uptime) {
       next_round_at_ = attempt_began_ + min_round_interval();
       continue;
     }
-    const bool contended = node.report.answer == Answer::held;
+    const bool contended = node.report.reply_code == ReplyCode::held;
     node.retry_at =
         now_ + (contended ? random_between(random_, kMinContendedRetry, kMaxContendedRetry)
                           : retry_pause());

@@ -20,7 +20,7 @@ void Lease::renew_and_heal() {
   if (next_round_at_ <= now_) begin_round();
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     NodeState& node = nodes_[i];
-    if (node.pending || node.pending_release || node.report.twin) continue;
+    if (node.pending || node.pending_release || node.report.duplicate_of) continue;
     const bool retry_due = node.retry_at <= now_;
     if (node.holds && (node.renewed_in < round_ || retry_due)) {
       node.renewed_in = round_;
@@ -72,8 +72,8 @@ void Lease::handle_renew_reply(NodeState& node, const PendingRequest& request,
   if (request.attempt != attempt_) return;  // stale reply for an aborted attempt
   const TimePoint before = valid_until();
   record_reply(node, outcome);
-  switch (outcome.answer) {
-    case Answer::granted:
+  switch (outcome.reply_code) {
+    case ReplyCode::granted:
       // The server may have had the key all along, if its reply to the acquire was lost.
       node.holds = true;
       node.lost_key = false;
@@ -84,24 +84,24 @@ void Lease::handle_renew_reply(NodeState& node, const PendingRequest& request,
       // The counter has reached the number in the request, which may be less than fence_ by now.
       if (outcome.raised) node.counter = std::max(node.counter, request.fence);
       break;
-    case Answer::held:
-    case Answer::foreign:
-    case Answer::gone:
+    case ReplyCode::held:
+    case ReplyCode::foreign:
+    case ReplyCode::gone:
       node.holds = false;
       node.lost_key = true;
-      node.foreign = outcome.answer != Answer::gone;
+      node.foreign = outcome.reply_code != ReplyCode::gone;
       node.may_have_key = false;
       node.lease_end = TimePoint::past();
       node.missing = request.sent;
       node.retry_at = TimePoint::never();
       if (is_retaking()) node.healed_in = 0;
       break;
-    case Answer::young:
-    case Answer::failed:
-    case Answer::refused:
-    case Answer::misconfigured:
-    case Answer::misplaced:
-    case Answer::unknown:
+    case ReplyCode::below_min_uptime:
+    case ReplyCode::failed:
+    case ReplyCode::refused:
+    case ReplyCode::misconfigured:
+    case ReplyCode::is_sentinel:
+    case ReplyCode::unknown:
       // Not a loss: the previous lease_end of this server still applies.
       schedule_retry(node);
       break;
@@ -121,11 +121,11 @@ void Lease::request_confirmations(const PendingRequest& found_missing) {
 void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
                               const Outcome& outcome) {
   NodeState& node = nodes_[index];
-  switch (outcome.answer) {
-    case Answer::granted: {
-      if (const std::optional<std::size_t> twin = find_duplicate(index)) {
+  switch (outcome.reply_code) {
+    case ReplyCode::granted: {
+      if (const std::optional<std::size_t> duplicate_of = find_duplicate(index)) {
         // Both entries are the same server, with one vote and one key; the other entry releases it.
-        node.report.twin = NodeIndex(*twin);
+        node.report.duplicate_of = NodeIndex(*duplicate_of);
         node.may_have_key = false;
         return;
       }
@@ -140,23 +140,23 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
       evaluate_lease(before);
       break;
     }
-    case Answer::held:
-    case Answer::foreign:
-    case Answer::gone:
+    case ReplyCode::held:
+    case ReplyCode::foreign:
+    case ReplyCode::gone:
       // The key may belong to a contender that is about to release it.
       node.foreign = true;
       schedule_retry(node);
       if (is_retaking()) evaluate_lease(valid_until());
       break;
-    case Answer::young:
+    case ReplyCode::below_min_uptime:
       request_confirmations(request);
       schedule_retry(node);
       break;
-    case Answer::failed:
-    case Answer::refused:
-    case Answer::misconfigured:
-    case Answer::misplaced:
-    case Answer::unknown:
+    case ReplyCode::failed:
+    case ReplyCode::refused:
+    case ReplyCode::misconfigured:
+    case ReplyCode::is_sentinel:
+    case ReplyCode::unknown:
       schedule_retry(node);
       break;
   }
@@ -166,7 +166,7 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
 /// down to once per round, but less far if a contender's key is there, which may be released soon.
 void Lease::schedule_retry(NodeState& node) {
   const Duration pause = retry_pause();
-  const int doublings = std::min(node.errors, node.report.answer == Answer::held ? 2 : 8);
+  const int doublings = std::min(node.errors, node.report.reply_code == ReplyCode::held ? 2 : 8);
   ++node.errors;
   const bool needed = confirmations(node) < quorum();
   const TimePoint when = now_ + (needed ? pause : pause * (std::int64_t{1} << doublings));
@@ -213,7 +213,7 @@ void Lease::finish_retaking() {
 TimePoint Lease::held_wakeup() const {
   TimePoint when = is_retaking() ? retake_until_ : valid_until();
   for (const NodeState& node : nodes_) {
-    if (node.pending || node.pending_release || node.report.twin) continue;
+    if (node.pending || node.pending_release || node.report.duplicate_of) continue;
     when = std::min({when, next_round_at_, node.retry_at});
   }
   return when;

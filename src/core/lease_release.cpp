@@ -38,37 +38,37 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
   if (request.hand_over) node.in_queue = false;
   // After a late reply the server may have the key of a later attempt.
   const bool same_attempt = request.attempt == node.key_attempt;
-  switch (outcome.answer) {
-    case Answer::granted:
+  switch (outcome.reply_code) {
+    case ReplyCode::granted:
       if (same_attempt) node.may_have_key = node.has_record = false;
       break;
-    case Answer::held:
-    case Answer::foreign:
-    case Answer::gone:
+    case ReplyCode::held:
+    case ReplyCode::foreign:
+    case ReplyCode::gone:
       if (same_attempt) node.may_have_key = node.has_record = false;
       // A missing key proves no loss if an earlier release, whose reply was lost, may have deleted
       // it. That exception does not apply to a kept lock, whose key is never deleted.
-      if (node.holds &&
-          (!node.release_failed || (kept_for() > Duration() && outcome.answer == Answer::gone))) {
+      if (node.holds && (!node.release_failed ||
+                         (kept_for() > Duration() && outcome.reply_code == ReplyCode::gone))) {
         untouched_ = false;
         if (state_ == State::releasing) record_reply(node, outcome);
         node.holds = false;
         node.lost_key = true;
-        node.foreign = outcome.answer != Answer::gone;
+        node.foreign = outcome.reply_code != ReplyCode::gone;
       }
       record_last_holder(outcome);
       break;
-    case Answer::young:
-    case Answer::failed:
-    case Answer::unknown:
+    case ReplyCode::below_min_uptime:
+    case ReplyCode::failed:
+    case ReplyCode::unknown:
       record_reply(node, outcome);
       node.release_failed = true;
       node.retry_at = now_ + retry_pause();
       if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
       break;
-    case Answer::refused:
-    case Answer::misconfigured:
-    case Answer::misplaced:
+    case ReplyCode::refused:
+    case ReplyCode::misconfigured:
+    case ReplyCode::is_sentinel:
       record_reply(node, outcome);
       node.release_refused = true;
       if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;

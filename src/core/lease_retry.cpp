@@ -37,7 +37,7 @@ Duration Lease::connect_limit() const {
 
 void Lease::mark_overdue() {
   for (NodeState& node : nodes_) {
-    if (overdue_at(node) <= now_) node.report.silent = true;
+    if (overdue_at(node) <= now_) node.report.overdue = true;
   }
 }
 
@@ -45,7 +45,7 @@ void Lease::mark_overdue() {
 /// to the observed latency, up to the renewal interval.
 TimePoint Lease::overdue_at(const NodeState& node) const {
   const std::optional<PendingRequest>& awaited = node.pending ? node.pending : node.pending_release;
-  if (!awaited || node.report.silent) return TimePoint::never();
+  if (!awaited || node.report.overdue) return TimePoint::never();
   const Timing& timing = config_.timing;
   if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &NodeState::replied)) {
     // A new attempt could not do better. This one ends just before the connection is replaced, so
@@ -71,13 +71,13 @@ Lease::Retry Lease::retry_for(Refusal why) const {
   for (const NodeState& node : nodes_) {
     const NodeReport& report = node.report;
     if (!node.replied) {
-      const bool timed_out = config_.timing.strict_node_timeout && report.silent && node.up;
+      const bool timed_out = config_.timing.strict_node_timeout && report.overdue && node.up;
       if (!timed_out) ++expected;
-    } else if (report.answer == Answer::granted || report.answer == Answer::held) {
+    } else if (report.reply_code == ReplyCode::granted || report.reply_code == ReplyCode::held) {
       ++expected;
-    } else if (report.answer == Answer::failed || report.answer == Answer::unknown) {
+    } else if (report.reply_code == ReplyCode::failed || report.reply_code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.
-      const bool orphan = report.answer == Answer::unknown && node.may_have_key;
+      const bool orphan = report.reply_code == ReplyCode::unknown && node.may_have_key;
       ++(report.transient || orphan ? expected : failing);
     }
   }
@@ -107,7 +107,7 @@ bool Lease::breaks_tie() const {
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
   return grant_count() > 0 && std::ranges::none_of(nodes_, [this](const NodeState& node) {
-           return node.replied && node.report.answer == Answer::held &&
+           return node.replied && node.report.reply_code == ReplyCode::held &&
                   node.report.holder_id < config_.id;
          });
 }

@@ -60,21 +60,21 @@ struct NodeLink {
   /// even after a quorum has granted.
   bool suspect = false;
 };
-struct NodeAnswer {
+struct NodeReply {
   NodeIndex node;
   RequestId request;
   Outcome outcome;
 };
 /// A server's notification that `slot` is free. `turns` waiters were notified ahead of us; each
 /// gets one turn to acquire it before we try.
-struct Called {
+struct Notified {
   NodeIndex node;
   std::uint32_t turns = 0;
   std::uint32_t slot = 0;
 };
 /// Release everything within `limit`; valid in any state. If the lease is held, the lock stays
 /// taken until `keep_until`, even after we exit; never() leaves the keys to expire.
-struct GiveBack {
+struct Release {
   Duration limit;
   TimePoint keep_until = TimePoint::past();
   /// Sent to all servers that granted the lock, including those that have since lost the key.
@@ -87,7 +87,7 @@ struct TryAgain {};
 struct Abandon {};
 /// Since the last step the wall clock has advanced `missed` more than the monotonic clock: it was
 /// set, or this machine was paused and the monotonic clock did not count that time.
-struct TimeSlipped {
+struct ClockJumped {
   Duration missed;
 };
 /// Renew ahead of schedule.
@@ -99,8 +99,8 @@ struct Suspend {
 /// Only time has passed.
 struct Tick {};
 
-using LeaseInput = std::variant<Begin, NodeLink, NodeAnswer, Called, GiveBack, TryAgain, Abandon,
-                                TimeSlipped, RenewNow, Suspend, Tick>;
+using LeaseInput = std::variant<Begin, NodeLink, NodeReply, Notified, Release, TryAgain, Abandon,
+                                ClockJumped, RenewNow, Suspend, Tick>;
 
 // Effects.
 struct Send {
@@ -146,12 +146,12 @@ using LeaseEffects = std::vector<LeaseEffect>;
 
 /// The latest reply of one server (see Outcome), for counting votes and for diagnostics.
 struct NodeReport {
-  Answer answer = Answer::unknown;
+  ReplyCode reply_code = ReplyCode::unknown;
   Duration remaining;
   std::string holder;
   std::string holder_id;
   std::vector<std::string> slots;
-  bool calls_next = false;
+  bool notifies_next = false;
   bool runs = false;
   bool finished = false;
   bool transient = false;
@@ -162,17 +162,17 @@ struct NodeReport {
   /// Response time of the last acquire, without and with the time to connect.
   Duration round_trip;
   Duration latency;
-  bool silent = false;
+  bool overdue = false;
   bool uptime_hidden = false;
-  TimePoint said;
+  TimePoint received_at;
   /// Send time of the first of the consecutive requests that failed or have no reply yet; never()
   /// if there is no such request.
-  TimePoint wanting_since = TimePoint::never();
+  TimePoint awaiting_since = TimePoint::never();
   /// Another entry of the list that is the same server.
-  std::optional<NodeIndex> twin;
+  std::optional<NodeIndex> duplicate_of;
 
   /// Whether the holder's lease may still be valid, according to the reported TTL.
-  bool may_be_held(TimePoint now) const { return said + remaining > now; }
+  bool may_be_held(TimePoint now) const { return received_at + remaining > now; }
 };
 
 }  // namespace redlock::core

@@ -93,7 +93,7 @@ void Lease::begin_pause() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     nodes_[i].notified = false;
     nodes_[i].queue_requested = false;
-    nodes_[i].standing = {};
+    nodes_[i].queue_entry = {};
     send_queue(i);
   }
   plan_next_attempt();
@@ -103,32 +103,32 @@ void Lease::begin_pause() {
 /// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
   const NodeState& node = nodes_[index];
-  const bool held = node.replied && node.report.answer == Answer::held;
+  const bool held = node.replied && node.report.reply_code == ReplyCode::held;
   if (!config_.use_queue || config_.wait == Duration() || !held || node.queue_requested) return;
   if (node.up && !node.pending && !node.pending_release) send(index, RequestKind::queue, attempt_);
 }
 
 void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
   record_reply(node, outcome);
-  const bool valid = outcome.answer == Answer::held || outcome.answer == Answer::gone;
+  const bool valid = outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::gone;
   if (!valid) return;
-  node.standing = outcome.standing;
-  ticket_ = std::max(ticket_, outcome.standing.place);
-  if (outcome.answer == Answer::held) last_held_ = node.report;
+  node.queue_entry = outcome.queue_entry;
+  ticket_ = std::max(ticket_, outcome.queue_entry.ticket);
+  if (outcome.reply_code == ReplyCode::held) last_held_ = node.report;
   if (state_ == State::pausing) plan_next_attempt();
 }
 
 /// A server does not notify disconnected waiters.
 void Lease::drop_queue_entry(NodeState& node) {
   node.in_queue = false;
-  if (!std::exchange(node.standing, {}).listening || state_ != State::pausing) return;
+  if (!std::exchange(node.queue_entry, {}).subscribed || state_ != State::pausing) return;
   // All waiters on this server see the disconnect at once; a random delay spreads their retries.
   paused_at_ = now_;
   pause_ = std::min(pause_, retry_pause());
   plan_next_attempt();
 }
 
-void Lease::on(const Called& notification) {
+void Lease::on(const Notified& notification) {
   // A notification received during an attempt is superseded by the attempt's replies.
   if (state_ != State::pausing) return;
   notified_slot_ = notification.slot;
@@ -151,7 +151,7 @@ void Lease::plan_next_attempt() {
   std::size_t notifiers = 0;
   std::size_t awaited = 0;
   for (const NodeState& node : nodes_) {
-    if (node.standing.listening && node.report.calls_next) ++notifiers;
+    if (node.queue_entry.subscribed && node.report.notifies_next) ++notifiers;
     if (node.up && node.pending && node.pending->kind == RequestKind::queue) ++awaited;
   }
   const bool held = last_refusal_ == Refusal::held;
@@ -181,7 +181,7 @@ void Lease::plan_next_attempt() {
 std::int64_t Lease::ahead() const {
   std::vector<std::int64_t> all;
   for (const NodeState& node : nodes_) {
-    const std::uint64_t ahead = node.standing.ahead;
+    const std::uint64_t ahead = node.queue_entry.ahead;
     all.push_back(static_cast<std::int64_t>(std::min<std::uint64_t>(ahead, kMaxAhead)));
   }
   const auto nth = all.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
@@ -194,8 +194,9 @@ TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
   for (const NodeState& node : nodes_) {
     const NodeReport& report = node.report;
-    const bool blocking = node.replied && report.answer == Answer::held;
-    free.push_back(blocking ? report.said + report.remaining + kExpiryMargin : report.said);
+    const bool blocking = node.replied && report.reply_code == ReplyCode::held;
+    free.push_back(blocking ? report.received_at + report.remaining + kExpiryMargin
+                            : report.received_at);
   }
   const auto nth = free.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
   std::nth_element(free.begin(), nth, free.end());

@@ -44,7 +44,7 @@ struct Request {
   /// heal, renew: the counter on the server is raised to at least this.
   FencingToken fence = {};
   /// queue: our previous ticket; 0 joins at the tail.
-  std::uint64_t place = 0;
+  std::uint64_t ticket = 0;
   /// release: also leave the wait queue and, if the lock is then free, notify the next waiter.
   bool hand_over = false;
   /// release: how long the lock stays taken. Zero frees it immediately; infinite leaves the key
@@ -57,32 +57,32 @@ struct Request {
 
 /// After `failed` and `unknown` the server's state is uncertain: a request that was sent may have
 /// been executed, and an error may come from a proxy rather than from the server.
-enum class Answer {
-  granted,        ///< acquire, heal: the key is ours; renew: TTL reset; release: deleted
-  held,           ///< acquire, heal, queue: there is another holder
-  foreign,        ///< renew, release: a master reports a different token
-  gone,           ///< renew, release, queue: a master reports that the key does not exist
-  young,          ///< acquire: started too recently to vote; nothing was stored
-  failed,         ///< retryable error reply
-  refused,        ///< authentication or permission error; not retryable
-  misconfigured,  ///< the server cannot hold a lock (no such database, not Redis)
-  misplaced,      ///< a Sentinel, which is never valid in the server list
-  unknown,        ///< no reply: connection error, name resolution failure or timeout
+enum class ReplyCode {
+  granted,           ///< acquire, heal: the key is ours; renew: TTL reset; release: deleted
+  held,              ///< acquire, heal, queue: there is another holder
+  foreign,           ///< renew, release: a master reports a different token
+  gone,              ///< renew, release, queue: a master reports that the key does not exist
+  below_min_uptime,  ///< acquire: started too recently to vote; nothing was stored
+  failed,            ///< retryable error reply
+  refused,           ///< authentication or permission error; not retryable
+  misconfigured,     ///< the server cannot hold a lock (no such database, not Redis)
+  is_sentinel,       ///< a Sentinel, which is never valid in the server list
+  unknown,           ///< no reply: connection error, name resolution failure or timeout
 };
 
 /// Our entry in a server's wait queue.
 struct QueueEntry {
   /// Sort key of the queue; the smallest is served first.
-  std::uint64_t place = 0;
+  std::uint64_t ticket = 0;
   /// Number of waiters ahead of us.
   std::uint64_t ahead = 0;
   /// Whether we can be notified. A server may allow queueing but deny Pub/Sub.
-  bool listening = false;
+  bool subscribed = false;
 };
 
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.
 struct Outcome {
-  Answer answer = Answer::unknown;
+  ReplyCode reply_code = ReplyCode::unknown;
   /// acquire, heal, granted: the resulting fencing counter.
   /// renew, granted: `raised` is set if the counter has reached the requested value.
   FencingToken fence;
@@ -97,7 +97,7 @@ struct Outcome {
   /// one. `remaining` and `holder` are then those of the slot that expires first.
   std::vector<std::string> slots;
   /// held: the holder notifies the next waiter when it releases.
-  bool calls_next = false;
+  bool notifies_next = false;
   /// held: the holder is a redlock-run whose COMMAND may be running.
   bool runs = false;
   /// held: the holder's COMMAND has ended, and the lock is kept on purpose.
@@ -105,7 +105,7 @@ struct Outcome {
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
   /// queue: set if the reply is held or gone.
-  QueueEntry standing;
+  QueueEntry queue_entry;
   /// acquire, granted or held: identifies the server; empty if not reported.
   std::string server;
   /// acquire: we lack the permission to query the server's uptime.

@@ -16,15 +16,15 @@ struct RunConfig {
   SupervisionConfig supervision;
 };
 
-using RunInput =
-    std::variant<Begin, NodeLink, NodeAnswer, Called, TimeSlipped, Started, ExecFailed,
-                 StartDeclined, StartFailed, CommandEnded, JobOver, StopLineCrossed, Unkillable,
-                 GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
+using RunInput = std::variant<Begin, NodeLink, NodeReply, Notified, ClockJumped, Started,
+                              ExecFailed, StartDeclined, StartFailed, CommandEnded, JobEnded,
+                              StopDeadlineReached, Unkillable, GuardDied, CommandStopped,
+                              CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the effects up to Finish; the others only report what has happened.
-using RunEffect = std::variant<Send, Spawn, Publish, StopJob, Forward, Gather, EndLeftovers,
-                               KillGuard, KillTree, SuspendSelf, Finish, Granted, Extended, Lost,
-                               Retaken, GaveUp, Released, Suspended>;
+using RunEffect = std::variant<Send, Spawn, Publish, StopJob, Forward, AdoptDescendants,
+                               EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish, Granted,
+                               Extended, Lost, Retaken, GaveUp, Released, Suspended>;
 using RunEffects = std::vector<RunEffect>;
 
 class Run {

@@ -41,7 +41,7 @@ void StopSchedule::on(const GuardTick& tick) {
   const bool crosses_now = !past_stop_deadline_ && tick.deadlines.stop <= now_;
   if (crosses_now) {
     past_stop_deadline_ = true;
-    effects_.push_back(StopEffect::report_stop_line);
+    effects_.push_back(StopEffect::report_stop_deadline);
     stop_by(kill_deadline(tick.deadlines));
   }
   switch (state_) {
@@ -100,7 +100,7 @@ void StopSchedule::on(const RunnerGone&) {
   stop_by(now_ + grace_);
 }
 
-void StopSchedule::on(const Census& status) {
+void StopSchedule::on(const TreeStatus& status) {
   // Killed processes need CPU time to exit, so delay the next round by the duration of this one.
   if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
     next_round_ = std::max(next_round_, now_ + (now_ - began));
@@ -114,7 +114,7 @@ void StopSchedule::on(const Census& status) {
   }
 }
 
-void StopSchedule::on(const Crowd& lead_time) {
+void StopSchedule::on(const KillLeadTime& lead_time) {
   kill_lead_time_ = lead_time.duration;
 }
 
@@ -122,7 +122,7 @@ void StopSchedule::handle_leftovers() {
   if (leftovers_since_.is_never()) leftovers_since_ = now_;
   const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
   if (now_ - leftovers_since_ < delay || std::exchange(leftovers_reported_, true)) return;
-  effects_.push_back(StopEffect::report_left);
+  effects_.push_back(StopEffect::report_leftovers);
   switch (leftover_) {
     case Leftover::wait:
       break;
@@ -179,8 +179,7 @@ TimePoint StopSchedule::wakeup(const Deadlines& deadlines) const {
     case State::over:
       return TimePoint::never();
   }
-  RR_ASSERT(false);
-  return TimePoint::never();
+  RR_UNREACHABLE();
 }
 
 }  // namespace redlock::core

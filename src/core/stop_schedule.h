@@ -34,31 +34,32 @@ struct StopJob {
 /// The process that publishes the deadlines is gone.
 struct RunnerGone {};
 /// Which processes remain. `main_ended`: COMMAND itself has exited.
-struct Census {
+struct TreeStatus {
   bool main_ended = false;
   bool job_empty = false;
   bool tree_empty = false;
 };
 
 /// The job is too large to kill within the margin, so SIGKILL starts `duration` earlier.
-struct Crowd {
+struct KillLeadTime {
   Duration duration;
 };
 
 /// COMMAND has exited, and a signal requests the termination of its leftover processes.
 struct EndLeftovers {};
 
-using StopInput = std::variant<GuardTick, StopJob, RunnerGone, Census, Crowd, EndLeftovers>;
+using StopInput =
+    std::variant<GuardTick, StopJob, RunnerGone, TreeStatus, KillLeadTime, EndLeftovers>;
 
 enum class StopEffect {
-  report_left,        ///< COMMAND exited but left processes; see Leftover
-  signal_job,         ///< stop signal and CONT to the job
-  kill_job,           ///< SIGKILL to the job, then a TreeStatus; repeated until it is empty
-  signal_tree,        ///< stop signal and CONT to the tree
-  kill_tree,          ///< SIGKILL to the tree, then a TreeStatus; repeated until it is empty
-  report_stop_line,   ///< from now on a renewal cannot cancel the stop
-  report_unkillable,  ///< a process survived SIGKILL past the timeout; the guard gives up
-  finish,             ///< no process is left to supervise
+  report_leftovers,      ///< COMMAND exited but left processes; see Leftover
+  signal_job,            ///< stop signal and CONT to the job
+  kill_job,              ///< SIGKILL to the job, then a TreeStatus; repeated until it is empty
+  signal_tree,           ///< stop signal and CONT to the tree
+  kill_tree,             ///< SIGKILL to the tree, then a TreeStatus; repeated until it is empty
+  report_stop_deadline,  ///< from now on a renewal cannot cancel the stop
+  report_unkillable,     ///< a process survived SIGKILL past the timeout; the guard gives up
+  finish,                ///< no process is left to supervise
 };
 
 using StopEffects = std::vector<StopEffect>;
@@ -84,7 +85,7 @@ class StopSchedule {
 
   State state() const { return state_; }
   /// Once true, it stays true.
-  bool past_stop_line() const { return past_stop_deadline_; }
+  bool past_stop_deadline() const { return past_stop_deadline_; }
   /// Whether processes that have left the job may keep running.
   bool ends_job_only() const { return kill_at_.is_never(); }
 
@@ -92,8 +93,8 @@ class StopSchedule {
   void on(const GuardTick& tick);
   void on(const StopJob& stop);
   void on(const RunnerGone&);
-  void on(const Census& status);
-  void on(const Crowd& lead_time);
+  void on(const TreeStatus& status);
+  void on(const KillLeadTime& lead_time);
   void on(const EndLeftovers&);
   TimePoint kill_deadline(const Deadlines& deadlines) const;
   TimePoint unkillable_from_now() const;

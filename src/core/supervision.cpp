@@ -25,8 +25,7 @@ Ending ending_of(Refusal why) {
     case Refusal::misconfigured:
       return Ending::misconfigured;
   }
-  RR_ASSERT(false);
-  return Ending::unavailable;
+  RR_UNREACHABLE();
 }
 
 }  // namespace
@@ -51,8 +50,7 @@ bool Supervision::has_command() const {
     case State::done:
       return false;
   }
-  RR_ASSERT(false);
-  return false;
+  RR_UNREACHABLE();
 }
 
 void Supervision::on(const Granted& granted) {
@@ -149,7 +147,7 @@ void Supervision::on(const CommandEnded& ended) {
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::job});
 }
 
-void Supervision::on(const JobOver&) {
+void Supervision::on(const JobEnded&) {
   if (!has_command()) return;
   if (lost_) {
     release({.ending = Ending::lost}, kShortReleaseTimeout);
@@ -164,7 +162,7 @@ void Supervision::on(const JobOver&) {
   }
 }
 
-void Supervision::on(const StopLineCrossed&) {
+void Supervision::on(const StopDeadlineReached&) {
   if (!has_command()) return;
   lost_ = true;
   if (state_ == State::running) state_ = State::stopping;
@@ -226,7 +224,7 @@ void Supervision::release(Verdict verdict, Duration limit) {
   // The history records a COMMAND that failed to start, but not one that a signal cancelled.
   std::optional<RunEnd> end;
   if (verdict.ending != Ending::interrupted) end = {.verdict = verdict, .took = now_ - granted_at_};
-  effects_.emplace_back(GiveBack{limit, kept, end});
+  effects_.emplace_back(Release{limit, kept, end});
 }
 
 /// Until when the lock stays taken. If COMMAND never ran, its work is still to be done.

@@ -58,9 +58,9 @@ struct CommandEnded {
   CommandStatus status;
 };
 /// No process is left for which the lease has to be kept.
-struct JobOver {};
+struct JobEnded {};
 /// The guard reached the stop deadline.
-struct StopLineCrossed {};
+struct StopDeadlineReached {};
 /// A process survived SIGKILL.
 struct Unkillable {};
 /// The guard exited without reporting the end of the job.
@@ -75,15 +75,16 @@ struct Resumed {};
 /// A signal to this process.
 struct SignalArrived {
   int number = 0;
-  bool from_kernel = false;     ///< from the terminal, its hang-up, or a timer
-  bool command_has_it = false;  ///< the kernel also delivered it to COMMAND
-  bool from_tree = false;       ///< sent by a process COMMAND started
+  bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
+  bool delivered_to_command = false;  ///< the kernel also delivered it to COMMAND
+  bool from_tree = false;             ///< sent by a process COMMAND started
 };
 
 using SupervisionInput =
     std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
-                 StartDeclined, StartFailed, CommandEnded, JobOver, StopLineCrossed, Unkillable,
-                 GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived, Tick>;
+                 StartDeclined, StartFailed, CommandEnded, JobEnded, StopDeadlineReached,
+                 Unkillable, GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived,
+                 Tick>;
 
 // Effects.
 /// Attempt 0: without a lock.
@@ -110,7 +111,7 @@ struct Forward {
 };
 /// Adds all current descendants of COMMAND to the job, regardless of session, before a termination
 /// signal is forwarded. Programs such as su(1) orphan their children when terminated.
-struct Gather {};
+struct AdoptDescendants {};
 /// The guard has failed: it is still blocked between fork and exec at the stop deadline (a hung
 /// file system), or the job has outlived the kill deadline (the guard was stopped). Killing it also
 /// kills COMMAND, unless that is blocked in the kernel; the runner inherits the other processes.
@@ -127,8 +128,8 @@ struct Finish {
 };
 
 using SupervisionEffect =
-    std::variant<Spawn, Publish, StopJob, Forward, Gather, EndLeftovers, KillGuard, KillTree,
-                 SuspendSelf, RenewNow, Suspend, TryAgain, GiveBack, Abandon, Finish>;
+    std::variant<Spawn, Publish, StopJob, Forward, AdoptDescendants, EndLeftovers, KillGuard,
+                 KillTree, SuspendSelf, RenewNow, Suspend, TryAgain, Release, Abandon, Finish>;
 using SupervisionEffects = std::vector<SupervisionEffect>;
 
 class Supervision {
@@ -166,8 +167,8 @@ class Supervision {
   void on(const StartDeclined&);
   void on(const StartFailed& failed);
   void on(const CommandEnded& ended);
-  void on(const JobOver&);
-  void on(const StopLineCrossed&);
+  void on(const JobEnded&);
+  void on(const StopDeadlineReached&);
   void on(const Unkillable&);
   void on(const GuardDied&);
   void on(const CommandStopped& stopped);

@@ -140,8 +140,8 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (status_) return forward_to_leftovers(signal);
   // Recorded even if the kernel also delivered it to COMMAND: the start may still be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
-  if (started_ && requests_termination(signal.number)) effects_.emplace_back(Gather{});
-  if (signal.command_has_it) return;
+  if (started_ && requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
+  if (signal.delivered_to_command) return;
   switch (signal.number) {
     case SIGTERM:
     case SIGINT:

@@ -30,22 +30,22 @@ Duration Timing::initial_connect_limit() const {
   return strict_node_timeout ? std::max(limit, node_timeout * 2) : limit;
 }
 
-Duration least_ttl(const Timing& timing) {
+Duration required_ttl(const Timing& timing) {
   return timing.renew_interval + timing.node_timeout * 2 + timing.kill_after + timing.kill_margin +
          timing.drift();
 }
 
-Duration longer_to_kill(std::size_t processes, Duration kill_margin) {
+Duration kill_lead_time_for(std::size_t processes, Duration kill_margin) {
   // Half of the margin is reserved for scheduling latency.
   return std::max(kKillTimePerProcess * static_cast<std::int64_t>(processes) - kill_margin / 2,
                   Duration());
 }
 
-TimingFault check(const Timing& timing) {
-  if (timing.ttl < kMinTtl || timing.ttl > kMaxTtl) return TimingFault::ttl_out_of_range;
-  if (timing.node_timeout >= timing.renew_interval) return TimingFault::node_timeout_too_long;
-  if (least_ttl(timing) > timing.ttl) return TimingFault::does_not_fit;
-  return TimingFault::none;
+TimingError check(const Timing& timing) {
+  if (timing.ttl < kMinTtl || timing.ttl > kMaxTtl) return TimingError::ttl_out_of_range;
+  if (timing.node_timeout >= timing.renew_interval) return TimingError::node_timeout_too_long;
+  if (required_ttl(timing) > timing.ttl) return TimingError::does_not_fit;
+  return TimingError::none;
 }
 
 }  // namespace redlock::core

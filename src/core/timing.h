@@ -45,12 +45,12 @@ inline constexpr Duration kMaxTtl = Duration::seconds(30LL * 24 * 3600);
 /// Estimated for a busy host.
 inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
 /// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.
-inline constexpr Duration kKillPatience = Duration::seconds(2);
+inline constexpr Duration kKillTimeout = Duration::seconds(2);
 /// The guard is considered hung if it reports nothing for this long after it should have killed.
-inline constexpr Duration kGuardTimeout = kKillPatience + Duration::seconds(1);
+inline constexpr Duration kGuardTimeout = kKillTimeout + Duration::seconds(1);
 
 /// The first violated constraint.
-enum class TimingFault {
+enum class TimingError {
   none,
   /// ttl is below kMinTtl or above kMaxTtl.
   ttl_out_of_range,
@@ -61,11 +61,11 @@ enum class TimingFault {
   does_not_fit,
 };
 
-TimingFault check(const Timing& timing);
+TimingError check(const Timing& timing);
 
 /// The left side of the `does_not_fit` inequality, for the error message.
-Duration least_ttl(const Timing& timing);
+Duration required_ttl(const Timing& timing);
 /// How much earlier than the kill deadline SIGKILL must start for this many processes.
-Duration longer_to_kill(std::size_t processes, Duration kill_margin);
+Duration kill_lead_time_for(std::size_t processes, Duration kill_margin);
 
 }  // namespace redlock::core

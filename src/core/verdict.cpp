@@ -30,8 +30,7 @@ const char* outcome_of(const Verdict& verdict) {
     case Ending::survivors:
       return "survivors";
   }
-  RR_ASSERT(false);
-  return "";
+  RR_UNREACHABLE();
 }
 
 }  // namespace redlock::core

@@ -32,7 +32,7 @@ bool confirm_break(bool runs) {
   std::array<char, 8> line{};
   if (std::fgets(line.data(), line.size(), stdin) == nullptr) return false;
   std::string_view text = line.data();
-  const std::string_view result = take_piece(text, "\n");
+  const std::string_view result = take_field(text, "\n");
   return result == "y" || result == "Y" || result == "yes";
 }
 
@@ -46,7 +46,7 @@ class BreakQuery : public Pipeline {
       const std::optional<redis::LockStatus>& status = lock.servers[index].status;
       if (!status || !status->exists) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
-      send_break(redis::take_away(lock.key, base_key, status->holder, slot));
+      send_break(redis::break_command(lock.key, base_key, status->holder, slot));
     }
   }
 
@@ -67,26 +67,27 @@ class BreakQuery : public Pipeline {
 int report_break_errors(const std::list<BreakQuery>& removals, Log& log) {
   for (const BreakQuery& query : removals) {
     for (const redis::Reply& reply : query.replies) {
-      const std::optional<redis::Removal> removal = redis::parse_removal(reply);
-      if (removal == redis::Removal::changed) {
+      const std::optional<redis::BreakResult> removal = redis::parse_break_result(reply);
+      if (removal == redis::BreakResult::changed) {
         log.error(query.server + ": the holder has changed; the lock was not broken");
         return config::kExitHeld;
       }
       if (removal) continue;
-      const core::Outcome error = redis::judge_instead(reply);
+      const core::Outcome error = redis::classify_unexpected(reply);
       log.error(query.server + ": " + error.reason);
-      return error.answer == core::Answer::refused ? config::kExitDenied : config::kExitUnavailable;
+      return error.reply_code == core::ReplyCode::refused ? config::kExitDenied
+                                                          : config::kExitUnavailable;
     }
   }
   return 0;
 }
 
-int break_if_confirmed(const config::Config& config, redis::Survey& client,
+int break_if_confirmed(const config::Config& config, redis::QueryClient& client,
                        const std::vector<NamedView>& slots, Log& log) {
   const bool not_a_lock = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     // A truncated value cannot be compared.
     const std::size_t size = slot.lock.holder ? slot.lock.holder->holder.size() : 1;
-    return size == 0 || size >= redis::kShownMost;
+    return size == 0 || size >= redis::kMaxHolderBytes;
   });
   if (not_a_lock) {
     log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
@@ -98,7 +99,7 @@ int break_if_confirmed(const config::Config& config, redis::Survey& client,
   }
   const bool runs = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     const auto holder = redis::parse_holder(slot.lock.holder ? slot.lock.holder->holder : "");
-    return slot.lock.holder && !(holder && holder->over);
+    return slot.lock.holder && !(holder && holder->finished);
   });
   if (!config.inspect.assume_yes && !confirm_break(runs)) return config::kExitHeld;
   const auto removals = client.query<BreakQuery>(redis::Scope::one, config.lock.key, slots);
@@ -108,7 +109,7 @@ int break_if_confirmed(const config::Config& config, redis::Survey& client,
 
 }  // namespace
 
-int take_lock_away(const config::Config& config, redis::Survey& client, Log& log) {
+int break_lock(const config::Config& config, redis::QueryClient& client, Log& log) {
   const std::vector<NamedView> slots = query_lock(config, client).slots;
   const bool exists = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     return slot.lock.holder.has_value();

@@ -3,13 +3,13 @@
 
 #include "base/log.h"
 #include "config/config.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
 /// Prints the lock, prompts unless --yes was given, and deletes the key if its holder is unchanged.
 /// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed or the
 /// user declined; 64 without a terminal for the prompt; 69 or 77 for server errors.
-int take_lock_away(const config::Config& config, redis::Survey& client, Log& log);
+int break_lock(const config::Config& config, redis::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

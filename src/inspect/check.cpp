@@ -20,7 +20,7 @@
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
 #include "redis/scripts.h"
-#include "report/server_watch.h"
+#include "report/server_warnings.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
@@ -40,12 +40,12 @@ std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
 }
 
 std::string scratch_channel(const LockKey& key) {
-  return redis::wake_channel(key) + "check";
+  return redis::notification_channel(key) + "check";
 }
 
 redis::Command try_commands(const LockKey& key) {
   return {"EVAL",
-          redis::scripts::kTry,
+          redis::scripts::kCheckCommands,
           "3",
           key.get(),
           redis::fence_key(key),
@@ -54,7 +54,7 @@ redis::Command try_commands(const LockKey& key) {
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {
-  const auto ms = whole_number<std::uint32_t>(text);
+  const auto ms = parse_integer<std::uint32_t>(text);
   return ms ? std::optional(Duration::milliseconds(*ms)) : std::nullopt;
 }
 
@@ -82,8 +82,8 @@ class ReplicaCheck : public redis::QueryHandler {
 
  private:
   void check_error(const std::string& error) {
-    if (redis::is_denied_by_acl(error) || redis::requires_login(error)) {
-      denial = redis::judge_error(error).outcome;
+    if (redis::is_denied_by_acl(error) || redis::requires_authentication(error)) {
+      denial = redis::classify_error(error).outcome;
     }
   }
 
@@ -194,7 +194,7 @@ class MasterCheck : public redis::QueryHandler {
     });
     if (migrating) facts.failures["eval"] = "the hash slot is being migrated; retry afterwards";
     // Without a required password every command fails, so report only that.
-    if (replies[3].text.starts_with("NOAUTH")) failure = redis::judge_instead(replies[3]);
+    if (replies[3].text.starts_with("NOAUTH")) failure = redis::classify_unexpected(replies[3]);
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
     if (in_cluster_) record_failure("cluster", replies[7]);
@@ -219,8 +219,8 @@ class MasterCheck : public redis::QueryHandler {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
     // An empty server may be a cache that has restarted.
-    if (keys.empty() && !facts.info.has_others_than(db_)) return;
-    facts.has_other_keys = facts.info.has_others_than(db_) ||
+    if (keys.empty() && !facts.info.has_keys_outside(db_)) return;
+    facts.has_other_keys = facts.info.has_keys_outside(db_) ||
                            std::any_of(keys.begin(), keys.end(), [this](const Reply& sample) {
                              return !sample.text.starts_with(config_.lock.prefix) &&
                                     !sample.text.starts_with("{" + config_.lock.prefix);
@@ -241,7 +241,7 @@ bool is_local(const redis::Url& url) {
 }
 
 /// A script cannot create several keys in a migrating hash slot, so another key is tried then.
-std::list<MasterCheck> check_masters(const config::Config& config, redis::Survey& client) {
+std::list<MasterCheck> check_masters(const config::Config& config, redis::QueryClient& client) {
   std::string key = config.lock.prefix + "redlock-run --check";
   for (int tries = 1;; ++tries) {
     auto masters = client.query<MasterCheck>(redis::Scope::masters, config, LockKey(key));
@@ -252,7 +252,7 @@ std::list<MasterCheck> check_masters(const config::Config& config, redis::Survey
 }
 
 /// Adds the permissions and clocks of its replicas to the facts about a master.
-void check_replicas(const config::Config& config, MasterCheck& node, redis::Survey& client) {
+void check_replicas(const config::Config& config, MasterCheck& node, redis::QueryClient& client) {
   if (node.failure) return;
   ServerFacts& facts = node.facts;
   // Behind one fixed name, clients never connect to the addresses of the replicas.
@@ -261,7 +261,8 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Surv
        client.query_nodes<ReplicaCheck>(node.deployment, node.replicas, node.key)) {
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
-    } else if (replica.failure && (direct || redis::requires_login(replica.failure->reason))) {
+    } else if (replica.failure &&
+               (direct || redis::requires_authentication(replica.failure->reason))) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
     }
     if (replica.ahead && facts.ahead) {
@@ -273,13 +274,13 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Surv
 ServerReport evaluate_master(const config::Config& config, const MasterCheck& node) {
   ServerReport entry{.server = node.server};
   if (node.failure) {
-    const bool refused = node.failure->answer == core::Answer::refused;
+    const bool refused = node.failure->reply_code == core::ReplyCode::refused;
     entry.findings.push_back(
-        {report::Tone::bad, refused ? "access" : "reachable", node.failure->reason});
+        {report::Severity::bad, refused ? "access" : "reachable", node.failure->reason});
     return entry;
   }
   ServerFacts facts = node.facts;
-  facts.certificate_ends = node.certificate_ends;
+  facts.certificate_expiry = node.certificate_expiry;
   facts.user = config.servers.urls[node.deployment].user;
   facts.is_local = is_local(config.servers.urls[node.deployment]);
   entry.summary = summary_of(facts);
@@ -293,19 +294,19 @@ ServerReport evaluate_master(const config::Config& config, const MasterCheck& no
 ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
   ServerReport entry{.server = node.server, .summary = "Sentinel"};
   if (node.failure) {
-    entry.findings.push_back({report::Tone::doubtful, "reachable", node.failure->reason});
+    entry.findings.push_back({report::Severity::warning, "reachable", node.failure->reason});
     return entry;
   }
   const Reply& address = node.address;
   if (address.elements.size() != 2) {
     const std::string& error_text = address.text;
-    entry.findings.push_back({report::Tone::doubtful, "master",
+    entry.findings.push_back({report::Severity::warning, "master",
                               error_text.empty()
                                   ? "unknown master name; check the Sentinel's configuration"
                                   : printable(error_text)});
   } else {
     const std::string master = address.elements[0].text + ":" + address.elements[1].text;
-    entry.findings.push_back({report::Tone::good, "master", printable(master)});
+    entry.findings.push_back({report::Severity::good, "master", printable(master)});
     const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
     entry.findings.push_back(
         check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
@@ -316,8 +317,8 @@ ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck
 std::vector<Finding> evaluate_list(const config::Config& config,
                                    const std::list<MasterCheck>& masters) {
   std::vector<Finding> findings;
-  const std::string advice = report::list_advice(config.servers.urls.size());
-  if (!advice.empty()) findings.push_back({report::Tone::doubtful, "servers", advice});
+  const std::string advice = report::server_count_warning(config.servers.urls.size());
+  if (!advice.empty()) findings.push_back({report::Severity::warning, "servers", advice});
   std::map<std::string, const MasterCheck*> known;
   for (const MasterCheck& node : masters) {
     if (node.failure) continue;
@@ -326,7 +327,7 @@ std::vector<Finding> evaluate_list(const config::Config& config,
     const auto [duplicate, is_new] = known.emplace(id, &node);
     if (is_new) continue;
     findings.push_back(
-        {report::Tone::bad, "servers",
+        {report::Severity::bad, "servers",
          fmt::format("{} and {} are the same server, which would vote twice: list it once",
                      duplicate->second->server, node.server)});
   }
@@ -335,12 +336,12 @@ std::vector<Finding> evaluate_list(const config::Config& config,
 
 bool has_failure(const std::vector<Finding>& findings) {
   return std::any_of(findings.begin(), findings.end(),
-                     [](const Finding& finding) { return finding.tone == report::Tone::bad; });
+                     [](const Finding& finding) { return finding.tone == report::Severity::bad; });
 }
 
 }  // namespace
 
-int check_servers(const config::Config& config, redis::Survey& client, Log& log) {
+int check_servers(const config::Config& config, redis::QueryClient& client, Log& log) {
   std::list<MasterCheck> masters = check_masters(config, client);
   const auto sentinels = client.query<SentinelCheck>(redis::Scope::sentinels, config);
   std::vector<ServerReport> servers;
@@ -357,7 +358,7 @@ int check_servers(const config::Config& config, redis::Survey& client, Log& log)
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {
     const bool refused = std::any_of(masters.begin(), masters.end(), [](const MasterCheck& node) {
-      return node.failure && node.failure->answer == core::Answer::refused;
+      return node.failure && node.failure->reply_code == core::ReplyCode::refused;
     });
     log.error("too few servers are usable to acquire a lock");
     return refused ? config::kExitDenied : config::kExitUnavailable;

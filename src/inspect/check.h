@@ -3,12 +3,12 @@
 
 #include "base/log.h"
 #include "config/config.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
 /// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69 or 77 without a
 /// quorum, otherwise 78. Leaves no keys on the servers.
-int check_servers(const config::Config& config, redis::Survey& client, Log& log);
+int check_servers(const config::Config& config, redis::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -15,13 +15,14 @@ namespace {
 constexpr std::array kGrades = {"OK", "WARN", "FAIL"};
 
 std::string text_of(const std::vector<Finding>& findings) {
-  const bool coloured = report::shows_colours();
+  const bool coloured = report::use_colours();
   std::string text;
   for (const Finding& finding : findings) {
     const char* const grade = kGrades[static_cast<std::size_t>(finding.tone)];
     const std::string first = fmt::format("  {:<4}  {:<11}  ", grade, finding.category);
     std::string lines = report::wrap(first, finding.text);
-    lines.replace(2, std::string_view(grade).size(), report::paint(grade, finding.tone, coloured));
+    lines.replace(2, std::string_view(grade).size(),
+                  report::colourize(grade, finding.tone, coloured));
     text += lines;
   }
   return text;

@@ -45,10 +45,10 @@ Finding check_failover(const char* setting, bool known, Duration detection,
       fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
                   known ? "" : " cannot be read; assuming its default");
   if (outlasts(timing, failover)) {
-    return {known ? report::Tone::good : report::Tone::doubtful, "failover",
+    return {known ? report::Severity::good : report::Severity::warning, "failover",
             estimate + "; the lease outlasts it"};
   }
-  return {report::Tone::doubtful, "failover",
+  return {report::Severity::warning, "failover",
           fmt::format("{}, which can stop a running job; use --ttl {} or lower that setting",
                       estimate, printable(ttl_that_outlasts(timing, failover)))};
 }

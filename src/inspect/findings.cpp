@@ -10,7 +10,7 @@
 #include "base/text.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
-#include "report/wording.h"
+#include "report/format.h"
 
 namespace redlock::inspect {
 namespace {
@@ -46,7 +46,7 @@ class ServerChecks {
 
   std::vector<Finding> all() {
     if (facts_.not_redis) {
-      add(report::Tone::bad, "answers", "not valid Redis replies; check the host and port");
+      add(report::Severity::bad, "answers", "not valid Redis replies; check the host and port");
       return std::move(findings_);
     }
     check_role();
@@ -59,7 +59,7 @@ class ServerChecks {
       check_uptime();
       check_replica_count();
     } else {
-      add(report::Tone::doubtful, "settings",
+      add(report::Severity::warning, "settings",
           "INFO is denied: cannot check eviction, persistence and uptime; allow it by ACL (+info), "
           "or check them manually");
     }
@@ -72,25 +72,25 @@ class ServerChecks {
   }
 
  private:
-  void add(report::Tone tone, std::string category, std::string text) {
+  void add(report::Severity tone, std::string category, std::string text) {
     findings_.push_back({tone, std::move(category), std::move(text)});
   }
 
   void check_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
-      add(report::Tone::bad, "role",
+      add(report::Severity::bad, "role",
           "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
     }
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
-      add(report::Tone::bad, "role",
+      add(report::Severity::bad, "role",
           "the server is a replica; use the address of its master, or redis+sentinel://");
     } else if (role == "active-replica") {
-      add(report::Tone::bad, "role",
+      add(report::Severity::bad, "role",
           "several masters accept writes, and each can grant the lock; disable active-replica, or "
           "use the same master on all hosts");
     } else if (role == "sentinel") {
-      add(report::Tone::bad, "role",
+      add(report::Severity::bad, "role",
           "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
     }
   }
@@ -98,14 +98,14 @@ class ServerChecks {
   /// If each host uses its own server, nothing fails but there is no mutual exclusion.
   void check_address() {
     if (!facts_.is_local) return;
-    add(report::Tone::doubtful, "address",
+    add(report::Severity::warning, "address",
         "local address; other hosts must connect to this same server by its host name");
   }
 
   /// The ACL SETUSER rule that fixes this error of `command`. It omits permissions that the user
   /// has, because Redis rejects a pattern that a wider one covers.
   std::string acl_rule_for(const std::string& command, const std::string& error_text) const {
-    const std::string locks = redis::pattern_of(config_.lock.prefix);
+    const std::string locks = redis::escape_pattern(config_.lock.prefix);
     if (error_text.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
     if (error_text.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
     // Without EVAL none of the others could be tried.
@@ -122,9 +122,9 @@ class ServerChecks {
     for (const std::string_view command : kRequiredCommands) {
       const auto failure = facts_.failures.find(std::string(command));
       if (failure == facts_.failures.end()) continue;
-      const redis::Judgement parsed = redis::judge_error(failure->second);
-      if (parsed.follow_up == redis::FollowUp::ask_simpler) {
-        add(report::Tone::doubtful, "scripts",
+      const redis::ParsedReply parsed = redis::classify_error(failure->second);
+      if (parsed.follow_up == redis::FollowUp::simplify_script) {
+        add(report::Severity::warning, "scripts",
             fmt::format("--slots does not work on this server, and waiters poll: {}",
                         parsed.outcome.reason));
         return;
@@ -132,13 +132,13 @@ class ServerChecks {
       if (redis::is_denied_by_acl(failure->second)) {
         add_rule(missing, acl_rule_for(failure->first, failure->second));
       } else {
-        add(report::Tone::bad, "locks",
-            fmt::format("cannot be acquired now: {}", redis::server_words(failure->second)));
+        add(report::Severity::bad, "locks",
+            fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
         return;
       }
     }
     if (!missing.empty()) {
-      add(report::Tone::bad, "rights",
+      add(report::Severity::bad, "rights",
           fmt::format("missing permissions: ACL SETUSER {}{}",
                       facts_.user.empty() ? "default" : facts_.user, missing));
     }
@@ -146,17 +146,17 @@ class ServerChecks {
     for (const OptionalPermission& permission : kOptionalPermissions)
       has_optional = check_optional(permission) && has_optional;
     if (!missing.empty() || !has_optional) return;
-    add(report::Tone::good, "rights",
+    add(report::Severity::good, "rights",
         facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
   }
 
   void check_keys() {
     if (!facts_.keys_error.empty()) {
-      add(report::Tone::bad, "keys", redis::judge_error(facts_.keys_error).outcome.reason);
+      add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).outcome.reason);
     } else if (!facts_.history_error.empty()) {
-      add(report::Tone::doubtful, "history",
+      add(report::Severity::warning, "history",
           fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
-                      redis::server_words(facts_.history_error)));
+                      redis::server_error_text(facts_.history_error)));
     }
   }
 
@@ -164,13 +164,14 @@ class ServerChecks {
     std::string missing;
     std::string_view rest = permission.commands;
     while (!rest.empty()) {
-      const std::string command(take_piece(rest, " "));
+      const std::string command(take_field(rest, " "));
       const auto failure = facts_.failures.find(command);
       if (failure != facts_.failures.end())
         add_rule(missing, acl_rule_for(command, failure->second));
     }
     if (missing.empty()) return true;
-    add(report::Tone::doubtful, "rights", fmt::format("without{}: {}", missing, permission.effect));
+    add(report::Severity::warning, "rights",
+        fmt::format("without{}: {}", missing, permission.effect));
     return false;
   }
 
@@ -191,18 +192,18 @@ class ServerChecks {
     const std::string policy = facts_.info.field("maxmemory_policy");
     const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
-      return add(report::Tone::doubtful, "eviction",
+      return add(report::Severity::warning, "eviction",
                  fmt::format("{}: the server may evict locks when its memory is full; {}", policy,
                              eviction_remedy()));
     }
     if (policy.empty()) return;
     if (max_memory == 0 && policy != "noeviction") {
-      return add(report::Tone::good, "eviction",
+      return add(report::Severity::good, "eviction",
                  policy + ", but memory is not limited (maxmemory)");
     }
     const bool nearly_full =
         max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
-    add(nearly_full ? report::Tone::doubtful : report::Tone::good, "eviction",
+    add(nearly_full ? report::Severity::warning : report::Severity::good, "eviction",
         nearly_full ? "none, but memory is nearly full, and a full server cannot grant locks; "
                       "raise maxmemory"
                     : "none");
@@ -210,16 +211,16 @@ class ServerChecks {
 
   void check_persistence() {
     if (facts_.info.field("aof_enabled") == "1") {
-      return add(report::Tone::good, "persistence", "AOF is enabled (appendonly)");
+      return add(report::Severity::good, "persistence", "AOF is enabled (appendonly)");
     }
     if (config_.lock.min_uptime >= config_.lock.timing.ttl) {
-      return add(report::Tone::good, "persistence",
+      return add(report::Severity::good, "persistence",
                  "not needed for running jobs, because a restarted server does not vote for one "
                  "ttl; for --once-per and --min-hold, enable it in redis-cli, not in the "
                  "configuration file: see PERSISTENCE in redlock-run-limits(7)");
     }
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
-    add(report::Tone::doubtful, "persistence",
+    add(report::Severity::warning, "persistence",
         fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
                     "all hosts, or run {}",
                     snapshots          ? "snapshots only"
@@ -231,7 +232,7 @@ class ServerChecks {
   void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
     if (up >= config_.lock.min_uptime) return;
-    add(report::Tone::doubtful, "uptime",
+    add(report::Severity::warning, "uptime",
         fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
                     "(--min-uptime)",
                     format_duration(up), format_duration(config_.lock.min_uptime)));
@@ -240,7 +241,7 @@ class ServerChecks {
   void check_replica_count() {
     const std::int64_t replicas = facts_.info.number("connected_slaves");
     if (replicas < config_.servers.wait_replicas) {
-      add(report::Tone::bad, "replicas",
+      add(report::Severity::bad, "replicas",
           fmt::format(
               "{} of the {} that --wait-replicas requires; start more replicas, or lower the value",
               replicas, config_.servers.wait_replicas));
@@ -249,13 +250,13 @@ class ServerChecks {
 
   void check_replica_access() {
     for (const auto& [replica, failure] : facts_.unusable_replicas) {
-      const char* const remedy = failure.answer == core::Answer::refused
+      const char* const remedy = failure.reply_code == core::ReplyCode::refused
                                      ? "ACLs are not replicated, so set up the user, password and "
                                        "certificates on every node"
                                      : "make it reachable from this host";
-      add(report::Tone::doubtful, "replica",
+      add(report::Severity::warning, "replica",
           fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
-                      report::without_full_stop(failure.reason), remedy));
+                      report::strip_trailing_period(failure.reason), remedy));
     }
   }
 
@@ -264,7 +265,7 @@ class ServerChecks {
     for (const auto& [replica, ahead] : facts_.replica_offsets) {
       const Duration offset = std::max(ahead, Duration() - ahead);
       if (offset < Duration::seconds(1)) continue;
-      add(report::Tone::doubtful, "clock",
+      add(report::Severity::warning, "clock",
           fmt::format("replica {} is {} {}: after a failover to it, locks expire {} by that "
                       "amount; use NTP on both",
                       replica, format_duration(offset), ahead > Duration() ? "ahead" : "behind",
@@ -276,8 +277,8 @@ class ServerChecks {
     if (!facts_.ahead) return;
     const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
-      return add(report::Tone::good, "clock", "in sync with this host");
-    add(report::Tone::doubtful, "clock",
+      return add(report::Severity::good, "clock", "in sync with this host");
+    add(report::Severity::warning, "clock",
         fmt::format("{} {} this host: harmless for locks, but use NTP on both",
                     format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
   }
@@ -291,17 +292,17 @@ class ServerChecks {
     const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms of {}",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
     if (worst * 2 < config_.lock.timing.node_timeout)
-      return add(report::Tone::good, "distance", text);
-    add(report::Tone::doubtful, "distance",
+      return add(report::Severity::good, "distance", text);
+    add(report::Severity::warning, "distance",
         fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
                     format_duration(config_.lock.timing.node_timeout)));
   }
 
   void check_certificate() {
-    if (!facts_.certificate_ends) return;
+    if (!facts_.certificate_expiry) return;
     constexpr std::int64_t kDay = 86'400;
-    const std::int64_t days = (*facts_.certificate_ends - now_) / kDay;
-    add(days < 14 ? report::Tone::doubtful : report::Tone::good, "certificate",
+    const std::int64_t days = (*facts_.certificate_expiry - now_) / kDay;
+    add(days < 14 ? report::Severity::warning : report::Severity::good, "certificate",
         fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
   }
 
@@ -330,7 +331,7 @@ std::string summary_of(const ServerFacts& facts) {
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
   if (!redis.empty()) parts.push_back("up for " + format_duration(up));
-  return report::list_of(parts);
+  return report::comma_separated(parts);
 }
 
 }  // namespace redlock::inspect

@@ -47,11 +47,11 @@ struct ServerFacts {
   std::vector<std::pair<std::string, core::Outcome>> unusable_replicas;
   std::vector<Duration> round_trips;
   /// In seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_ends;
+  std::optional<std::int64_t> certificate_expiry;
 };
 
 struct Finding {
-  report::Tone tone = report::Tone::good;
+  report::Severity tone = report::Severity::good;
   /// The category. These values are part of the JSON output.
   std::string category;
   /// The result and, for a warning or failure, the remedy.

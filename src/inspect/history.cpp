@@ -51,7 +51,7 @@ int within_status(const std::vector<NamedHistory>& jobs, Duration within, int co
 
 }  // namespace
 
-int show_history(const config::Config& config, redis::Survey& client, Log& log) {
+int show_history(const config::Config& config, redis::QueryClient& client, Log& log) {
   const bool one = !config.lock.name.get().empty();
   std::list<JobQuery> queries = query_jobs(config, client);
   for (JobQuery& query : queries) {

@@ -10,8 +10,8 @@
 #include "base/json.h"
 #include "base/printable.h"
 #include "os/signal_name.h"
+#include "report/format.h"
 #include "report/table.h"
-#include "report/wording.h"
 
 namespace redlock::inspect {
 namespace {
@@ -36,8 +36,8 @@ std::string result_of(const JobRun& run) {
 /// STARTED, HOST, TOOK and RESULT.
 Row cells_of(const JobRun& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
-  if (run.outcome == "running") took = format_duration(run.ago);
-  return {report::local_time(run.started), run.who.host.empty() ? "-" : run.who.host, took,
+  if (run.outcome == "running") took = format_duration(run.age);
+  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
           result_of(run)};
 }
 
@@ -54,10 +54,10 @@ std::string json_of(const JobRun& run) {
   const bool exited = run.outcome == "success" || run.outcome == "failure";
   JsonObject object;
   object.text("started", report::utc_time(run.started));
-  if (run.who.host.empty()) {
+  if (run.origin.host.empty()) {
     object.json("host", "null").json("pid", "null");
   } else {
-    object.text("host", run.who.host).number("pid", run.who.pid);
+    object.text("host", run.origin.host).number("pid", run.origin.pid);
   }
   if (run.slot > 0) object.number("slot", run.slot);
   return object.number("took_ms", run.took ? std::optional(run.took->ms()) : std::nullopt)
@@ -70,15 +70,15 @@ std::string json_of(const JobRun& run) {
 
 /// When the last success ended, in seconds since the epoch.
 std::optional<std::int64_t> last_success(const JobHistory& job, std::int64_t now) {
-  if (!job.success_ago) return std::nullopt;
+  if (!job.success_age) return std::nullopt;
   const JobRun* last = nullptr;
   for (const JobRun& run : job.runs) {
-    const bool later = run.outcome == "success" && (last == nullptr || run.ago < last->ago);
+    const bool later = run.outcome == "success" && (last == nullptr || run.age < last->age);
     if (later) last = &run;
   }
   // Independent of `now`, so rounding cannot change the value between invocations.
   if (last != nullptr) return last->started + last->took.value_or(Duration()).ms() / 1000;
-  return now - job.success_ago->ms() / 1000;
+  return now - job.success_age->ms() / 1000;
 }
 
 }  // namespace
@@ -89,9 +89,9 @@ std::string runs_text(const JobHistory& job) {
   for (const JobRun& run : job.runs) rows.push_back(cells_of(run));
   const bool succeeded = std::any_of(job.runs.begin(), job.runs.end(),
                                      [](const JobRun& run) { return run.outcome == "success"; });
-  if (succeeded || !job.success_ago) return report::align(rows);
-  return report::align(rows) +
-         fmt::format("last success {} ago\n", format_duration(*job.success_ago));
+  if (succeeded || !job.success_age) return report::format_table(rows);
+  return report::format_table(rows) +
+         fmt::format("last success {} ago\n", format_duration(*job.success_age));
 }
 
 std::string jobs_text(const std::vector<NamedHistory>& jobs) {
@@ -102,38 +102,38 @@ std::string jobs_text(const std::vector<NamedHistory>& jobs) {
     row.insert(row.begin(), printable(one.name));
     rows.push_back(std::move(row));
   }
-  return report::align(rows);
+  return report::format_table(rows);
 }
 
 std::string last_end_text(const JobHistory& job) {
   const JobRun* const run = last_end(job);
   if (run == nullptr) return "";
-  const std::string where = run->who.host.empty() ? "" : " on " + run->who.host;
+  const std::string where = run->origin.host.empty() ? "" : " on " + run->origin.host;
   const std::string took = run->took ? " for " + format_duration(*run->took) : "";
   return fmt::format("last run {}{}{}: {}", report::local_time(run->started), where, took,
                      result_of(*run));
 }
 
 std::string success_text(const NamedHistory& one, Duration within) {
-  const std::optional<Duration>& ago = one.job.success_ago;
+  const std::optional<Duration>& age = one.job.success_age;
   const Succeeded result = has_succeeded(one.job, within);
   const std::string name = printable(one.name) + ": ";
   if (result == Succeeded::yes) {
-    return name + fmt::format("succeeded {} ago", format_duration(*ago));
+    return name + fmt::format("succeeded {} ago", format_duration(*age));
   }
   std::vector<std::string> facts;
   if (result == Succeeded::unknown) {
     facts.emplace_back("unknown: the last run was not recorded");
-  } else if (ago) {
+  } else if (age) {
     facts.push_back(fmt::format("no success in the last {} (last success {} ago)",
-                                format_duration(within), format_duration(*ago)));
+                                format_duration(within), format_duration(*age)));
   } else {
     facts.emplace_back("no success recorded");
   }
   const std::vector<JobRun>& runs = one.job.runs;
   if (!runs.empty() && runs.front().outcome == "running") {
-    facts.push_back(fmt::format("running on {} for {}", runs.front().who.host,
-                                format_duration(runs.front().ago)));
+    facts.push_back(fmt::format("running on {} for {}", runs.front().origin.host,
+                                format_duration(runs.front().age)));
   }
   if (const std::string last = last_end_text(one.job); !last.empty()) facts.push_back(last);
   std::string text = name + facts.front();

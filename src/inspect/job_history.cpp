@@ -19,7 +19,7 @@ constexpr std::int64_t kDay = 86'400;
 
 /// A run, and the number of servers that recorded it.
 struct MergedRun {
-  redis::PastRun run;
+  redis::HistoryEntry run;
   std::size_t servers = 0;
 };
 /// By run ID prefix.
@@ -28,8 +28,8 @@ using Runs = std::map<std::string, MergedRun>;
 constexpr std::size_t kIdDigits = 8;
 
 /// The time since the start of the run.
-Duration time_since_start(const redis::PastRun& run) {
-  return run.ago + run.took.value_or(Duration());
+Duration time_since_start(const redis::HistoryEntry& run) {
+  return run.age + run.took.value_or(Duration());
 }
 
 Duration seconds_between(std::int64_t since, std::int64_t now) {
@@ -39,8 +39,8 @@ Duration seconds_between(std::int64_t since, std::int64_t now) {
 Runs merge_runs(const std::vector<JobRecord>& records) {
   Runs runs;
   for (const JobRecord& record : records) {
-    for (redis::PastRun run : record.history.runs) {
-      run.ago = run.ago + record.reply_age;
+    for (redis::HistoryEntry run : record.history.runs) {
+      run.age = run.age + record.reply_age;
       MergedRun& known = runs[run.id];
       // Some servers may have missed the end, or recorded a late start when the key was restored.
       const bool better = known.servers++ == 0 || (run.took && !known.run.took) ||
@@ -69,17 +69,17 @@ std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
 }
 
 /// When the run began, in seconds since the epoch.
-std::int64_t started(const redis::PastRun& run, std::int64_t now) {
+std::int64_t started(const redis::HistoryEntry& run, std::int64_t now) {
   const std::int64_t estimated = now - time_since_start(run).ms() / 1000;
-  const std::int64_t ahead = run.who.since - estimated;
+  const std::int64_t ahead = run.origin.since - estimated;
   // If the key was restored during the run, the server recorded that time as the start.
   const bool late = !run.took && ahead < 0;
-  return late || (ahead <= kMaxAhead && ahead >= -kMaxBehind) ? run.who.since : estimated;
+  return late || (ahead <= kMaxAhead && ahead >= -kMaxBehind) ? run.origin.since : estimated;
 }
 
 /// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
-std::optional<redis::PastRun> infer_unrecorded_run(const std::vector<JobRecord>& records,
-                                                   std::size_t quorum, std::int64_t now) {
+std::optional<redis::HistoryEntry> infer_unrecorded_run(const std::vector<JobRecord>& records,
+                                                        std::size_t quorum, std::int64_t now) {
   std::uint64_t recorded = 0;
   for (const JobRecord& record : records) {
     const redis::History& history = record.history;
@@ -97,27 +97,27 @@ std::optional<redis::PastRun> infer_unrecorded_run(const std::vector<JobRecord>&
   }
   if (servers < quorum) return std::nullopt;
   const auto since = static_cast<std::int64_t>(last / 1000);
-  const Duration ago = seconds_between(since, now);
-  if (ago > redis::kHistoryLife || since > now + kDay) return std::nullopt;
-  redis::PastRun run;
-  run.who.since = since;
-  run.ago = ago;
+  const Duration age = seconds_between(since, now);
+  if (age > redis::kHistoryTtl || since > now + kDay) return std::nullopt;
+  redis::HistoryEntry run;
+  run.origin.since = since;
+  run.age = age;
   run.outcome = "unrecorded";
   return run;
 }
 
 /// The time since the last success. Merged runs are more accurate than the summary of one server,
 /// which may have recorded the success late.
-std::optional<Duration> success_ago(const std::vector<JobRun>& runs,
+std::optional<Duration> success_age(const std::vector<JobRun>& runs,
                                     const std::vector<JobRecord>& records) {
   std::optional<Duration> latest;
-  const auto consider = [&latest](Duration ago) { latest = std::min(latest.value_or(ago), ago); };
+  const auto consider = [&latest](Duration age) { latest = std::min(latest.value_or(age), age); };
   for (const JobRun& run : runs) {
-    if (run.outcome == "success") consider(run.ago);
+    if (run.outcome == "success") consider(run.age);
   }
   if (latest) return latest;
   for (const JobRecord& record : records) {
-    if (record.history.success_ago) consider(*record.history.success_ago + record.reply_age);
+    if (record.history.success_age) consider(*record.history.success_age + record.reply_age);
   }
   return latest;
 }
@@ -128,9 +128,9 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
                          std::size_t failed, std::int64_t now) {
   const std::size_t quorum = core::quorum_of(servers);
   JobHistory job;
-  const auto add = [&job, now](redis::PastRun run) {
+  const auto add = [&job, now](redis::HistoryEntry run) {
     const std::int64_t since = started(run, now);
-    if (run.outcome == "running") run.ago = std::max(run.ago, seconds_between(since, now));
+    if (run.outcome == "running") run.age = std::max(run.age, seconds_between(since, now));
     job.runs.push_back({std::move(run), since});
   };
   const auto held = holders(records);
@@ -140,7 +140,7 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
       // An attempt that got the lock on a minority of servers never ran anything.
       if (known.servers + failed < quorum) continue;
       const auto holder = held.find(id);
-      const bool runs_now = holder != held.end() && !holder->second.first.over;
+      const bool runs_now = holder != held.end() && !holder->second.first.finished;
       if (!runs_now) known.run.outcome = "unknown";
     }
     add(std::move(known.run));
@@ -149,11 +149,11 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
   for (const auto& [id, holder] : held) {
     if (runs.contains(id) || holder.second < quorum) continue;
     complete = false;
-    redis::PastRun run;
+    redis::HistoryEntry run;
     run.id = id;
-    run.who = holder.first;
-    run.ago = seconds_between(run.who.since, now);
-    run.outcome = run.who.over ? "unrecorded" : "running";
+    run.origin = holder.first;
+    run.age = seconds_between(run.origin.since, now);
+    run.outcome = run.origin.finished ? "unrecorded" : "running";
     add(std::move(run));
   }
   if (complete) {
@@ -163,14 +163,14 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
     return time_since_start(a) < time_since_start(b);
   });
   if (job.runs.size() > kMaxRuns) job.runs.resize(kMaxRuns);
-  job.success_ago = success_ago(job.runs, records);
+  job.success_age = success_age(job.runs, records);
   return job;
 }
 
 Succeeded has_succeeded(const JobHistory& job, Duration span) {
-  if (job.success_ago && *job.success_ago <= span) return Succeeded::yes;
+  if (job.success_age && *job.success_age <= span) return Succeeded::yes;
   const bool hidden = std::any_of(job.runs.begin(), job.runs.end(), [span](const JobRun& run) {
-    return run.outcome == "unrecorded" && run.ago <= span;
+    return run.outcome == "unrecorded" && run.age <= span;
   });
   return hidden ? Succeeded::unknown : Succeeded::no;
 }

@@ -25,7 +25,7 @@ struct JobRecord {
 
 /// Adds two outcomes: `unknown` if the run ended without recording a result, and `unrecorded` if
 /// the holder did not write a history.
-struct JobRun : redis::PastRun {
+struct JobRun : redis::HistoryEntry {
   /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
   std::int64_t started = 0;
 };
@@ -34,7 +34,7 @@ struct JobHistory {
   /// The latest first, 20 at most.
   std::vector<JobRun> runs;
   /// The time since the last success.
-  std::optional<Duration> success_ago;
+  std::optional<Duration> success_age;
 };
 
 /// A job, by the name of its lock.

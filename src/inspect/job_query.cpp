@@ -17,7 +17,7 @@ namespace {
 /// Matches lock keys and their auxiliary keys, which start with a brace.
 std::vector<std::string> patterns(const config::Config& config) {
   if (!config.lock.name.get().empty()) return {};
-  return {"*" + redis::pattern_of(config.lock.prefix) + redis_glob(config.inspect.glob) + "*"};
+  return {"*" + redis::escape_pattern(config.lock.prefix) + redis_glob(config.inspect.glob) + "*"};
 }
 
 /// The records of one job from all deployments.
@@ -40,7 +40,7 @@ JobQuery::JobQuery(const config::Config& config, std::size_t index)
 }
 
 bool JobQuery::on_key(const std::string& key) {
-  const LockKey lock = redis::lock_beside(key).value_or(LockKey(key));
+  const LockKey lock = redis::lock_of_auxiliary_key(key).value_or(LockKey(key));
   const std::optional<std::string> name = redis::name_of(lock.get(), config_.lock.prefix);
   const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
   if (!wanted || jobs.contains(*name)) return false;
@@ -53,7 +53,7 @@ void JobQuery::read_job(const std::string& name, const LockKey& key) {
   read_history(key, [this, &job, key](redis::History history) {
     const auto slot = redis::split_slot(key);
     if (history.runs.empty() && slot) read_slot_history(job, slot->first, slot->second);
-    for (const redis::PastRun& run : history.runs) {
+    for (const redis::HistoryEntry& run : history.runs) {
       const bool requested = slots_.size() > 1 && run.slot <= slots_.size();
       if (run.took || run.slot == 0 || requested) continue;
       read_lock(job, redis::slot_key(job.key, run.slot, in_cluster_));
@@ -68,7 +68,8 @@ void JobQuery::read_job(const std::string& name, const LockKey& key) {
 void JobQuery::read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot) {
   read_history(base_key, [&job, slot](redis::History history) {
     if (history.runs.empty() || history.runs.front().slot == 0) return;
-    std::erase_if(history.runs, [slot](const redis::PastRun& run) { return run.slot != slot; });
+    std::erase_if(history.runs,
+                  [slot](const redis::HistoryEntry& run) { return run.slot != slot; });
     job.is_slot = true;
     job.record.history = std::move(history);
   });
@@ -77,18 +78,18 @@ void JobQuery::read_slot_history(Job& job, const LockKey& base_key, std::uint32_
 void JobQuery::read_history(const LockKey& key,
                             const std::function<void(redis::History)>& on_history) {
   const auto standard = std::make_shared<redis::Reply>();
-  send(redis::recall(key, redis::HistoryKey::standard),
+  send(redis::history_command(key, redis::HistoryKey::standard),
        [standard](const redis::Reply& reply) { *standard = reply; });
-  send(redis::recall(key, redis::HistoryKey::tagged),
+  send(redis::history_command(key, redis::HistoryKey::tagged),
        [this, on_history, standard](const redis::Reply& tagged) {
          std::optional<redis::History> history = redis::parse_history(tagged);
          const std::optional<redis::History> shared = redis::parse_history(*standard);
          // Without permission for the tagged key, runs cannot have written it either.
-         const bool unused = redis::is_denied_a_key(tagged.text);
+         const bool unused = redis::is_key_denied(tagged.text);
          if (!shared) {
-           read_error = redis::judge_instead(*standard);
+           read_error = redis::classify_unexpected(*standard);
          } else if (!history && !unused) {
-           read_error = redis::judge_instead(tagged);
+           read_error = redis::classify_unexpected(tagged);
          } else {
            redis::History all = std::move(history).value_or(redis::History());
            all.merge(*shared);
@@ -98,16 +99,19 @@ void JobQuery::read_history(const LockKey& key,
 }
 
 void JobQuery::read_lock(Job& job, const LockKey& key) {
-  read_status(key, job.key, [this, &job, key](const redis::Reply& reply) {
+  // --history shows no waiters, and must work without permission for the wait queue.
+  const auto queue =
+      config_.action == config::Action::history ? std::nullopt : std::optional(job.key);
+  read_status(redis::status_command(key, queue), [this, &job, key](const redis::Reply& reply) {
     if (!slots_.empty()) locks.emplace(key.get(), reply);
     const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply);
     if (status) job.record.locks.push_back(*status);
     // Without its lock, a running job would be reported as dead.
-    if (!status && !read_error) read_error = redis::judge_instead(reply);
+    if (!status && !read_error) read_error = redis::classify_unexpected(reply);
   });
 }
 
-std::list<JobQuery> query_jobs(const config::Config& config, redis::Survey& client) {
+std::list<JobQuery> query_jobs(const config::Config& config, redis::QueryClient& client) {
   if (config.lock.name.get().empty()) return scan_masters<JobQuery>(config, client);
   return client.query<JobQuery>(redis::Scope::one, config);
 }

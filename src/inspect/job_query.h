@@ -48,7 +48,7 @@ class JobQuery : public KeyScan {
 };
 
 /// Queries one server of each deployment or, without a name, all masters.
-std::list<JobQuery> query_jobs(const config::Config& config, redis::Survey& client);
+std::list<JobQuery> query_jobs(const config::Config& config, redis::QueryClient& client);
 
 /// The jobs with at least one run, sorted by name. `now` is in seconds since the epoch.
 std::vector<NamedHistory> merge_histories(const config::Config& config,

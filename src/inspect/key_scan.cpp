@@ -40,7 +40,7 @@ KeyScan::KeyScan(std::vector<std::string> patterns, bool in_cluster)
     slots_before_ = reply;
     if (!redis::is_denied_by_acl(reply.text)) return;
     // The other masters are unknown.
-    error_ = redis::judge_instead(reply);
+    error_ = redis::classify_unexpected(reply);
     permission_ = "+scan +cluster|slots";
   });
 }
@@ -59,18 +59,18 @@ void KeyScan::fail(core::Outcome error) {
 
 void KeyScan::on_scan_reply(const redis::Reply& reply) {
   if (reply.kind != redis::Reply::Kind::array || reply.elements.size() != 2) {
-    return fail(redis::judge_instead(reply));
+    return fail(redis::classify_unexpected(reply));
   }
   cursor_ = reply.elements[0].text;
-  const bool over = cursor_ == "0";
-  if (!over && (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans)) {
-    return fail(redis::with_reason(core::Answer::misconfigured, "SCAN does not terminate"));
+  const bool finished = cursor_ == "0";
+  if (!finished && (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans)) {
+    return fail(redis::with_reason(core::ReplyCode::misconfigured, "SCAN does not terminate"));
   }
-  if (over) patterns_.pop_back();
-  if (over) cursors_.clear();
+  if (finished) patterns_.pop_back();
+  if (finished) cursors_.clear();
   for (const redis::Reply& key : reply.elements[1].elements) {
     if (bytes_ > kMaxResultBytes) {
-      return fail(redis::with_reason(core::Answer::failed,
+      return fail(redis::with_reason(core::ReplyCode::failed,
                                      "too many locks to list; use a pattern, as in --list 'a*'"));
     }
     if (on_key(key.text)) bytes_ += 3 * key.text.size() + kEntryOverhead;
@@ -117,7 +117,7 @@ int KeyScan::report_errors(const char* option, int code, Log& log) const {
                 "it by ACL (+cluster|nodes)");
   }
   if (!error_) return code;
-  const bool denied = error_->answer == core::Answer::refused;
+  const bool denied = error_->reply_code == core::ReplyCode::refused;
   const std::string hint = denied ? fmt::format(" ({} needs {})", option, permission_) : "";
   log.error(fmt::format("{}: {}{}", server, error_->reason, hint));
   if (code != 0) return code;

@@ -10,7 +10,7 @@
 
 #include "config/config.h"
 #include "inspect/pipeline.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
@@ -55,7 +55,7 @@ class KeyScan : public Pipeline {
 /// Runs a `Scan(config, deployment)` on all masters. A migrated key can be missed on both nodes, so
 /// the target is scanned again after the source. A deployment can therefore report a key twice.
 template <class Scan>
-std::list<Scan> scan_masters(const config::Config& config, redis::Survey& client) {
+std::list<Scan> scan_masters(const config::Config& config, redis::QueryClient& client) {
   std::list<Scan> scans = client.query<Scan>(redis::Scope::masters, config);
   std::vector<redis::Endpoint> scanned;
   scanned.reserve(scans.size());

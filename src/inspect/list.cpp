@@ -19,8 +19,8 @@
 #include "inspect/lock_report.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
+#include "report/format.h"
 #include "report/table.h"
-#include "report/wording.h"
 
 namespace redlock::inspect {
 namespace {
@@ -42,7 +42,7 @@ class ListQuery : public KeyScan {
 
  private:
   static std::vector<std::string> patterns(const config::Config& config, bool in_cluster) {
-    const std::string prefix = redis::pattern_of(config.lock.prefix);
+    const std::string prefix = redis::escape_pattern(config.lock.prefix);
     std::vector<std::string> patterns;
     // In a cluster the keys of slots begin with a hash tag.
     if (in_cluster) patterns.push_back("{" + prefix + "*}#*");
@@ -54,12 +54,13 @@ class ListQuery : public KeyScan {
     const std::optional<std::string> name = redis::name_of(key, config_.lock.prefix);
     const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
     if (!wanted || !locks.emplace(key, Found{*name}).second) return false;
-    read_status(LockKey(key), LockKey(key), [this, key](const redis::Reply& reply) {
-      locks[key].status = redis::parse_lock_status(reply);
-      if (locks[key].status || failure) return;
-      failure = redis::judge_instead(reply);
-      failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
-    });
+    read_status(
+        redis::status_command(LockKey(key), LockKey(key)), [this, key](const redis::Reply& reply) {
+          locks[key].status = redis::parse_lock_status(reply);
+          if (locks[key].status || failure) return;
+          failure = redis::classify_unexpected(reply);
+          failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
+        });
     return true;
   }
 
@@ -96,29 +97,29 @@ std::vector<NamedView> all_locks(const config::Config& config, const std::list<L
 }
 
 std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) {
-  using Row = std::vector<std::string>;
-  std::vector<Row> rows{{"NAME", "HOLDER", "PID", "SINCE", "ENDS IN"}};
+  using Cells = std::vector<std::string>;
+  std::vector<Cells> rows{{"NAME", "HOLDER", "PID", "SINCE", "ENDS IN"}};
   if (servers > 1) rows.front().emplace_back("SERVERS");
   for (const NamedView& view : locks) {
     const redis::LockStatus& status = *view.lock.holder;
     const std::string left =
         status.remaining.is_infinite() ? "never" : format_duration(status.remaining);
-    Row row{printable(view.name), "another program", "-", "-", left};
-    if (redis::is_kept_for_next(status.holder)) row[1] = "the next waiter";
+    Cells row{printable(view.name), "another program", "-", "-", left};
+    if (redis::is_reservation(status.holder)) row[1] = "the next waiter";
     if (const auto holder = redis::parse_holder(status.holder)) {
       row[1] = holder->host;
-      row[2] = holder->over ? "done" : std::to_string(holder->pid);
+      row[2] = holder->finished ? "done" : std::to_string(holder->pid);
       row[3] = report::local_time(holder->since);
     }
     if (servers > 1) row.push_back(fmt::format("{} of {}", view.lock.agreeing, servers));
     rows.push_back(std::move(row));
   }
-  return report::align(rows);
+  return report::format_table(rows);
 }
 
 }  // namespace
 
-int list_locks(const config::Config& config, redis::Survey& client, Log& log) {
+int list_locks(const config::Config& config, redis::QueryClient& client, Log& log) {
   const std::list<ListQuery> scans = scan_masters<ListQuery>(config, client);
   int code = report_failures(config, {scans.begin(), scans.end()}, log);
   for (const ListQuery& scan : scans) code = scan.report_errors("--list", code, log);

@@ -21,9 +21,9 @@ LockView::Server server_of(const JobQuery& query, const LockKey& key) {
   LockView::Server server{.name = query.server};
   if (reply != nullptr) server.status = redis::parse_lock_status(*reply);
   if (server.status) return server;
-  const core::Outcome outcome =
-      reply != nullptr ? redis::judge_instead(*reply) : query.failure.value_or(core::Outcome());
-  server.refused = outcome.answer == core::Answer::refused;
+  const core::Outcome outcome = reply != nullptr ? redis::classify_unexpected(*reply)
+                                                 : query.failure.value_or(core::Outcome());
+  server.refused = outcome.reply_code == core::ReplyCode::refused;
   server.error = outcome.reason.empty() ? "no reply" : outcome.reason;
   return server;
 }
@@ -50,7 +50,7 @@ void print(const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
 }
 
-LockSnapshot query_lock(const config::Config& config, redis::Survey& client) {
+LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client) {
   const std::list<JobQuery> queries = query_jobs(config, client);
   LockSnapshot snapshot{.slots = views_of(config, queries)};
   std::vector<NamedHistory> jobs = merge_histories(config, queries, os::wall_ms() / 1000);
@@ -89,8 +89,8 @@ int report_failures(const config::Config& config, const std::vector<redis::Serve
     if (!query.failure) continue;
     log.write(enough ? LogLevel::warning : LogLevel::error,
               query.server + ": " + query.failure->reason);
-    if (query.failure->answer == core::Answer::refused) code = config::kExitDenied;
-    if (query.failure->answer == core::Answer::misconfigured) code = config::kExitConfig;
+    if (query.failure->reply_code == core::ReplyCode::refused) code = config::kExitDenied;
+    if (query.failure->reply_code == core::ReplyCode::misconfigured) code = config::kExitConfig;
   }
   return enough ? 0 : code;
 }

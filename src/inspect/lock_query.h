@@ -8,7 +8,7 @@
 #include "config/config.h"
 #include "inspect/job_history.h"
 #include "inspect/lock_report.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
@@ -17,7 +17,7 @@ struct LockSnapshot {
   std::vector<NamedView> slots;
   JobHistory job = {};
 };
-LockSnapshot query_lock(const config::Config& config, redis::Survey& client);
+LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
 
 bool has_state(const std::vector<NamedView>& slots, LockView::State state);
 

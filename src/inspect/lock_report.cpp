@@ -9,9 +9,9 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "redis/lock_text.h"
+#include "report/format.h"
 #include "report/holder_text.h"
 #include "report/table.h"
-#include "report/wording.h"
 
 namespace redlock::inspect {
 namespace {
@@ -23,7 +23,7 @@ std::string describe(const redis::LockStatus& status, const LockKey& key, TimePo
   core::NodeReport report;
   report.holder = status.holder;
   report.remaining = status.remaining;
-  report.said = now;
+  report.received_at = now;
   return report::holder_text(report, key, now);
 }
 
@@ -43,12 +43,12 @@ std::string describe(const LockView& lock, TimePoint now) {
 
 std::string details_text(const redis::LockStatus& status) {
   std::vector<std::string> facts;
-  if (const auto holder = redis::parse_holder(status.holder); holder && !holder->over) {
+  if (const auto holder = redis::parse_holder(status.holder); holder && !holder->finished) {
     facts.push_back("since " + report::local_time(holder->since));
   }
   if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
   if (status.waiting > 0) facts.push_back(fmt::format("{} waiting", status.waiting));
-  return report::list_of(facts);
+  return report::comma_separated(facts);
 }
 
 std::string server_table(const LockView& lock, TimePoint now) {
@@ -57,7 +57,7 @@ std::string server_table(const LockView& lock, TimePoint now) {
     rows.push_back(
         {server.name, server.status ? describe(*server.status, lock.key, now) : server.error});
   }
-  return report::align(rows, 2);
+  return report::format_table(rows, 2);
 }
 
 const char* state_name(LockView::State state) {
@@ -73,7 +73,7 @@ void add_holder(JsonObject& object, const redis::LockStatus& status) {
               .text("host", holder->host)
               .number("pid", holder->pid)
               .text("since", report::utc_time(holder->since))
-              .flag("over", holder->over)
+              .flag("over", holder->finished)
               .done();
   }
   const bool ends = !status.remaining.is_infinite();
@@ -128,7 +128,7 @@ std::string status_text(const std::string& name, const std::vector<NamedView>& s
     for (const NamedView& slot : slots) {
       rows.push_back({printable(slot.name), describe(slot.lock, now)});
     }
-    return text + report::align(rows, 2);
+    return text + report::format_table(rows, 2);
   }
   const LockView& lock = slots.front().lock;
   text = headline({name, lock}, now) + '\n';

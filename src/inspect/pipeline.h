@@ -20,9 +20,8 @@ class Pipeline : public redis::QueryHandler {
   /// Adds `command` to the next batch. Callbacks run in order, receive error replies too, and may
   /// send further commands. They are not called after a connection error.
   void send(redis::Command command, OnReply on_reply);
-  /// Sends the status script, key by key if a slot migration or an ACL requires it. `base_key` is
-  /// `key` without its slot suffix.
-  void read_status(const LockKey& key, const LockKey& base_key, const OnReply& on_reply);
+  /// Sends a redis::status_command(), key by key if a slot migration requires it.
+  void read_status(const redis::Command& command, const OnReply& on_reply);
   /// May send the last commands of each batch.
   virtual void finish_batch() {}
 

@@ -12,7 +12,7 @@
 
 namespace redlock::inspect {
 
-int show_status(const config::Config& config, redis::Survey& client) {
+int show_status(const config::Config& config, redis::QueryClient& client) {
   const auto [slots, job] = query_lock(config, client);
   const std::string& name = config.lock.name.get();
   if (config.output.json) {

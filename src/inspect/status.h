@@ -2,12 +2,12 @@
 #pragma once
 
 #include "config/config.h"
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
 /// Prints the lock to stdout. Returns the exit status: 0 if it or one of its slots is free; 75 if
 /// it is held; 69 or 77 without a quorum of replies.
-int show_status(const config::Config& config, redis::Survey& client);
+int show_status(const config::Config& config, redis::QueryClient& client);
 
 }  // namespace redlock::inspect

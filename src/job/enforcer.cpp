@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "os/clock.h"
-#include "os/forbidden_calls.h"
+#include "os/seccomp.h"
 
 namespace redlock::job {
 namespace {
@@ -28,7 +28,7 @@ void raise_priority() {
 }
 
 void try_raise_priority() {
-  static const bool allowed = os::survives(raise_priority);
+  static const bool allowed = os::is_seccomp_safe(raise_priority);
   if (allowed) raise_priority();
 }
 
@@ -82,8 +82,8 @@ void Enforcer::forward(const core::Forward& request) {
 void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
   for (const core::StopEffect effect : effects) {
     switch (effect) {
-      case core::StopEffect::report_left:
-        listener_.on_leftovers(living(true));
+      case core::StopEffect::report_leftovers:
+        listener_.on_leftovers(list_alive(true));
         break;
       case core::StopEffect::kill_job:
         tree_.signal_job(SIGKILL);
@@ -96,7 +96,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         try_raise_priority();
         tree_.signal_all(stop_signal_);
         static_cast<void>(schedule_.step(
-            now, core::Crowd{core::longer_to_kill(tree_.listed_count(), kill_margin_)}));
+            now, core::KillLeadTime{core::kill_lead_time_for(tree_.listed_count(), kill_margin_)}));
         break;
       case core::StopEffect::kill_tree:
         try_raise_priority();
@@ -105,11 +105,11 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         if (cgroup_ != nullptr) cgroup_->kill();
         count(os::boot_now());
         break;
-      case core::StopEffect::report_stop_line:
+      case core::StopEffect::report_stop_deadline:
         listener_.on_stop_deadline();
         break;
       case core::StopEffect::report_unkillable:
-        listener_.on_unkillable(living(schedule_.ends_job_only()));
+        listener_.on_unkillable(list_alive(schedule_.ends_job_only()));
         break;
       case core::StopEffect::finish:
         listener_.on_finished();
@@ -119,33 +119,33 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
 }
 
 void Enforcer::report_exit() {
-  if (tree_.main_end() && !std::exchange(exit_reported_, true))
-    listener_.on_ended(*tree_.main_end());
+  if (tree_.main_exit() && !std::exchange(exit_reported_, true))
+    listener_.on_ended(*tree_.main_exit());
 }
 
 void Enforcer::count(TimePoint now) {
   // Report the exit before the slow tree scan, so that the runner wakes up in parallel.
-  tree_.note_main_end();
+  tree_.poll_main_exit();
   report_exit();
-  os::TreeCensus census = tree_.census();
+  os::TreeStatus tree_status = tree_.tree_status();
   // COMMAND may have exited meanwhile, which must be reported before the end of the job.
   report_exit();
   // The cgroup becomes empty slightly after its last process can be reaped.
-  if (cgroup_ != nullptr && census.tree_empty) census.tree_empty = cgroup_->empty();
+  if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
   recount_at_ = TimePoint::never();
-  if (census.main_ended && !census.tree_empty) {
+  if (tree_status.main_ended && !tree_status.tree_empty) {
     recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
     recount_at_ = now + recount_interval_;
   }
-  perform(schedule_.step(now, core::Census{.main_ended = census.main_ended,
-                                           .job_empty = census.job_empty,
-                                           .tree_empty = census.tree_empty}),
+  perform(schedule_.step(now, core::TreeStatus{.main_ended = tree_status.main_ended,
+                                               .job_empty = tree_status.job_empty,
+                                               .tree_empty = tree_status.tree_empty}),
           now);
 }
 
-EnforcerListener::Pids Enforcer::living(bool job_only) {
+EnforcerListener::Pids Enforcer::list_alive(bool job_only) {
   EnforcerListener::Pids pids;
-  pids.count = tree_.living(pids.list.data(), pids.list.size(), job_only);
+  pids.count = tree_.list_alive(pids.list.data(), pids.list.size(), job_only);
   if (cgroup_ == nullptr || job_only) return pids;
   EnforcerListener::Pids members;
   members.count = cgroup_->members(members.list.data(), members.list.size());

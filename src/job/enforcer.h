@@ -25,7 +25,7 @@ class EnforcerListener {
     std::size_t count = 0;
   };
 
-  virtual void on_ended(const os::ChildEnd& /*end*/) {}
+  virtual void on_ended(const os::ChildExit& /*end*/) {}
   /// COMMAND has exited, but these processes of the job are still running.
   virtual void on_leftovers(const Pids& /*pids*/) {}
   virtual void on_stopped(int /*signal*/) {}
@@ -60,7 +60,7 @@ class Enforcer {
   void perform(const core::StopEffects& effects, TimePoint now);
   void report_exit();
   void count(TimePoint now);
-  EnforcerListener::Pids living(bool job_only);
+  EnforcerListener::Pids list_alive(bool job_only);
 
   os::ProcessTree tree_;
   const int stop_signal_;

@@ -123,7 +123,7 @@ ExecArguments::ExecArguments(std::vector<std::string> arguments,
 }
 
 std::vector<std::string> filter_environment(char* const* inherited,
-                                            const std::optional<config::LockFacts>& joined,
+                                            const std::optional<config::LeaseDetails>& joined,
                                             ManagerVariables manager) {
   std::vector<std::string> environment;
   const bool socket_activated =
@@ -152,7 +152,7 @@ std::vector<std::string> filter_environment(char* const* inherited,
   return environment;
 }
 
-std::vector<std::string> lock_environment(const config::LockFacts& facts) {
+std::vector<std::string> lock_environment(const config::LeaseDetails& facts) {
   std::vector<std::string> environment = {
       "REDLOCK_NAME=" + facts.name.get(), "REDLOCK_KEY=" + facts.key.get(),
       "REDLOCK_TOKEN=" + facts.token.get(), fmt::format("REDLOCK_FENCE={}", facts.fence.get()),
@@ -161,9 +161,9 @@ std::vector<std::string> lock_environment(const config::LockFacts& facts) {
   return environment;
 }
 
-KeptEnvironment hide_passwords(int argc, char** argv, char** environment) {
+SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
   for (int i = 1; i < argc; ++i) mask_url_passwords(argv[i], argv[i]);
-  KeptEnvironment kept;
+  SavedEnvironment kept;
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
     // Every variable that can contain a password has this prefix.

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "config/lock_facts.h"
+#include "config/lease_details.h"
 
 namespace redlock::job {
 
@@ -21,11 +21,11 @@ enum class ManagerVariables { removed, kept };
 /// variables of outer runs get kOuterSuffix appended, unless the nearest describe `joined`, the
 /// lease that this run has joined; those are removed instead.
 std::vector<std::string> filter_environment(char* const* inherited,
-                                            const std::optional<config::LockFacts>& joined = {},
+                                            const std::optional<config::LeaseDetails>& joined = {},
                                             ManagerVariables manager = ManagerVariables::removed);
 
 /// The variables that describe the lock to COMMAND.
-std::vector<std::string> lock_environment(const config::LockFacts& facts);
+std::vector<std::string> lock_environment(const config::LeaseDetails& facts);
 
 /// Owns COMMAND's arguments and environment in the form that exec takes.
 class ExecArguments {
@@ -49,7 +49,7 @@ class ExecArguments {
 };
 
 /// The input of filter_environment().
-struct KeptEnvironment {
+struct SavedEnvironment {
   std::vector<char*> entries;  ///< null-terminated
   /// Owns the entries that COMMAND needs but that hide_passwords() has overwritten.
   std::vector<std::vector<char>> copies;
@@ -57,6 +57,6 @@ struct KeptEnvironment {
 
 /// Overwrites every password in the arguments and environment of this process, because ps and /proc
 /// expose them. The returned environment retains REDISCLI_AUTH for COMMAND.
-KeptEnvironment hide_passwords(int argc, char** argv, char** environment);
+SavedEnvironment hide_passwords(int argc, char** argv, char** environment);
 
 }  // namespace redlock::job

@@ -23,7 +23,7 @@ namespace redlock::job {
 namespace {
 
 /// How long the job may take to exit after the SIGKILL that follows the guard's death.
-constexpr Duration kTakeoverTimeout = core::kKillPatience * 2;
+constexpr Duration kTakeoverTimeout = core::kKillTimeout * 2;
 
 constexpr Duration kExecCheckInterval = Duration::milliseconds(100);
 constexpr Duration kMinCountInterval = Duration::seconds(1);
@@ -70,7 +70,7 @@ int Guard::start(const ExecArguments& command, const core::Deadlines& deadlines,
 /// Sends the message that the guard waits for. Returns 0 or an errno.
 int Guard::allow_start() {
   // Created in the runner, in parallel with the guard's initialization.
-  if (spec_.own_group) group_leader_ = os::found_group();
+  if (spec_.own_group) group_leader_ = os::create_leaderless_group();
   if (group_leader_ < 0) {
     const int error = errno;
     ::kill(pid_, SIGKILL);
@@ -177,11 +177,11 @@ void Guard::handle_message(const GuardMessage& message, std::vector<core::RunInp
       inputs.emplace_back(core::Unkillable{});
       break;
     case MessageType::stop_deadline:
-      inputs.emplace_back(core::StopLineCrossed{});
+      inputs.emplace_back(core::StopDeadlineReached{});
       break;
     case MessageType::finished:
       finished_ = true;
-      inputs.emplace_back(core::JobOver{});
+      inputs.emplace_back(core::JobEnded{});
       break;
     case MessageType::start:
     case MessageType::signal:
@@ -243,7 +243,7 @@ void Guard::count_job(TimePoint now) {
 void Guard::publish(const core::Publish& request, TimePoint now) {
   if (page_->stop_deadline_passed.load() || now.ns() >= page_->kill_at.load()) return;
   count_job(now);
-  const Duration lead_time = core::longer_to_kill(job_size_, spec_.kill_margin);
+  const Duration lead_time = core::kill_lead_time_for(job_size_, spec_.kill_margin);
   const TimePoint stop = request.deadlines.stop - std::min(lead_time, spec_.max_kill_lead_time);
   // The guard reads in the opposite order, so it never pairs a new stop_at with an old kill_at.
   page_->kill_at = request.deadlines.kill.ns();

@@ -86,7 +86,7 @@ class Guard : private EnforcerListener {
   void reap_group_leader();
 
   void on_unkillable(const Pids& pids) override;
-  void on_finished() override { events_.emplace_back(core::JobOver{}); }
+  void on_finished() override { events_.emplace_back(core::JobEnded{}); }
 
   /// Shared with the guard.
   GuardPage* page_ = nullptr;

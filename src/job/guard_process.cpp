@@ -20,8 +20,8 @@
 #include "job/nesting.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
-#include "os/forbidden_calls.h"
 #include "os/procfs.h"
+#include "os/seccomp.h"
 #include "os/spawn.h"
 
 namespace redlock::job {
@@ -68,7 +68,7 @@ class GuardProcess : private EnforcerListener {
   void report_stop_change(int signal);
   void wake_runner();
 
-  void on_ended(const os::ChildEnd& end) override;
+  void on_ended(const os::ChildExit& end) override;
   void on_leftovers(const Pids& pids) override { send(MessageType::leftovers, pids); }
   void on_stopped(int signal) override { report_stop_change(signal); }
   void on_continued() override;
@@ -106,7 +106,7 @@ void GuardProcess::run(const ExecArguments& command) {
                             .own_group = spec_.own_group,
                             .member_name = kJoinedName,
                             .guard_name = kGuardName};
-    const core::StopSchedule schedule(spec_.kill_after, spec_.kill_margin + core::kKillPatience,
+    const core::StopSchedule schedule(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
                                       spec_.leftover);
     EnforcerListener& listener = *this;
     auto* const enforcer = new (memory.data())
@@ -156,7 +156,7 @@ pid_t GuardProcess::start_command(const ExecArguments& command) {
                  .signals = spec_.signals,
                  .group = group,
                  .missed = spec_.own_group ? nullptr : &page_.missed,
-                 .cgroup = spec_.cgroup != nullptr ? spec_.cgroup->entrance() : -1,
+                 .cgroup = spec_.cgroup != nullptr ? spec_.cgroup->procs_fd() : -1,
                  .latest_start = &page_.latest_start,
                  .kill_at = &page_.kill_at});
   switch (result.outcome) {
@@ -185,19 +185,19 @@ void GuardProcess::detach() {
   ::setsid();
   std::size_t count = 5;
   std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
-      link_.get(), stop_timer_.get(), sigchld_fd_.get(), timer_.get(), os::own_procfs()};
+      link_.get(), stop_timer_.get(), sigchld_fd_.get(), timer_.get(), os::private_procfs_fd()};
   if (spec_.cgroup != nullptr) {
     for (const int fd : spec_.cgroup->descriptors()) kept[count++] = fd;
   }
-  os::close_all_but(std::span(kept).first(count));
-  os::let_go_of_surroundings(true);
+  os::close_all_except(std::span(kept).first(count));
+  os::detach_stdio_and_cwd(true);
 }
 
 void GuardProcess::deferred_setup() {
   setup_at_ = TimePoint::never();
   set_process_title(spec_.arguments);
   // Optional: without permission to lock memory, the guard is slower under memory pressure.
-  if (os::survives(lock_memory)) lock_memory();
+  if (os::is_seccomp_safe(lock_memory)) lock_memory();
 }
 
 void GuardProcess::serve(Enforcer& enforcer) {
@@ -322,7 +322,7 @@ void GuardProcess::wake_runner() {
   if (stopped && page_.stopped_by.load() == 0) ::kill(runner, SIGCONT);
 }
 
-void GuardProcess::on_ended(const os::ChildEnd& end) {
+void GuardProcess::on_ended(const os::ChildExit& end) {
   send({.type = MessageType::ended,
         .number = end.value,
         .signalled = end.signalled,

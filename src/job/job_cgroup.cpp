@@ -11,7 +11,8 @@ namespace {
 using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
 
 NewCgroup create_in_current_cgroup() {
-  const std::optional<os::CgroupPlace> place = os::find_own_cgroup(os::CgroupTexts::of_self());
+  const std::optional<os::CgroupLocation> place =
+      os::find_own_cgroup(os::CgroupProcFiles::of_self());
   if (!place) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
   if (!os::is_delegated(*place)) {
     return Error{"cgroup '" + place->directory() + "' is not delegated to this process"};

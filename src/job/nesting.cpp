@@ -17,7 +17,7 @@ namespace redlock::job {
 namespace {
 
 std::optional<std::uint64_t> parse_variable(const char* text) {
-  return text == nullptr ? std::nullopt : whole_number<std::uint64_t>(text);
+  return text == nullptr ? std::nullopt : parse_integer<std::uint64_t>(text);
 }
 
 /// Whether the run that set the lock variables is alive but not an ancestor: at(1), batch systems
@@ -38,9 +38,9 @@ bool is_unrelated_run(const redis::Holder& outer) {
 
 }  // namespace
 
-std::vector<config::LockFacts> find_outer_leases(const config::LockConfig& lock,
-                                                 config::GetEnv get_env) {
-  std::vector<config::LockFacts> leases;
+std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lock,
+                                                    config::GetEnv get_env) {
+  std::vector<config::LeaseDetails> leases;
   for (std::string outer;; outer += kOuterSuffix) {
     const auto value = [&](const char* variable) { return get_env((variable + outer).c_str()); };
     const char* const key = value("REDLOCK_KEY");
@@ -67,7 +67,7 @@ std::vector<config::LockFacts> find_outer_leases(const config::LockConfig& lock,
   }
 }
 
-config::Config joining(config::Config config, const config::LockFacts& outer) {
+config::Config joined_config(config::Config config, const config::LeaseDetails& outer) {
   config.lock.outer_lease = outer;
   config.lock.slot_keys = {outer.key};
   if (config.lock.timing.ttl != outer.ttl) {
@@ -77,7 +77,7 @@ config::Config joining(config::Config config, const config::LockFacts& outer) {
     config.lock.timing.connect_timeout = connect_timeout;
     core::Timing wanted = config.lock.timing;
     wanted.kill_after = kill_after;
-    const bool fits = core::check(wanted) == core::TimingFault::none;
+    const bool fits = core::check(wanted) == core::TimingError::none;
     if (config.job.kill_after_given && fits) config.lock.timing = wanted;
   }
   // Only the outer run retains or reacquires the lock.

@@ -4,14 +4,14 @@
 #include <vector>
 
 #include "config/config.h"
-#include "config/lock_facts.h"
+#include "config/lease_details.h"
 
 namespace redlock::job {
 
 /// The leases that outer runs hold on `lock` according to the environment, innermost first. Each
 /// may have ended since, or be on other servers.
-std::vector<config::LockFacts> find_outer_leases(const config::LockConfig& lock,
-                                                 config::GetEnv get_env);
+std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lock,
+                                                    config::GetEnv get_env);
 
 /// The process name (at most 15 bytes) of a run that joins a lease. The outer run keeps its lease
 /// while it has a descendant with this name.
@@ -19,6 +19,6 @@ inline constexpr char kJoinedName[] = "redlock-joined";
 
 /// The configuration of a run that joins `outer`: it renews the lease with the outer TTL, stops
 /// COMMAND if the lease is lost, and never releases it.
-config::Config joining(config::Config config, const config::LockFacts& outer);
+config::Config joined_config(config::Config config, const config::LeaseDetails& outer);
 
 }  // namespace redlock::job

@@ -34,7 +34,7 @@ class Cgroup {
 
   const std::string& path() const { return path_; }
   /// The descriptor of cgroup.procs. A process joins the cgroup by writing "0" to it.
-  int entrance() const { return procs_.get(); }
+  int procs_fd() const { return procs_.get(); }
 
   /// Sends SIGKILL to every member. Without cgroup.kill (Linux 5.14), concurrently forked processes
   /// may survive until the next call.

@@ -25,8 +25,8 @@ std::string first_line_of(const std::string& path) {
 }
 
 Quota parse_quota(std::string_view time, std::string_view period) {
-  const auto time_us = whole_number<std::int64_t>(time);
-  const auto period_us = whole_number<std::int64_t>(period);
+  const auto time_us = parse_integer<std::int64_t>(time);
+  const auto period_us = parse_integer<std::int64_t>(period);
   if (!time_us || !period_us || *time_us <= 0 || *period_us <= 0) return std::nullopt;
   return static_cast<double>(*time_us) / static_cast<double>(*period_us);
 }
@@ -35,7 +35,7 @@ Quota parse_quota(std::string_view time, std::string_view period) {
 Quota read_v2_quota(const std::string& directory) {
   const std::string line = first_line_of(directory + "/cpu.max");
   std::string_view period = line;
-  const std::string_view time = take_piece(period, " ");
+  const std::string_view time = take_field(period, " ");
   return parse_quota(time, period);
 }
 
@@ -46,7 +46,7 @@ Quota read_v1_quota(const std::string& directory) {
 }
 
 /// The smallest quota of a cgroup and its visible ancestors.
-Quota effective_quota(const std::optional<CgroupPlace>& location,
+Quota effective_quota(const std::optional<CgroupLocation>& location,
                       Quota (*quota_of)(const std::string&)) {
   if (!location) return std::nullopt;
   Quota found;
@@ -58,7 +58,7 @@ Quota effective_quota(const std::optional<CgroupPlace>& location,
 
 }  // namespace
 
-std::optional<double> cpu_quota(const CgroupTexts& files) {
+std::optional<double> cpu_quota(const CgroupProcFiles& files) {
   return min_quota(effective_quota(find_own_cgroup(files), read_v2_quota),
                    effective_quota(find_own_cgroup(files, "cpu"), read_v1_quota));
 }

@@ -9,6 +9,6 @@ namespace redlock::os {
 
 /// The smallest quota of this process's cgroup (v1 or v2) and its ancestors, in CPUs: 0.2 is 20% of
 /// one CPU. nullopt if unlimited. Allocates.
-std::optional<double> cpu_quota(const CgroupTexts& files);
+std::optional<double> cpu_quota(const CgroupProcFiles& files);
 
 }  // namespace redlock::os

@@ -11,7 +11,7 @@
 
 namespace redlock::os {
 
-void occupy_standard_descriptors() {
+void reserve_standard_descriptors() {
   for (int fd = 0; fd <= 2; ++fd) {
     if (::fcntl(fd, F_GETFD) >= 0) continue;
     // open() returns `fd`, because all lower descriptors are open.
@@ -29,7 +29,7 @@ void close_inherited_descriptors() {
   });
 }
 
-void close_all_but(std::span<int> kept) {
+void close_all_except(std::span<int> kept) {
   std::sort(kept.begin(), kept.end());
   int next = 3;
   bool closed = true;
@@ -45,7 +45,7 @@ void close_all_but(std::span<int> kept) {
   });
 }
 
-void let_go_of_surroundings(bool include_stderr) {
+void detach_stdio_and_cwd(bool include_stderr) {
   // Best effort: nothing depends on this succeeding.
   if (::chdir("/") != 0) return;
   const UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));

@@ -9,7 +9,7 @@ namespace redlock::os {
 
 /// Opens a placeholder for each of 0, 1 and 2 that is closed, so that no internal descriptor gets
 /// that number and receives log output. Placeholders are close-on-exec: COMMAND sees them closed.
-void occupy_standard_descriptors();
+void reserve_standard_descriptors();
 
 /// Closes every descriptor above 2 that is not close-on-exec. These are exactly the inherited ones,
 /// because all internal descriptors have the flag. Inherited pipes and file locks are then released
@@ -17,10 +17,10 @@ void occupy_standard_descriptors();
 void close_inherited_descriptors();
 
 /// Closes every descriptor above 2 that is not in `kept`. Sorts `kept`; ignores negative entries.
-void close_all_but(std::span<int> kept);
+void close_all_except(std::span<int> kept);
 
 /// Changes to "/" and redirects stdin, stdout and optionally stderr to /dev/null, so that this
 /// process keeps no mount busy and no pipe open.
-void let_go_of_surroundings(bool include_stderr);
+void detach_stdio_and_cwd(bool include_stderr);
 
 }  // namespace redlock::os

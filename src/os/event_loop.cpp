@@ -40,7 +40,7 @@ void EventLoop::set_interest(int fd, Readiness interest) {
   known->interest = interest;
 }
 
-void EventLoop::forget(int fd) {
+void EventLoop::unwatch(int fd) {
   std::erase_if(watches_, [fd](const Watch& watch) { return watch.fd == fd; });
 }
 

@@ -34,11 +34,11 @@ class EventLoop {
 
   /// Calls `callback` whenever `fd` is ready for `interest`, replacing any existing watch on `fd`.
   /// An empty interest keeps the callback but reports nothing, not even errors. The caller owns
-  /// `fd` and must forget() it before closing it.
+  /// `fd` and must unwatch() it before closing it.
   void watch(int fd, Readiness interest, Callback callback);
   /// Changes the interest of a watched descriptor, keeping its callback.
   void set_interest(int fd, Readiness interest);
-  void forget(int fd);
+  void unwatch(int fd);
 
   /// The clock of deadlines and alarms (CLOCK_BOOTTIME).
   static TimePoint now();

@@ -30,7 +30,8 @@ std::vector<pid_t> children_except(std::span<const pid_t> ours) {
 // Unless this process is init, every foreign orphan it adopts descends from an inherited child.
 ForeignChildren::ForeignChildren() : possible_(::getpid() == 1 || has_children()) {}
 
-void ForeignChildren::note(std::span<const pid_t> ours, const std::function<bool()>& still_valid) {
+void ForeignChildren::refresh(std::span<const pid_t> ours,
+                              const std::function<bool()>& still_valid) {
   if (!possible_) return;
   std::vector<pid_t> found = children_except(ours);
   if (still_valid()) pids_ = std::move(found);

@@ -20,7 +20,7 @@ class ForeignChildren {
   bool possible() const { return possible_; }
   /// Replaces the set with all current children except `ours`. Keeps the old set if `still_valid`,
   /// called after listing, returns false to indicate that the list may include job processes.
-  void note(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
+  void refresh(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
   /// Adds helper processes started by this process.
   void add(std::span<const pid_t> pids);
   /// Reaps exited children except `ours`.

@@ -14,7 +14,7 @@
 #include "base/linkage.h"
 #include "base/small_file.h"
 #include "base/text.h"
-#include "os/output_of.h"
+#include "os/capture_output.h"
 
 namespace redlock::os {
 namespace {
@@ -72,14 +72,14 @@ Result<Addresses> resolve_with_libc(const std::string& host, std::uint16_t port)
 /// Returns nullopt if getent is not installed.
 std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, std::uint16_t port) {
   const char* const command[] = {"getent", "ahosts", "--", host.c_str(), nullptr};
-  const std::optional<Output> output = output_of(command, Until::end, kMaxTextSize);
+  const std::optional<Output> output = capture_output(command, Until::end, kMaxTextSize);
   constexpr int kCommandNotFound = 127;
   if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
   Addresses all;
   for (std::string_view text = output->text; !text.empty() && all.size() < kMaxAddresses;) {
     // ADDRESS KIND NAME, once for each kind of socket.
-    std::string_view line = take_piece(text, "\n");
-    const std::string address(take_piece(line, " "));
+    std::string_view line = take_field(text, "\n");
+    const std::string address(take_field(line, " "));
     if (line.find("STREAM") == std::string_view::npos) continue;
     Addresses one;
     if (call_getaddrinfo(address, port, AI_NUMERICHOST, one) == 0)
@@ -99,16 +99,16 @@ BuiltIn configured_services() {
 BuiltIn built_in_services(std::string_view file) {
   BuiltIn found{.services = kDefaultServices, .all = true};
   while (!file.empty()) {
-    std::string_view line = take_piece(file, "\n");
+    std::string_view line = take_field(file, "\n");
     line = line.substr(0, line.find('#'));
     line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
-    if (take_piece(line, ": \t") != "hosts") continue;
+    if (take_field(line, ": \t") != "hosts") continue;
     line.remove_prefix(std::min(line.find_first_not_of(": \t"), line.size()));
     // As in glibc, the last line counts.
     found = {.services = "", .all = true};
     bool in_action = false;
     while (!line.empty()) {
-      const std::string_view token = take_piece(line, " \t");
+      const std::string_view token = take_field(line, " \t");
       if (token.empty()) continue;
       in_action = in_action || token.starts_with('[');
       if (!in_action && token != "files" && token != "dns") {

@@ -50,15 +50,15 @@ Mount parse_mount(std::string_view line) {
   std::vector<std::string_view> fields;
   // A dash terminates the variable number of optional fields.
   while (!line.empty()) {
-    const std::string_view field = take_piece(line, " ");
+    const std::string_view field = take_field(line, " ");
     if (field == "-") break;
     fields.push_back(field);
   }
   if (fields.size() < 6) return {};
   Mount mount;
-  mount.type = take_piece(line, " ");
-  take_piece(line, " ");  // the device
-  mount.options = take_piece(line, " ");
+  mount.type = take_field(line, " ");
+  take_field(line, " ");  // the device
+  mount.options = take_field(line, " ");
   mount.root = unescaped(fields[3]);
   mount.mount_point = unescaped(fields[4]);
   return mount;
@@ -67,7 +67,7 @@ Mount parse_mount(std::string_view line) {
 /// Whether the comma-separated `list` contains `field`.
 bool list_contains(std::string_view list, std::string_view field) {
   while (!list.empty()) {
-    if (take_piece(list, ",") == field) return true;
+    if (take_field(list, ",") == field) return true;
   }
   return false;
 }
@@ -75,9 +75,9 @@ bool list_contains(std::string_view list, std::string_view field) {
 /// The cgroup path from /proc/self/cgroup; empty if not found.
 std::string own_cgroup_path(std::string_view groups, std::string_view controller) {
   while (!groups.empty()) {
-    std::string_view line = take_piece(groups, "\n");
-    const std::string_view hierarchy = take_piece(line, ":");
-    const std::string_view controllers = take_piece(line, ":");
+    std::string_view line = take_field(groups, "\n");
+    const std::string_view hierarchy = take_field(line, ":");
+    const std::string_view controllers = take_field(line, ":");
     const bool wanted = controller.empty() ? hierarchy == "0" && controllers.empty()
                                            : list_contains(controllers, controller);
     if (wanted && !line.empty()) return std::string(line);
@@ -111,18 +111,19 @@ bool is_writable(const std::string& path) {
 
 }  // namespace
 
-CgroupTexts CgroupTexts::of_self() {
+CgroupProcFiles CgroupProcFiles::of_self() {
   return {.groups = read_or_empty("/proc/self/cgroup"),
           .mounts = read_or_empty("/proc/self/mountinfo")};
 }
 
-std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& files, std::string_view controller) {
+std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
+                                              std::string_view controller) {
   const std::string name = own_cgroup_path(files.groups, controller);
   // A leading "/.." means that the cgroup is outside this cgroup namespace.
   if (name.empty() || name.starts_with("/..")) return std::nullopt;
-  std::optional<CgroupPlace> found;
+  std::optional<CgroupLocation> found;
   for (std::string_view lines = files.mounts; !lines.empty();) {
-    const Mount mount = parse_mount(take_piece(lines, "\n"));
+    const Mount mount = parse_mount(take_field(lines, "\n"));
     const bool wanted = controller.empty()
                             ? mount.type == "cgroup2"
                             : mount.type == "cgroup" && list_contains(mount.options, controller);
@@ -135,7 +136,7 @@ std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& files, std::string
   return found;
 }
 
-bool is_delegated(const CgroupPlace& location, bool root, bool managed) {
+bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
   const std::string directory = location.directory();
   if (!is_writable(directory) || !is_writable(directory + "/cgroup.procs")) return false;
   // The root of a cgroup namespace is owned by its processes, and a cgroup created by another
@@ -150,7 +151,7 @@ bool is_delegated(const CgroupPlace& location, bool root, bool managed) {
   return has_delegate_xattr(directory);
 }
 
-bool is_delegated(const CgroupPlace& location) {
+bool is_delegated(const CgroupLocation& location) {
   return is_delegated(location, ::geteuid() == 0, ::access("/run/systemd/system", F_OK) == 0);
 }
 

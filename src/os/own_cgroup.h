@@ -8,15 +8,15 @@
 namespace redlock::os {
 
 /// The contents of /proc/self/cgroup and /proc/self/mountinfo; empty if unreadable.
-struct CgroupTexts {
+struct CgroupProcFiles {
   std::string groups;
   std::string mounts;
 
-  static CgroupTexts of_self();
+  static CgroupProcFiles of_self();
 };
 
 /// The location of a cgroup in the file system.
-struct CgroupPlace {
+struct CgroupLocation {
   /// The mount point of its hierarchy.
   std::string mount;
   /// Relative to the mount point: empty or "/a/b".
@@ -29,14 +29,14 @@ struct CgroupPlace {
 
 /// This process's cgroup in the v2 hierarchy, or in the v1 hierarchy of `controller` if given.
 /// nullopt if there is none or it has no visible mount.
-std::optional<CgroupPlace> find_own_cgroup(const CgroupTexts& files,
-                                           std::string_view controller = {});
+std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
+                                              std::string_view controller = {});
 
 /// Whether this process may create children of its own cgroup, `location`. The cgroup must be
 /// writable, and either owned by a non-root user, not managed by systemd, or delegated by systemd.
-bool is_delegated(const CgroupPlace& location);
+bool is_delegated(const CgroupLocation& location);
 
 /// For tests: takes whether the user is `root` and the host is `managed` by systemd as arguments.
-bool is_delegated(const CgroupPlace& location, bool root, bool managed);
+bool is_delegated(const CgroupLocation& location, bool root, bool managed);
 
 }  // namespace redlock::os

@@ -271,14 +271,14 @@ void ProcessTree::kill_newest_children() {
   });
 }
 
-void ProcessTree::note_main_end() {
+void ProcessTree::poll_main_exit() {
   if (main_exit_ || main_reaped_) return;
   siginfo_t info{};
   if (::waitid(P_PID, static_cast<id_t>(main_), &info, WEXITED | WNOHANG | WNOWAIT) != 0) return;
   if (info.si_pid != main_) return;
-  main_exit_ = ChildEnd{.signalled = info.si_code != CLD_EXITED,
-                        .value = info.si_status,
-                        .dumped_core = info.si_code == CLD_DUMPED};
+  main_exit_ = ChildExit{.signalled = info.si_code != CLD_EXITED,
+                         .value = info.si_status,
+                         .dumped_core = info.si_code == CLD_DUMPED};
 }
 
 std::optional<int> ProcessTree::main_stop_changed() {
@@ -308,9 +308,9 @@ bool has_only_dead_children() {
   return ::waitid(P_ALL, 0, &info, WSTOPPED | WNOHANG | WNOWAIT) != 0 && errno == ECHILD;
 }
 
-TreeCensus ProcessTree::census() {
-  note_main_end();
-  TreeCensus status;
+TreeStatus ProcessTree::tree_status() {
+  poll_main_exit();
+  TreeStatus status;
   status.main_ended = main_exit_.has_value() || main_reaped_;
   if (main_exit_ && !main_reaped_ && has_only_dead_children()) {
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
@@ -378,7 +378,7 @@ bool ProcessTree::is_job_alive() {
   return false;
 }
 
-std::size_t ProcessTree::living(pid_t* pids, std::size_t capacity, bool job_only) {
+std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool job_only) {
   list_all();
   std::size_t written = 0;
   for (std::size_t i = 0; i < count_ && written < capacity; ++i) {

@@ -19,7 +19,7 @@
 namespace redlock::os {
 
 /// COMMAND's exit status or terminating signal.
-struct ChildEnd {
+struct ChildExit {
   bool signalled = false;
   int value = 0;
   bool dumped_core = false;
@@ -40,7 +40,7 @@ struct TreeSpec {
   Listing listing = os::listing();
 };
 
-struct TreeCensus {
+struct TreeStatus {
   bool main_ended = false;
   /// No live process remains in COMMAND's session or in a session recorded by gather().
   bool job_empty = false;
@@ -67,11 +67,11 @@ class ProcessTree {
   void gather();
 
   /// Reaps exited processes and reports what remains. COMMAND is reaped only after all others.
-  TreeCensus census();
-  /// Updates main_end() without reaping; cheaper than tree_status(), which also does so.
-  void note_main_end();
+  TreeStatus tree_status();
+  /// Updates main_exit() without reaping; cheaper than tree_status(), which also does so.
+  void poll_main_exit();
   /// Set once COMMAND's exit has been observed.
-  const std::optional<ChildEnd>& main_end() const { return main_exit_; }
+  const std::optional<ChildExit>& main_exit() const { return main_exit_; }
   /// COMMAND's state change since the last call: the stop signal, 0 if continued, nullopt if none.
   std::optional<int> main_stop_changed();
   bool main_reaped() const { return main_reaped_; }
@@ -79,7 +79,7 @@ class ProcessTree {
   std::size_t listed_count() const { return count_; }
 
   /// Writes up to `capacity` PIDs of live processes and returns their number.
-  std::size_t living(pid_t* pids, std::size_t capacity, bool job_only = false);
+  std::size_t list_alive(pid_t* pids, std::size_t capacity, bool job_only = false);
 
  private:
   // Without initialisers, so that constructing the array does not touch its pages.
@@ -121,7 +121,7 @@ class ProcessTree {
   bool killed_ = false;
   /// Set only during is_job_alive(): whether a job process has exited during the call.
   std::optional<bool> job_process_exited_;
-  std::optional<ChildEnd> main_exit_;
+  std::optional<ChildExit> main_exit_;
   /// Sessions recorded by gather(); unused entries are 0.
   std::array<pid_t, 16> job_sessions_{};
   std::array<pid_t, kCapacity> children_;

@@ -84,10 +84,10 @@ ProcessStat parse_stat(const char* text) {
   // Field 3 is the state, 4 the parent and 20 the number of threads.
   std::string_view rest = name_end + 2;
   ProcessStat stat;
-  stat.state = take_piece(rest, " ").front();
-  stat.parent = whole_number<pid_t>(take_piece(rest, " ")).value_or(0);
-  for (int field = 5; field < 20; ++field) take_piece(rest, " ");
-  stat.threads = whole_number<int>(take_piece(rest, " ")).value_or(0);
+  stat.state = take_field(rest, " ").front();
+  stat.parent = parse_integer<pid_t>(take_field(rest, " ")).value_or(0);
+  for (int field = 5; field < 20; ++field) take_field(rest, " ");
+  stat.threads = parse_integer<int>(take_field(rest, " ")).value_or(0);
   return stat;
 }
 
@@ -96,7 +96,7 @@ bool matches_pid_namespace() {
   std::array<char, 512> text;
   if (!read_file(path_of("self", "stat"), text)) return false;
   std::string_view rest = text.data();
-  return whole_number<pid_t>(take_piece(rest, " ")) == ::getpid() &&
+  return parse_integer<pid_t>(take_field(rest, " ")) == ::getpid() &&
          parse_stat(text.data()).parent == ::getppid();
 }
 
@@ -115,7 +115,7 @@ bool prepare_procfs() {
   return private_procfs && matches_pid_namespace();
 }
 
-int own_procfs() {
+int private_procfs_fd() {
   return private_procfs.get();
 }
 
@@ -226,7 +226,7 @@ void process_name(pid_t pid, char (&name)[16]) {
   name[0] = '\0';
   if (!read_file(path_of(pid, "comm"), text)) return;
   std::string_view rest = text.data();
-  name[take_piece(rest, "\n").copy(name, sizeof name - 1)] = '\0';
+  name[take_field(rest, "\n").copy(name, sizeof name - 1)] = '\0';
 }
 
 }  // namespace redlock::os

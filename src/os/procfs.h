@@ -18,7 +18,7 @@ namespace redlock::os {
 bool prepare_procfs();
 
 /// The descriptor of the private procfs, which callers must keep open; -1 if /proc is used.
-int own_procfs();
+int private_procfs_fd();
 
 struct ProcessStat {
   pid_t parent = 0;
@@ -38,7 +38,7 @@ ProcessStat process_stat(pid_t pid);
 template <class Visit>
 void for_each_number_in(int base, const char* path, const Visit& visit) {
   for_each_entry_in(base, path, [&visit](const dirent64& entry) {
-    const int number = whole_number<int>(entry.d_name).value_or(0);
+    const int number = parse_integer<int>(entry.d_name).value_or(0);
     if (number > 0) visit(number);
   });
 }
@@ -51,15 +51,16 @@ void for_each_number_in(const char* path, const Visit& visit) {
 /// Calls `visit` with the pid of every process.
 template <class Visit>
 void for_each_process(const Visit& visit) {
-  const bool own = own_procfs() >= 0;
-  for_each_number_in(own ? own_procfs() : AT_FDCWD, own ? "." : "/proc", visit);
+  const bool own = private_procfs_fd() >= 0;
+  for_each_number_in(own ? private_procfs_fd() : AT_FDCWD, own ? "." : "/proc", visit);
 }
 
 /// Calls `visit` with each open descriptor of this process.
 template <class Visit>
 void for_each_descriptor(const Visit& visit) {
-  const bool own = own_procfs() >= 0;
-  for_each_number_in(own ? own_procfs() : AT_FDCWD, own ? "self/fd" : "/proc/self/fd", visit);
+  const bool own = private_procfs_fd() >= 0;
+  for_each_number_in(own ? private_procfs_fd() : AT_FDCWD, own ? "self/fd" : "/proc/self/fd",
+                     visit);
 }
 
 /// Reads up to `size` - 1 bytes of /proc/PID/`file` and appends a NUL. Returns the number of bytes

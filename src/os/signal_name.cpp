@@ -20,7 +20,7 @@ std::optional<int> real_time_signal(std::string_view name) {
   name.remove_prefix(5);
   if (name.empty()) return base;
   if (name.front() != (from_min ? '+' : '-')) return std::nullopt;
-  const auto distance = whole_number<int>(name.substr(1));
+  const auto distance = parse_integer<int>(name.substr(1));
   if (!distance || *distance < 0 || *distance > SIGRTMAX - SIGRTMIN) return std::nullopt;
   return from_min ? base + *distance : base - *distance;
 }
@@ -28,7 +28,7 @@ std::optional<int> real_time_signal(std::string_view name) {
 }  // namespace
 
 std::optional<int> parse_signal(std::string_view text) {
-  if (const auto number = whole_number<int>(text)) {
+  if (const auto number = parse_integer<int>(text)) {
     return *number > 0 && *number <= SIGRTMAX ? number : std::nullopt;
   }
   std::string name(text);

@@ -63,11 +63,11 @@ UniqueFd watch_blocked_signals() {
   return UniqueFd(::signalfd(-1, &read, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
-SignalInbox::SignalInbox() : fd_(watch_blocked_signals()) {
+SignalReader::SignalReader() : fd_(watch_blocked_signals()) {
   if (!fd_) throw std::system_error(errno, std::generic_category(), "signalfd");
 }
 
-std::optional<Signal> SignalInbox::next() {
+std::optional<Signal> SignalReader::next() {
   signalfd_siginfo info{};
   // signalfd also returns ignored signals if they are blocked.
   do {
@@ -78,7 +78,7 @@ std::optional<Signal> SignalInbox::next() {
                 .sender = info.ssi_code > 0 ? 0 : static_cast<pid_t>(info.ssi_pid)};
 }
 
-void stop_by(int signal) {
+void stop_with_signal(int signal) {
   struct sigaction default_action{};
   struct sigaction previous{};
   default_action.sa_handler = SIG_DFL;
@@ -95,7 +95,7 @@ void stop_by(int signal) {
   ::sigaction(signal, &previous, nullptr);
 }
 
-void die_by(int signal) {
+void exit_with_signal(int signal) {
   // RLIMIT_CORE = 0 would not prevent a dump to a core_pattern pipe.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   set_disposition(signal, SIG_DFL);

@@ -45,10 +45,10 @@ struct Signal {
 
 /// Reads blocked signals. Discards those that were ignored at startup, as nohup and background jobs
 /// require.
-class SignalInbox {
+class SignalReader {
  public:
   /// Throws std::system_error if the signalfd cannot be created.
-  SignalInbox();
+  SignalReader();
 
   int fd() const { return fd_.get(); }
   /// The next pending signal, if any. Repeated signals may be coalesced.
@@ -61,10 +61,10 @@ class SignalInbox {
 /// Stops this process with `signal` (TSTP, TTIN, TTOU or STOP), so that the parent sees the signal
 /// that stopped COMMAND. Returns when continued, or immediately in an orphaned process group, where
 /// the kernel discards all of these except SIGSTOP.
-void stop_by(int signal);
+void stop_with_signal(int signal);
 
 /// Terminates this process with `signal`, without a core dump, so that the parent sees the signal
 /// that terminated COMMAND. Returns only if that is impossible (as init of a PID namespace).
-void die_by(int signal);
+void exit_with_signal(int signal);
 
 }  // namespace redlock::os

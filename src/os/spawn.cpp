@@ -75,7 +75,7 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
 
 }  // namespace
 
-pid_t found_group() {
+pid_t create_leaderless_group() {
   const pid_t leader = ::vfork();
   if (leader == 0) ::_exit(0);
   if (leader > 0) ::setpgid(leader, leader);

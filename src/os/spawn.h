@@ -22,7 +22,7 @@ struct SpawnSpec {
   /// Optional. Receives the signals (1 << number) sent to the caller's process group before the
   /// child existed. The caller must have them blocked.
   std::atomic<std::uint64_t>* missed = nullptr;
-  /// The cgroup to join (Cgroup::entrance()); -1 to inherit the caller's.
+  /// The cgroup to join (Cgroup::procs_fd()); -1 to inherit the caller's.
   int cgroup = -1;
   /// Start deadline in CLOCK_BOOTTIME nanoseconds, checked immediately before exec.
   const std::atomic<std::int64_t>* latest_start = nullptr;
@@ -51,6 +51,6 @@ SpawnResult spawn(const SpawnSpec& spec);
 /// Creates a process group with no live leader, so that every member can call setsid(). Returns its
 /// ID, which is the PID of a zombie child; the caller reaps that after another process has joined.
 /// Returns -1 and sets errno if fork fails.
-pid_t found_group();
+pid_t create_leaderless_group();
 
 }  // namespace redlock::os

@@ -82,7 +82,7 @@ void Terminal::after_stop() {
   if (foreground_ > 1 && !is_dead_group(foreground_)) ::tcsetpgrp(terminal.get(), foreground_);
 }
 
-void Terminal::give_back() const {
+void Terminal::restore() const {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
   if (!terminal) return;

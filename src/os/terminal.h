@@ -29,7 +29,7 @@ class Terminal {
   /// as when COMMAND was a shell running a job. Then restores the saved modes if this process is in
   /// the foreground, no other member of its group may have set them, and its parent is waiting for
   /// it.
-  void give_back() const;
+  void restore() const;
 
  private:
   const bool in_background_;

@@ -16,7 +16,7 @@ namespace {
 constexpr std::size_t kMaxNodes = 12;
 
 std::optional<std::uint16_t> parse_port(std::string_view digits) {
-  const auto port = whole_number<std::uint16_t>(digits);
+  const auto port = parse_integer<std::uint16_t>(digits);
   return port == 0 ? std::nullopt : port;
 }
 

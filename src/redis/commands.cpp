@@ -14,7 +14,7 @@ std::string min_uptime_argument(const LockIdentity& identity, bool heals) {
   const std::int64_t ms = identity.min_uptime.ms();
   // The uptime that Redis reports may be up to 1 s too large.
   if (ms > 0 && !heals) return std::to_string((ms + 999) / 1000 + 1);
-  return identity.several ? "0" : "";
+  return identity.multiple_servers ? "0" : "";
 }
 
 /// KEEP_MS in lua/lib/release.lua.
@@ -26,7 +26,7 @@ std::string keep_argument(const core::Request& request) {
 }  // namespace
 
 Commands::Commands(const LockIdentity& identity)
-    : identity_(identity), channel_(wake_channel(identity.key) + identity.run_id) {}
+    : identity_(identity), channel_(notification_channel(identity.key) + identity.run_id) {}
 
 Command Commands::script(const Request& request) const {
   switch (request.kind) {
@@ -40,8 +40,7 @@ Command Commands::script(const Request& request) const {
     case core::RequestKind::queue:
       return queue(request);
   }
-  RR_ASSERT(false);
-  return {};
+  RR_UNREACHABLE();
 }
 
 Command Commands::acquire(const Request& request) const {
@@ -73,7 +72,7 @@ Command Commands::release(const Request& request) const {
   const std::string& key = identity_.key_of(request.attempt).get();
   const std::string history = history_argument(request);
   const std::string token = identity_.token(request.attempt).get();
-  const std::string result = request.end ? note_of(*request.end) : "";
+  const std::string result = request.end ? format_run_end(*request.end) : "";
   if (request.history_only) {
     std::vector arguments{token};
     if (request.history != HistoryKey::none) arguments.push_back(result);
@@ -91,7 +90,7 @@ Command Commands::queue(const Request& request) const {
   // All waiters derive their score from the first slot's counter, so that scores are comparable.
   const LockKey& first = identity_.slots.front();
   std::vector keys{first.get(), fence_key(first), waiters_key(identity_.key)};
-  const std::vector arguments{identity_.run_id, std::to_string(request.place)};
+  const std::vector arguments{identity_.run_id, std::to_string(request.ticket)};
   if (!has_slots()) return eval_command(scripts::kQueue, keys, arguments);
   for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
   return eval_command(scripts::kQueueForSlots, keys, arguments);

@@ -134,7 +134,7 @@ Connection::Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSess
 
 Connection::~Connection() {
   flush();
-  loop_.forget(fd_);
+  loop_.unwatch(fd_);
 }
 
 void Connection::ContextDeleter::operator()(redisContext* context) const {
@@ -170,14 +170,14 @@ void Connection::finish_connecting() {
   }
   in_handshake_ = tls_->begin(*context_);
   if (in_handshake_) {
-    shake_hands();
+    handshake();
   } else {
     check_error();
   }
 }
 
-void Connection::shake_hands() {
-  switch (tls_->shake_hands()) {
+void Connection::handshake() {
+  switch (tls_->handshake()) {
     case TlsSession::Step::done:
       in_handshake_ = false;
       events_.connected = true;
@@ -198,7 +198,7 @@ void Connection::on_ready(os::Readiness readiness) {
   if (context_ == nullptr) {
     finish_connecting();
   } else if (in_handshake_) {
-    shake_hands();
+    handshake();
   } else {
     if (readiness.readable) read();
     if (readiness.writable) flush();
@@ -206,7 +206,7 @@ void Connection::on_ready(os::Readiness readiness) {
   }
   if (events_.error) {
     failed_ = true;
-    loop_.forget(fd_);
+    loop_.unwatch(fd_);
   }
   if (!events_.connected && events_.replies.empty() && events_.messages.empty() && !events_.error) {
     return;
@@ -219,7 +219,7 @@ void Connection::on_ready(os::Readiness readiness) {
 void Connection::read() {
   do {
     if (context_->err != 0) return;
-    if (tls_) tls_->forget_errors();
+    if (tls_) tls_->clear_errors();
     if (redisBufferRead(context_.get()) != REDIS_OK) return;
     void* found = nullptr;
     while (!events_.error && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
@@ -231,7 +231,7 @@ void Connection::read() {
     if (context_->reader->len > kMaxReplyBytes && !events_.error) {
       events_.error = Failure{ErrorKind::not_redis, "reply larger than 16 MB"};
     }
-  } while (tls_ && !events_.error && tls_->has_more());
+  } while (tls_ && !events_.error && tls_->has_pending_data());
 }
 
 void Connection::on_reply(Reply reply) {
@@ -255,7 +255,8 @@ void Connection::check_error(bool handshake_failed) {
   if (tls_) {
     TlsSession::Failure failure = tls_->failure(has_replied_);
     if (!failure.reason.empty()) {
-      const ErrorKind kind = failure.distrust ? ErrorKind::distrust : ErrorKind::lost;
+      const ErrorKind kind =
+          failure.certificate_rejected ? ErrorKind::certificate_rejected : ErrorKind::lost;
       events_.error = Failure{kind, std::move(failure.reason)};
       return;
     }
@@ -293,7 +294,7 @@ void Connection::flush() {
   if (failed_ || context_ == nullptr || in_handshake_) return;
   int done = 1;
   // If this fails, the socket becomes ready and on_ready() reports the error.
-  if (tls_ && context_->err == 0) tls_->forget_errors();
+  if (tls_ && context_->err == 0) tls_->clear_errors();
   const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
   set_interest({true, broken || done == 0});
 }

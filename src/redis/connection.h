@@ -28,11 +28,11 @@ namespace redlock::redis {
 class Connection {
  public:
   enum class ErrorKind {
-    refused,       ///< the connection was never established
-    lost,          ///< it broke or was closed by the server
-    server_error,  ///< the server sent an unsolicited error, which is in `reason`
-    not_redis,     ///< the peer sent something that is not the Redis protocol
-    distrust,      ///< one side does not trust the other's certificate
+    refused,               ///< the connection was never established
+    lost,                  ///< it broke or was closed by the server
+    server_error,          ///< the server sent an unsolicited error, which is in `reason`
+    not_redis,             ///< the peer sent something that is not the Redis protocol
+    certificate_rejected,  ///< one side does not trust the other's certificate
   };
   struct Failure {
     ErrorKind kind = ErrorKind::lost;
@@ -63,8 +63,8 @@ class Connection {
   int fd() const { return fd_; }
   bool in_handshake() const { return in_handshake_; }
   /// In seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_ends() const {
-    return tls_ ? tls_->certificate_ends() : std::nullopt;
+  std::optional<std::int64_t> certificate_expiry() const {
+    return tls_ ? tls_->certificate_expiry() : std::nullopt;
   }
   /// Writes queued commands without blocking; the event loop writes the rest.
   void flush();
@@ -78,7 +78,7 @@ class Connection {
 
   void on_ready(os::Readiness readiness);
   void finish_connecting();
-  void shake_hands();
+  void handshake();
   void read();
   void on_reply(Reply reply);
   void check_error(bool handshake_failed = false);

@@ -70,7 +70,7 @@ bool is_numeric(const std::string& host) {
   return numeric_address(host, 0).has_value();
 }
 
-bool certainly_same(const Endpoint& a, const Endpoint& b) {
+bool is_same_server(const Endpoint& a, const Endpoint& b) {
   if (a.socket_path != b.socket_path) return false;
   if (!a.socket_path.empty()) return true;
   return a.port == b.port && canonical_host(a.host) == canonical_host(b.host);

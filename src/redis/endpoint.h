@@ -25,7 +25,7 @@ struct Endpoint {
 bool is_numeric(const std::string& host);
 
 /// Whether both are the same server, without resolving names.
-bool certainly_same(const Endpoint& a, const Endpoint& b);
+bool is_same_server(const Endpoint& a, const Endpoint& b);
 
 /// The addresses of a socket, a numeric host or localhost; none for other names.
 std::deque<Address> known_addresses(const Endpoint& endpoint);

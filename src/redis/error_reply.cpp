@@ -8,8 +8,8 @@
 namespace redlock::redis {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 
 enum class Match {
   start,   ///< at the start of the error, or of the error that a script error wraps
@@ -19,7 +19,7 @@ enum class Match {
 struct ErrorRow {
   std::string_view text;
   Match match;
-  Answer answer;
+  ReplyCode reply_code;
   FollowUp follow_up;
   std::string_view remedy;  ///< appended to the error text
   bool by_acl = false;      ///< caused by a missing ACL permission
@@ -31,7 +31,7 @@ constexpr ErrorRow transient_row(std::string_view text, Match match = Match::sta
                                  std::string_view remedy = "") {
   return {.text = text,
           .match = match,
-          .answer = Answer::failed,
+          .reply_code = ReplyCode::failed,
           .follow_up = follow_up,
           .remedy = remedy,
           .transient = true};
@@ -61,40 +61,40 @@ constexpr std::array kErrors = {
     transient_row("CLUSTERDOWN"),
     transient_row("TRYAGAIN"),
     transient_row("NOREPLICAS"),
-    ErrorRow{"MISCONF", Match::start, Answer::failed, FollowUp::none, kDiskRemedy},
-    ErrorRow{"OOM", Match::start, Answer::failed, FollowUp::none, kMemoryRemedy},
-    ErrorRow{"ERR Out of memory", Match::start, Answer::failed, FollowUp::none, kMemoryRemedy},
-    ErrorRow{"NOSCRIPT", Match::start, Answer::failed, FollowUp::none, ""},
+    ErrorRow{"MISCONF", Match::start, ReplyCode::failed, FollowUp::none, kDiskRemedy},
+    ErrorRow{"OOM", Match::start, ReplyCode::failed, FollowUp::none, kMemoryRemedy},
+    ErrorRow{"ERR Out of memory", Match::start, ReplyCode::failed, FollowUp::none, kMemoryRemedy},
+    ErrorRow{"NOSCRIPT", Match::start, ReplyCode::failed, FollowUp::none, ""},
     transient_row("READONLY", Match::start, FollowUp::reconnect, kReplicaRemedy),
     transient_row("REDIRECT", Match::start, FollowUp::reconnect),
-    ErrorRow{"MOVED", Match::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
-    ErrorRow{"ASK", Match::start, Answer::misconfigured, FollowUp::none, kClusterRemedy},
-    ErrorRow{"CROSSSLOT", Match::start, Answer::misconfigured, FollowUp::none, kCrossSlotRemedy},
-    ErrorRow{"NOAUTH", Match::start, Answer::refused, FollowUp::none, kPasswordRemedy},
-    ErrorRow{"WRONGPASS", Match::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"NOPERM", Match::start, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"DENIED", Match::start, Answer::refused, FollowUp::none, kProtectedRemedy},
+    ErrorRow{"MOVED", Match::start, ReplyCode::misconfigured, FollowUp::none, kClusterRemedy},
+    ErrorRow{"ASK", Match::start, ReplyCode::misconfigured, FollowUp::none, kClusterRemedy},
+    ErrorRow{"CROSSSLOT", Match::start, ReplyCode::misconfigured, FollowUp::none, kCrossSlotRemedy},
+    ErrorRow{"NOAUTH", Match::start, ReplyCode::refused, FollowUp::none, kPasswordRemedy},
+    ErrorRow{"WRONGPASS", Match::start, ReplyCode::refused, FollowUp::none, ""},
+    ErrorRow{"NOPERM", Match::start, ReplyCode::refused, FollowUp::none, "", true},
+    ErrorRow{"DENIED", Match::start, ReplyCode::refused, FollowUp::none, kProtectedRemedy},
     transient_row("ERR max number of clients"),
     // Before AUTH, a server closes the connection on a command with more than ten arguments.
-    ErrorRow{"unauthenticated multibulk length", Match::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"unauthenticated multibulk length", Match::phrase, ReplyCode::refused, FollowUp::none,
              kPasswordRemedy},
-    ErrorRow{"unauthenticated bulk length", Match::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"unauthenticated bulk length", Match::phrase, ReplyCode::refused, FollowUp::none,
              kPasswordRemedy},
     transient_row("while the cluster is down", Match::phrase),
     // The server rejected UNSUBSCRIBE, so the connection is stuck in subscriber mode.
-    ErrorRow{"ERR Can't execute", Match::start, Answer::failed, FollowUp::reconnect, ""},
-    ErrorRow{"ERR invalid password", Match::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"ERR operation not permitted", Match::start, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"ERR unknown command", Match::start, Answer::refused, FollowUp::explain_no_eval,
+    ErrorRow{"ERR Can't execute", Match::start, ReplyCode::failed, FollowUp::reconnect, ""},
+    ErrorRow{"ERR invalid password", Match::start, ReplyCode::refused, FollowUp::none, ""},
+    ErrorRow{"ERR operation not permitted", Match::start, ReplyCode::refused, FollowUp::none, ""},
+    ErrorRow{"ERR unknown command", Match::start, ReplyCode::refused, FollowUp::explain_no_eval,
              kEvalRemedy},
-    ErrorRow{"The user executing the script can't", Match::phrase, Answer::refused, FollowUp::none,
-             "", true},
-    ErrorRow{"can't run this command", Match::phrase, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"ACL failure in script", Match::phrase, Answer::refused, FollowUp::none, "", true},
-    ErrorRow{"bad lua script", Match::phrase, Answer::refused, FollowUp::ask_simpler,
+    ErrorRow{"The user executing the script can't", Match::phrase, ReplyCode::refused,
+             FollowUp::none, "", true},
+    ErrorRow{"can't run this command", Match::phrase, ReplyCode::refused, FollowUp::none, "", true},
+    ErrorRow{"ACL failure in script", Match::phrase, ReplyCode::refused, FollowUp::none, "", true},
+    ErrorRow{"bad lua script", Match::phrase, ReplyCode::refused, FollowUp::simplify_script,
              kScriptRemedy},
-    ErrorRow{"Unknown command called from", Match::phrase, Answer::refused, FollowUp::none, ""},
-    ErrorRow{"Unknown Redis command called from", Match::phrase, Answer::refused, FollowUp::none,
+    ErrorRow{"Unknown command called from", Match::phrase, ReplyCode::refused, FollowUp::none, ""},
+    ErrorRow{"Unknown Redis command called from", Match::phrase, ReplyCode::refused, FollowUp::none,
              ""},
 };
 
@@ -142,14 +142,14 @@ const ErrorRow* find_row(std::string_view error) {
 
 }  // namespace
 
-Outcome with_reason(Answer answer, std::string reason) {
+Outcome with_reason(ReplyCode reply_code, std::string reason) {
   Outcome outcome;
-  outcome.answer = answer;
+  outcome.reply_code = reply_code;
   outcome.reason = std::move(reason);
   return outcome;
 }
 
-std::string server_words(std::string_view error) {
+std::string server_error_text(std::string_view error) {
   constexpr std::string_view kScript = "@user_script";
   const std::size_t script = error.rfind(kScript);
   if (is_script_error(error) && script != std::string_view::npos) {
@@ -166,19 +166,19 @@ std::string server_words(std::string_view error) {
   return printable(error);
 }
 
-Judgement judge_error(std::string_view error) {
-  std::string reason = error.empty() ? "empty error reply" : server_words(error);
+ParsedReply classify_error(std::string_view error) {
+  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
   const ErrorRow* const row = find_row(error);
-  if (row == nullptr) return {with_reason(Answer::failed, std::move(reason)), FollowUp::none};
+  if (row == nullptr) return {with_reason(ReplyCode::failed, std::move(reason)), FollowUp::none};
   if (!row->remedy.empty()) reason += " (" + std::string(row->remedy) + ")";
-  Outcome outcome = with_reason(row->answer, std::move(reason));
+  Outcome outcome = with_reason(row->reply_code, std::move(reason));
   outcome.transient = row->transient;
   return {std::move(outcome), row->follow_up};
 }
 
 bool is_server_state(std::string_view error) {
   const ErrorRow* const row = find_row(error);
-  return row != nullptr && row->answer == Answer::failed;
+  return row != nullptr && row->reply_code == ReplyCode::failed;
 }
 
 bool is_denied_by_acl(std::string_view error) {
@@ -186,7 +186,7 @@ bool is_denied_by_acl(std::string_view error) {
   return row != nullptr && row->by_acl;
 }
 
-bool requires_login(std::string_view error) {
+bool requires_authentication(std::string_view error) {
   const ErrorRow* const row = find_row(error);
   return row != nullptr && (row->text == "NOAUTH" || row->text == "WRONGPASS");
 }
@@ -196,7 +196,7 @@ bool is_cross_slot(std::string_view error) {
   return row != nullptr && row->text == "CROSSSLOT";
 }
 
-bool is_denied_a_key(std::string_view error) {
+bool is_key_denied(std::string_view error) {
   return error.starts_with("NOPERM") && error.find(" key") != std::string_view::npos;
 }
 

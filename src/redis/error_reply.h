@@ -13,23 +13,23 @@ namespace redlock::redis {
 inline constexpr std::string_view kReplicaRemedy =
     "unless a failover is in progress, use the address of its master";
 
-core::Outcome with_reason(core::Answer answer, std::string reason);
+core::Outcome with_reason(core::ReplyCode reply_code, std::string reason);
 
-Judgement judge_error(std::string_view error);
+ParsedReply classify_error(std::string_view error);
 
 /// Whether the error is known to describe the state of the server, such as LOADING or OOM.
 bool is_server_state(std::string_view error);
 /// Whether the error is caused only by a missing ACL permission.
 bool is_denied_by_acl(std::string_view error);
 /// Whether the ACL denies access to one of the request's keys: nothing was executed.
-bool is_denied_a_key(std::string_view error);
+bool is_key_denied(std::string_view error);
 /// Whether the connection is not, or no longer, authenticated.
-bool requires_login(std::string_view error);
+bool requires_authentication(std::string_view error);
 /// Whether the keys of the request are in different hash slots: nothing was executed.
 bool is_cross_slot(std::string_view error);
 
 /// The printable error text, without script locations and without the arguments that an "unknown
 /// command" error quotes, which may include a token or a password.
-std::string server_words(std::string_view error);
+std::string server_error_text(std::string_view error);
 
 }  // namespace redlock::redis

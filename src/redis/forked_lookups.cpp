@@ -53,7 +53,7 @@ class ForkedLookup : public Lookups::Lookup {
     ::setpgid(0, 0);
     // The guard must notice when the runner dies, so no child may hold the runner's socket open.
     int kept[] = {out};
-    os::close_all_but(kept);
+    os::close_all_except(kept);
     // The result fits into the pipe buffer, so one write is enough.
     const std::string text = work();
     const bool written = ::write(out, text.data(), text.size()) >= 0;
@@ -84,7 +84,7 @@ class ForkedLookup : public Lookups::Lookup {
   }
 
   void kill_child() {
-    if (output_) loop_.forget(output_.get());
+    if (output_) loop_.unwatch(output_.get());
     output_.reset();
     if (child_ <= 0) return;
     ::kill(-child_, SIGKILL);
@@ -160,7 +160,7 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   os::restore_signals(signals);
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // stdin belongs to COMMAND.
-  os::let_go_of_surroundings(false);
+  os::detach_stdio_and_cwd(false);
   if (::chdir(source.directory.c_str()) != 0) {
     return kErrorTag +
            fmt::format("cannot change to directory {}: {}", source.directory, std::strerror(errno));

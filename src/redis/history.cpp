@@ -12,30 +12,30 @@ namespace redlock::redis {
 namespace {
 
 std::optional<Duration> take_ms(std::string_view& text) {
-  const auto ms = whole_number<std::int64_t>(take_piece(text, " "));
+  const auto ms = parse_integer<std::int64_t>(take_field(text, " "));
   if (!ms || *ms < 0) return std::nullopt;
   return Duration::milliseconds(*ms);
 }
 
 /// Parses "ID AT DURATION OUTCOME HOST:PID:SINCE". `clock` is the current time on the scale of AT.
-std::optional<PastRun> parse_run(std::string_view line, Duration clock) {
-  PastRun run;
-  std::string_view id = take_piece(line, " ");
-  run.id = printable(take_piece(id, "."));
-  take_piece(id, "#");
-  run.slot = whole_number<std::uint32_t>(id).value_or(0);
+std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
+  HistoryEntry run;
+  std::string_view id = take_field(line, " ");
+  run.id = printable(take_field(id, "."));
+  take_field(id, "#");
+  run.slot = parse_integer<std::uint32_t>(id).value_or(0);
   const std::optional<Duration> at = take_ms(line);
   if (!at) return std::nullopt;
-  run.ago = std::max(clock - *at, Duration());
+  run.age = std::max(clock - *at, Duration());
   run.took = take_ms(line);
-  std::string_view outcome = take_piece(line, " ");
+  std::string_view outcome = take_field(line, " ");
   run.lost_lock = outcome.ends_with('!');
   if (run.lost_lock) outcome.remove_suffix(1);
-  run.outcome = printable(take_piece(outcome, ":"));
-  run.value = whole_number<int>(outcome);
-  std::optional<Holder> who = parse_place(line);
-  if (!who) return std::nullopt;
-  run.who = std::move(*who);
+  run.outcome = printable(take_field(outcome, ":"));
+  run.value = parse_integer<int>(outcome);
+  std::optional<Holder> origin = parse_origin(line);
+  if (!origin) return std::nullopt;
+  run.origin = std::move(*origin);
   return run;
 }
 
@@ -43,19 +43,19 @@ std::optional<PastRun> parse_run(std::string_view line, Duration clock) {
 
 void History::merge(const History& other) {
   fence = std::max(fence, other.fence);
-  if (other.success_ago && (!success_ago || other.success_ago < success_ago)) {
-    success_ago = other.success_ago;
+  if (other.success_age && (!success_age || other.success_age < success_age)) {
+    success_age = other.success_age;
   }
   runs.insert(runs.end(), other.runs.begin(), other.runs.end());
 }
 
-std::string note_of(const core::RunEnd& end) {
+std::string format_run_end(const core::RunEnd& end) {
   std::string text = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
   if (end.verdict.value != 0) text += ":" + std::to_string(end.verdict.value);
   return end.lost_lock ? text + "!" : text;
 }
 
-Command recall(const LockKey& key, HistoryKey which) {
+Command history_command(const LockKey& key, HistoryKey which) {
   return eval_command(scripts::kReadHistory, {history_key(key, which)});
 }
 
@@ -64,16 +64,16 @@ std::optional<History> parse_history(const Reply& reply) {
   if (reply.kind != Reply::Kind::array || parts.size() != 2) return std::nullopt;
   History history;
   std::string_view text = parts[0].text;
-  std::string_view header = take_piece(text, "\n");
+  std::string_view header = take_field(text, "\n");
   const std::optional<Duration> updated_at = take_ms(header);
-  const auto fence = whole_number<std::uint64_t>(take_piece(header, " "));
+  const auto fence = parse_integer<std::uint64_t>(take_field(header, " "));
   const std::optional<Duration> success = take_ms(header);
   if (!updated_at || !fence || !success) return history;
-  const Duration clock = *updated_at + kHistoryLife - Duration::milliseconds(parts[1].integer);
+  const Duration clock = *updated_at + kHistoryTtl - Duration::milliseconds(parts[1].integer);
   history.fence = *fence;
-  if (*success > Duration()) history.success_ago = std::max(clock - *success, Duration());
+  if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
   while (!text.empty()) {
-    std::optional<PastRun> run = parse_run(take_piece(text, "\n"), clock);
+    std::optional<HistoryEntry> run = parse_run(take_field(text, "\n"), clock);
     if (run) history.runs.push_back(std::move(*run));
   }
   return history;

@@ -16,17 +16,17 @@
 namespace redlock::redis {
 
 /// How long a history is kept after its last update. Must equal HISTORY_TTL_MS in the script.
-inline constexpr Duration kHistoryLife = Duration::milliseconds(7'776'000'000);
+inline constexpr Duration kHistoryTtl = Duration::milliseconds(7'776'000'000);
 
 /// One history entry from one server.
-struct PastRun {
+struct HistoryEntry {
   /// A prefix of the run ID.
   std::string id;
   /// Counted from 1; 0 for a lock without slots.
   std::uint32_t slot = 0;
-  Holder who;
+  Holder origin;
   /// Time since the run ended or, if no end is recorded, since it started.
-  Duration ago;
+  Duration age;
   /// nullopt if no end is recorded.
   std::optional<Duration> took;
   /// A value of core::outcome_of(), or `running` if no end is recorded. Later versions may add
@@ -42,18 +42,18 @@ struct History {
   /// The largest recorded fencing token; 0 if there is none.
   std::uint64_t fence = 0;
   /// Time since the last successful run, which may no longer be in `runs`.
-  std::optional<Duration> success_ago;
-  std::vector<PastRun> runs;
+  std::optional<Duration> success_age;
+  std::vector<HistoryEntry> runs;
 
   /// Adds what the same server stores under the other HistoryKey.
   void merge(const History& other);
 };
 
 /// The "DURATION OUTCOME" fields of a history entry.
-std::string note_of(const core::RunEnd& end);
+std::string format_run_end(const core::RunEnd& end);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
-Command recall(const LockKey& key, HistoryKey which);
+Command history_command(const LockKey& key, HistoryKey which);
 /// Returns an empty history if none is stored, and nullopt for an error or an unexpected reply.
 /// Malformed entries are skipped.
 std::optional<History> parse_history(const Reply& reply);

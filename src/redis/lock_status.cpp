@@ -7,8 +7,9 @@
 
 namespace redlock::redis {
 
-Command look_at(const LockKey& key, const LockKey& base_key) {
-  return eval_command(scripts::kStatus, {key.get(), fence_key(key), waiters_key(base_key)});
+Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
+  const std::string queue = base_key ? waiters_key(*base_key) : key.get();
+  return eval_command(scripts::kStatus, {key.get(), fence_key(key), queue});
 }
 
 std::optional<LockStatus> parse_lock_status(const Reply& reply) {
@@ -25,20 +26,20 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   return status;
 }
 
-Command take_away(const LockKey& key, const LockKey& base_key, const std::string& holder,
-                  std::optional<std::size_t> slot) {
+Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
+                      std::optional<std::size_t> slot) {
   // No history key is passed: the holder records how its run ended.
   return eval_command(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(base_key)},
                       {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
 }
 
-std::optional<Removal> parse_removal(const Reply& reply) {
+std::optional<BreakResult> parse_break_result(const Reply& reply) {
   const bool valid = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
                      reply.elements[0].kind == Reply::Kind::integer;
   if (!valid) return std::nullopt;
   const scripts::Code code{reply.elements[0].integer};
-  if (code == scripts::Code::ok) return Removal::removed;
-  return code == scripts::Code::not_found ? Removal::gone : Removal::changed;
+  if (code == scripts::Code::ok) return BreakResult::removed;
+  return code == scripts::Code::not_found ? BreakResult::gone : BreakResult::changed;
 }
 
 }  // namespace redlock::redis

@@ -14,7 +14,7 @@
 namespace redlock::redis {
 
 /// The scripts truncate a key's value to this many bytes.
-inline constexpr std::size_t kShownMost = 512;
+inline constexpr std::size_t kMaxHolderBytes = 512;
 
 /// The state of a lock key on one server.
 struct LockStatus {
@@ -30,21 +30,21 @@ struct LockStatus {
 };
 
 /// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
-/// the wait queue, which all slots share.
-Command look_at(const LockKey& key, const LockKey& base_key);
+/// the wait queue, which all slots share. Without it, the number of waiters is meaningless.
+Command status_command(const LockKey& key, const std::optional<LockKey>& base_key);
 /// Returns nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const Reply& reply);
 
 /// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
 /// `slot` is the index of `key` if the lock has several slots.
-Command take_away(const LockKey& key, const LockKey& base_key, const std::string& holder,
-                  std::optional<std::size_t> slot);
+Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
+                      std::optional<std::size_t> slot);
 
-enum class Removal {
+enum class BreakResult {
   removed,
   gone,     ///< the key no longer existed
   changed,  ///< the key has a different holder and was not deleted
 };
-std::optional<Removal> parse_removal(const Reply& reply);
+std::optional<BreakResult> parse_break_result(const Reply& reply);
 
 }  // namespace redlock::redis

@@ -65,7 +65,7 @@ bool is_hex_digit(char c) {
 std::optional<std::int64_t> take_last_number(std::string_view& text) {
   const std::size_t colon = text.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;
-  const auto number = whole_number<std::int64_t>(text.substr(colon + 1));
+  const auto number = parse_integer<std::int64_t>(text.substr(colon + 1));
   text = text.substr(0, colon);
   return number && *number >= 0 ? number : std::nullopt;
 }
@@ -122,7 +122,7 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   const std::string_view text = key.get();
   const std::size_t mark = text.rfind('#');
   if (mark == std::string_view::npos || mark == 0) return std::nullopt;
-  const auto slot = whole_number<std::uint32_t>(text.substr(mark + 1));
+  const auto slot = parse_integer<std::uint32_t>(text.substr(mark + 1));
   if (!slot || *slot == 0) return std::nullopt;
   return std::pair(LockKey(std::string(without_braces(text.substr(0, mark)))), *slot);
 }
@@ -150,7 +150,7 @@ std::string history_key(const LockKey& key, HistoryKey which) {
   return text.append(kHistoryClose);
 }
 
-std::optional<LockKey> lock_beside(std::string_view key) {
+std::optional<LockKey> lock_of_auxiliary_key(std::string_view key) {
   if (!key.ends_with(kFenceSuffix)) return std::nullopt;
   LockKey lock{std::string(without_braces(key.substr(0, key.rfind(kHistoryOpen))))};
   if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
@@ -158,11 +158,11 @@ std::optional<LockKey> lock_beside(std::string_view key) {
   return key == fence_key(lock) ? std::optional(lock) : std::nullopt;
 }
 
-std::string wake_channel(const LockKey& key) {
+std::string notification_channel(const LockKey& key) {
   return auxiliary_key(key, ":wake:");
 }
 
-std::string pattern_of(std::string_view text) {
+std::string escape_pattern(std::string_view text) {
   std::string pattern;
   for (const char c : text) {
     if (std::string_view("*?[]\\^").find(c) != std::string_view::npos) pattern += '\\';
@@ -176,7 +176,7 @@ Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& h
       fmt::format("{}.{}@{}:{}:{}", run_id, attempt.get(), holder.host, holder.pid, holder.since));
 }
 
-std::optional<Holder> parse_place(std::string_view text) {
+std::optional<Holder> parse_origin(std::string_view text) {
   const auto since = take_last_number(text);
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
@@ -185,8 +185,8 @@ std::optional<Holder> parse_place(std::string_view text) {
 }
 
 std::optional<Holder> parse_holder(std::string_view token) {
-  const bool over = token.ends_with('+');
-  if (over) token.remove_suffix(1);
+  const bool finished = token.ends_with('+');
+  if (finished) token.remove_suffix(1);
   const std::size_t at = token.find('@');
   if (at == std::string_view::npos || at < kRunIdDigits + 2) return std::nullopt;
   const std::string_view attempt = token.substr(kRunIdDigits + 1, at - kRunIdDigits - 1);
@@ -195,12 +195,12 @@ std::optional<Holder> parse_holder(std::string_view token) {
       !std::all_of(attempt.begin(), attempt.end(), is_digit)) {
     return std::nullopt;
   }
-  std::optional<Holder> holder = parse_place(token.substr(at + 1));
-  if (holder) holder->over = over;
+  std::optional<Holder> holder = parse_origin(token.substr(at + 1));
+  if (holder) holder->finished = finished;
   return holder;
 }
 
-bool is_kept_for_next(std::string_view token) {
+bool is_reservation(std::string_view token) {
   return token.size() == kRunIdDigits + 2 && token.ends_with(".0") &&
          std::all_of(token.begin(), token.end() - 2, is_hex_digit);
 }

@@ -52,12 +52,12 @@ enum class HistoryKey {
 /// The history key for `key`, which has no slot suffix. `which` must not be `none`.
 std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
 /// The inverse of fence_key() and history_key(); nullopt for any other key.
-std::optional<LockKey> lock_beside(std::string_view key);
+std::optional<LockKey> lock_of_auxiliary_key(std::string_view key);
 /// The prefix of the lock's notification channels. Each waiter appends its run ID.
-std::string wake_channel(const LockKey& key);
+std::string notification_channel(const LockKey& key);
 
 /// Escapes `text` for use in a SCAN or ACL pattern.
-std::string pattern_of(std::string_view text);
+std::string escape_pattern(std::string_view text);
 
 /// The process that acquired a lock, as recorded in its token.
 struct Holder {
@@ -67,19 +67,19 @@ struct Holder {
   /// Seconds since the epoch, by that host's clock.
   std::int64_t since = 0;
   /// COMMAND has ended, but the lock is retained until it expires.
-  bool over = false;
+  bool finished = false;
 };
 
 /// The token `RUNID.ATTEMPT@HOST:PID:SINCE`. `holder.host` is not escaped.
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
 
 /// Parses HOST:PID:SINCE, the end of a token; nullopt if malformed.
-std::optional<Holder> parse_place(std::string_view text);
+std::optional<Holder> parse_origin(std::string_view text);
 /// Parses a token written by make_token(); nullopt for any other value.
 std::optional<Holder> parse_holder(std::string_view token);
 
 /// Whether `token` is RUNID.0, with which a release briefly reserves the lock for the next waiter.
-bool is_kept_for_next(std::string_view token);
+bool is_reservation(std::string_view token);
 
 /// The parameters shared by all requests of one run.
 struct LockIdentity {
@@ -100,16 +100,16 @@ struct LockIdentity {
   /// The number of replicas that must acknowledge the lock.
   std::int64_t wait_replicas = 0;
   /// The timeout for replicas and Sentinels to confirm a lock.
-  Duration wait_limit;
+  Duration replica_timeout;
   /// That timeout was set explicitly, so replicas that exceed it are not a transient failure.
-  bool strict_wait_limit = false;
+  bool explicit_replica_timeout = false;
   /// Set if this run joins the lease of another run, which it renews but neither acquires nor
   /// releases: the fencing token of that lease. `token` is then that run's for every attempt.
   std::optional<FencingToken> outer_fence;
   /// Whether to check each server's eviction policy once.
-  bool asks_for_memory = false;
+  bool checks_eviction = false;
   /// There are several servers, so each must report its run_id to detect duplicates.
-  bool several = false;
+  bool multiple_servers = false;
 
   const LockKey& key_of(core::Attempt attempt) const {
     return slots[core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()))];

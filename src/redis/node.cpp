@@ -22,13 +22,13 @@ constexpr const char* kSlotsDenied =
 constexpr Duration kFirstWait = Duration::milliseconds(50);
 
 /// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
-Node::Call parse_notification(const std::string& message) {
-  Node::Call call;
+Node::Notification parse_notification(const std::string& message) {
+  Node::Notification notification;
   const char* const end = message.data() + message.size();
-  const auto turns = std::from_chars(message.data(), end, call.turns);
-  if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, call.slot);
-  call.turns = std::min(call.turns, 9U);
-  return call;
+  const auto turns = std::from_chars(message.data(), end, notification.turns);
+  if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
+  notification.turns = std::min(notification.turns, 9U);
+  return notification;
 }
 
 bool is_listed(const Url& url, const Endpoint& endpoint) {
@@ -37,8 +37,8 @@ bool is_listed(const Url& url, const Endpoint& endpoint) {
 
 }  // namespace
 
-Node::Node(Url url, SentinelCredentials sentinel_credentials, NodeLimits timeouts,
-           const Outside& io, const LockIdentity& identity, Sinks sinks)
+Node::Node(Url url, SentinelCredentials sentinel_credentials, NodeTimeouts timeouts,
+           const IoContext& io, const LockIdentity& identity, Sinks sinks)
     : url_(std::move(url)),
       timeouts_(timeouts),
       io_(io),
@@ -55,7 +55,7 @@ Node::~Node() = default;
 void Node::send(const core::Request& request) {
   if (identity_.outer_fence && request.kind == core::RequestKind::release) {
     core::Outcome nothing_to_do;
-    nothing_to_do.answer = core::Answer::granted;
+    nothing_to_do.reply_code = core::ReplyCode::granted;
     return sinks_.outcome(request.id, std::move(nothing_to_do));
   }
   // After a failover during the wait, the old master could grant a lock that the new one has
@@ -68,7 +68,7 @@ void Node::send(const core::Request& request) {
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
-    confirm_until_ = now + identity_.wait_limit / 2;
+    confirm_until_ = now + identity_.replica_timeout / 2;
     if (!router_.sentinels().in_progress())
       router_.sentinels().start(timeouts_.connect, Sentinels::Need::any);
   }
@@ -79,7 +79,7 @@ void Node::send(const core::Request& request) {
     const PendingReply waiting = pending_replies_.front();
     pending_replies_.clear();
     complete(waiting.request,
-             judge_wait(waiting.provisional, identity_.wait_replicas, waiting.last_reply));
+             check_wait_reply(waiting.provisional, identity_.wait_replicas, waiting.last_reply));
     disconnect();
   }
   // Requests behind a redirected one follow it to the other node.
@@ -104,7 +104,7 @@ void Node::send_script(const Request& request) {
     session_->command({"CLUSTER", "SLOTS"});
     expect(CommandKind::cluster_slots, {});
   }
-  if (identity_.asks_for_memory && long_lived && !std::exchange(eviction_checked_, true)) {
+  if (identity_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
     session_->command({"INFO", "memory"});
     expect(CommandKind::memory, {});
   }
@@ -152,7 +152,7 @@ void Node::on_events(const Session::Events& events) {
   if (events.ready) on_ready();
   for (const Reply& reply : events.replies) on_reply(reply);
   for (const std::string& message : events.messages) {
-    if (sinks_.call) sinks_.call(parse_notification(message));
+    if (sinks_.notification) sinks_.notification(parse_notification(message));
   }
   if (drop_reason_) {
     fail_all(transient(*drop_reason_));
@@ -184,7 +184,7 @@ void Node::on_reply(const Reply& reply) {
       return;
     case CommandKind::subscribe:
       if (pending_reply.redirected) return;
-      note_subscription(reply, pending_reply.provisional.outcome);
+      apply_subscribe_reply(reply, pending_reply.provisional.outcome);
       complete(pending_reply.request, std::move(pending_reply.provisional));
       return;
     case CommandKind::wait: {
@@ -194,8 +194,9 @@ void Node::on_reply(const Reply& reply) {
         pending_reply.last_reply = reply;
         return send_wait(std::move(pending_reply));
       }
-      Judgement parsed = judge_wait(pending_reply.provisional, identity_.wait_replicas, reply);
-      parsed.outcome.transient = !enough && !identity_.strict_wait_limit;
+      ParsedReply parsed =
+          check_wait_reply(pending_reply.provisional, identity_.wait_replicas, reply);
+      parsed.outcome.transient = !enough && !identity_.explicit_replica_timeout;
       complete(pending_reply.request, std::move(parsed));
       return;
     }
@@ -240,10 +241,10 @@ void Node::send_wait(PendingReply pending_reply) {
 
 /// Replaces or removes the optional part of `request` that the server may have rejected. Returns
 /// whether the request is to be sent again.
-bool Node::simplify(Request& request, const Judgement& parsed, const Reply& reply) {
+bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& reply) {
   const bool cross_slot = is_cross_slot(reply.text);
   const bool helps =
-      cross_slot || parsed.follow_up == FollowUp::ask_simpler || is_denied_a_key(reply.text);
+      cross_slot || parsed.follow_up == FollowUp::simplify_script || is_key_denied(reply.text);
   if (!helps || identity_.outer_fence) return false;
   const HistoryKey fallback =
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
@@ -269,10 +270,12 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
   if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
   const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
                                                request.kind == core::RequestKind::heal);
-  Judgement parsed = joins ? judge_join(reply, *identity_.outer_fence) : judge(request.kind, reply);
+  ParsedReply parsed =
+      joins ? parse_join_reply(reply, *identity_.outer_fence) : parse_reply(request.kind, reply);
   // AUTH succeeded earlier, so the credentials have expired.
-  if (url_.has_password() && requires_login(reply.text)) {
-    parsed = {with_reason(core::Answer::failed, server_words(reply.text)), FollowUp::reconnect};
+  if (url_.has_password() && requires_authentication(reply.text)) {
+    parsed = {with_reason(core::ReplyCode::failed, server_error_text(reply.text)),
+              FollowUp::reconnect};
   }
   if (request.kind == core::RequestKind::queue) {
     pending_replies_.front().provisional = std::move(parsed);
@@ -282,18 +285,18 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
     send_script(simple);
     return session_->flush();
   }
-  if (parsed.outcome.answer == core::Answer::granted && identity_.wait_replicas > 0 &&
+  if (parsed.outcome.reply_code == core::ReplyCode::granted && identity_.wait_replicas > 0 &&
       request.kind != core::RequestKind::release) {
     // A renewal must also reach the replicas to survive a failover.
     return send_wait({.request = request,
                       .provisional = std::move(parsed),
-                      .wait_timeout = std::min(kFirstWait, identity_.wait_limit),
-                      .wait_budget = identity_.wait_limit});
+                      .wait_timeout = std::min(kFirstWait, identity_.replica_timeout),
+                      .wait_budget = identity_.replica_timeout});
   }
   if (parsed.follow_up == FollowUp::confirm_absence ||
       parsed.follow_up == FollowUp::explain_no_eval) {
     if (parsed.follow_up == FollowUp::explain_no_eval && sinks_.link) {
-      sinks_.link(Link::doubtful);
+      sinks_.link(Link::suspect);
     }
     session_->command({"ROLE"});
     session_->flush();
@@ -304,7 +307,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
   complete(request, std::move(parsed));
 }
 
-void Node::complete(const Request& request, Judgement parsed) {
+void Node::complete(const Request& request, ParsedReply parsed) {
   redirects_ = 0;
   unreachable_ = {};
   router_.on_request_completed();
@@ -312,7 +315,7 @@ void Node::complete(const Request& request, Judgement parsed) {
     drop_reason_ = "connection dropped after: " + parsed.outcome.reason;
   }
   const bool renewed =
-      parsed.outcome.answer == core::Answer::granted &&
+      parsed.outcome.reply_code == core::ReplyCode::granted &&
       (request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal);
   // A replaced master accepts writes for several seconds, and then discards them.
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
@@ -366,7 +369,7 @@ void Node::fail_all(const core::Outcome& outcome) {
   disconnect();
 }
 
-void Node::set_limits(NodeLimits timeouts) {
+void Node::set_timeouts(NodeTimeouts timeouts) {
   if (std::exchange(timeouts_, timeouts) == timeouts || state_ == State::idle) return;
   if (state_ == State::ready) return set_alarm();
   deadline_ = std::min(deadline_, os::EventLoop::now() + timeouts.connect);
@@ -375,7 +378,7 @@ void Node::set_limits(NodeLimits timeouts) {
 
 void Node::set_alarm() {
   TimePoint when = TimePoint::never();
-  if (!pending_replies_.empty()) when = pending_replies_.front().since + timeouts_.silence;
+  if (!pending_replies_.empty()) when = pending_replies_.front().since + timeouts_.reply;
   if (!unconfirmed_.empty()) when = std::min(when, confirm_until_);
   alarm_.set(when);
 }
@@ -384,9 +387,9 @@ void Node::on_alarm() {
   const TimePoint now = os::EventLoop::now();
   if (state_ == State::backoff && now < deadline_) return discover();
   if (state_ == State::backoff) return fail_all(failure_);
-  if (!pending_replies_.empty() && now >= pending_replies_.front().since + timeouts_.silence) {
+  if (!pending_replies_.empty() && now >= pending_replies_.front().since + timeouts_.reply) {
     router_.cluster().avoid(session_->endpoint());
-    return fail_all(transient("no reply for " + printable(timeouts_.silence)));
+    return fail_all(transient("no reply for " + printable(timeouts_.reply)));
   }
   // If the Sentinels time out, the renewals count, so that the lease continues.
   if (now >= confirm_until_) report_unconfirmed();

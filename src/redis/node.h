@@ -22,14 +22,14 @@
 
 namespace redlock::redis {
 
-struct NodeLimits {
+struct NodeTimeouts {
   /// Covers discovery, connecting and authentication, from the first request without a connection.
   Duration connect;
   /// The connection is dropped when its oldest request has had no reply for this long. The lease's
   /// timeout for a vote is separate and shorter.
-  Duration silence;
+  Duration reply;
 
-  friend bool operator==(const NodeLimits&, const NodeLimits&) = default;
+  friend bool operator==(const NodeTimeouts&, const NodeTimeouts&) = default;
 };
 
 class Node {
@@ -42,16 +42,16 @@ class Node {
   enum class Link {
     down,
     up,
-    doubtful,  ///< up, but the replies suggest that the server cannot hold locks
+    suspect,  ///< up, but the replies suggest that the server cannot hold locks
   };
   using LinkSink = std::function<void(Link)>;
 
   /// A wait queue notification: try to acquire `slot` after this many turns.
-  struct Call {
+  struct Notification {
     std::uint32_t turns = 0;
     std::uint32_t slot = 0;
   };
-  using NotificationSink = std::function<void(const Call& call)>;
+  using NotificationSink = std::function<void(const Notification& notification)>;
 
   /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
   using NoticeSink = std::function<void(const std::string& text)>;
@@ -59,14 +59,14 @@ class Node {
   struct Sinks {
     Sink outcome;
     LinkSink link = {};
-    NotificationSink call = {};
+    NotificationSink notification = {};
     NoticeSink notice = {};
   };
 
   /// `identity` must outlive the node. The destructor flushes a ready connection without blocking,
   /// closes it and calls no sink.
-  Node(Url url, SentinelCredentials sentinel_credentials, NodeLimits timeouts, const Outside& io,
-       const LockIdentity& identity, Sinks sinks);
+  Node(Url url, SentinelCredentials sentinel_credentials, NodeTimeouts timeouts,
+       const IoContext& io, const LockIdentity& identity, Sinks sinks);
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
   ~Node();
@@ -75,7 +75,7 @@ class Node {
   /// requests complete as `unknown`.
   void send(const core::Request& request);
   /// Also applies to a pending connection attempt or reply.
-  void set_limits(NodeLimits timeouts);
+  void set_timeouts(NodeTimeouts timeouts);
   /// The timeout message for the current connection attempt; empty if there is none.
   std::string pending() const;
   /// The connection's peer; nullopt without a connection, and if the lock has only one server.
@@ -108,7 +108,7 @@ class Node {
     /// script, role, wait, subscribe: the request whose outcome depends on it.
     Request request = {};
     /// role, wait, subscribe: the provisional result from the script's reply.
-    Judgement provisional = {};
+    ParsedReply provisional = {};
     TimePoint since = {};
     /// subscribe: the script before it was not executed here.
     bool redirected = false;
@@ -138,12 +138,12 @@ class Node {
   void on_events(const Session::Events& events);
   void warn_if_denied(const Reply& reply, const char* what) const;
   void on_reply(const Reply& reply);
-  bool simplify(Request& request, const Judgement& parsed, const Reply& reply);
+  bool simplify(Request& request, const ParsedReply& parsed, const Reply& reply);
   void on_script_reply(const Request& request, const Reply& reply);
   void send_wait(PendingReply pending_reply);
   bool is_redirected(Request request, const Reply& reply);
   void reroute(const Request& request);
-  void complete(const Request& request, Judgement parsed);
+  void complete(const Request& request, ParsedReply parsed);
   bool wants_new_lock() const;
   void report_unconfirmed();
   void follow_redirect();
@@ -153,8 +153,8 @@ class Node {
   void on_alarm();
 
   const Url url_;
-  NodeLimits timeouts_;
-  const Outside io_;
+  NodeTimeouts timeouts_;
+  const IoContext io_;
   const LockIdentity& identity_;
   const Sinks sinks_;
   const std::string name_;

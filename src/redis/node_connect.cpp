@@ -111,8 +111,8 @@ void Node::on_ready() {
 /// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
 void Node::on_connect_failed(core::Outcome failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
-  const bool permanent =
-      failure.answer != core::Answer::unknown && failure.answer != core::Answer::failed;
+  const bool permanent = failure.reply_code != core::ReplyCode::unknown &&
+                         failure.reply_code != core::ReplyCode::failed;
   router_.cluster().avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
   // Unless a node of the cluster has redirected a request, there is no failover to wait for.
@@ -144,7 +144,7 @@ void Node::become_ready() {
   deadline_ = TimePoint::never();
   failure_ = {};
   knows_hash_slots_ = false;
-  if (identity_.several) peer_ = peer_of(session_->fd());
+  if (identity_.multiple_servers) peer_ = peer_of(session_->fd());
   if (sinks_.link) sinks_.link(Link::up);
   for (const Request& request : std::exchange(redirected_, {})) send_script(request);
   if (!follows_ask_) {

@@ -48,7 +48,7 @@ void Node::follow_redirect() {
   if (redirect && !router_.follow(*redirect, redirects_)) {
     redirects_ = 0;
     follows_ask_ = false;
-    core::Outcome disagreement = with_reason(core::Answer::failed, kTooManyRedirects);
+    core::Outcome disagreement = with_reason(core::ReplyCode::failed, kTooManyRedirects);
     disagreement.transient = true;
     const core::Outcome outcome =
         unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {});

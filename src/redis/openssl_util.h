@@ -37,7 +37,7 @@ inline std::string openssl_error_text(unsigned long error) {
 template <class Load>
 std::optional<Error> load_pem(std::string_view what, const std::string& path, Load load) {
   ::ERR_clear_error();
-  const Result<LibraryFile> file = for_library(path);
+  const Result<LibraryFile> file = prepare_library_file(path);
   if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
   return Error{
       fmt::format("{} {} cannot be used: {}", what, printable(path),

@@ -9,7 +9,7 @@
 
 #include "base/printable.h"
 #include "base/small_file.h"
-#include "os/output_of.h"
+#include "os/capture_output.h"
 
 namespace redlock::redis {
 namespace {
@@ -40,7 +40,7 @@ Result<std::string> from_file(const std::string& name) {
 
 Result<std::string> from_command(const std::string& command) {
   const char* const shell[] = {"/bin/sh", "-c", command.c_str(), nullptr};
-  const auto output = os::output_of(shell, os::Until::line_end, kMaxPasswordBytes);
+  const auto output = os::capture_output(shell, os::Until::line_end, kMaxPasswordBytes);
   if (!output) {
     return Error{fmt::format("--password-command cannot be started: {}", std::strerror(errno))};
   }

@@ -51,7 +51,7 @@ Peer peer_of(int fd) {
   return peer;
 }
 
-bool may_be_one(const Peer& a, const Peer& b) {
+bool may_be_same_server(const Peer& a, const Peer& b) {
   if (a.address.empty() || b.address.empty()) return false;
   if (a.address == b.address) return a.port == b.port;
   if (!a.is_local || !b.is_local) return false;

@@ -19,6 +19,6 @@ Peer peer_of(int fd);
 
 /// Whether both may be the same server: they have the same address and port, or both are local and
 /// have the same port or one is a Unix socket. Only their run IDs can confirm it.
-bool may_be_one(const Peer& a, const Peer& b);
+bool may_be_same_server(const Peer& a, const Peer& b);
 
 }  // namespace redlock::redis

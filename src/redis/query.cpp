@@ -7,7 +7,7 @@
 
 namespace redlock::redis {
 
-Query::Query(const Outside& io, const Endpoint& server, SessionOptions options, Next next,
+Query::Query(const IoContext& io, const Endpoint& server, SessionOptions options, Next next,
              Done done)
     : server_(server),
       next_(std::move(next)),
@@ -36,7 +36,7 @@ std::string Query::pending() const {
 
 void Query::on_events(const Session::Events& events) {
   if (events.ready) {
-    certificate_ends_ = session_->certificate_ends();
+    certificate_ends_ = session_->certificate_expiry();
     batch_.empty() ? next_batch({}) : send_batch();
   }
   for (const Reply& reply : events.replies) {
@@ -44,7 +44,7 @@ void Query::on_events(const Session::Events& events) {
     replies_.push_back(reply);
     if (replies_.size() < batch_.size()) continue;
     const std::vector<Reply> replies = std::exchange(replies_, {});
-    if (session_->can_authenticate() && requires_login(reply.text)) {
+    if (session_->can_authenticate() && requires_authentication(reply.text)) {
       alarm_.set(TimePoint::never());
       session_->authenticate();
     } else {

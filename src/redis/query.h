@@ -28,7 +28,7 @@ class Query {
   /// Called once, from the event loop, when the query has ended. May destroy the query.
   using Done = std::function<void()>;
 
-  Query(const Outside& io, const Endpoint& server, SessionOptions options, Next next, Done done);
+  Query(const IoContext& io, const Endpoint& server, SessionOptions options, Next next, Done done);
 
   /// `timeout` applies to connecting, and to each batch. For `allows_stale` see Session::start().
   void start(Duration timeout, bool allows_stale = false);
@@ -40,7 +40,7 @@ class Query {
   const std::optional<core::Outcome>& failure() const { return failure_; }
   const Endpoint& server() const { return server_; }
   /// In seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_ends() const { return certificate_ends_; }
+  std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
 
  private:
   void on_events(const Session::Events& events);

@@ -12,13 +12,13 @@
 namespace redlock::redis {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestKind;
 using scripts::Code;
 
-Judgement unexpected() {
-  return {with_reason(Answer::misconfigured,
+ParsedReply unexpected() {
+  return {with_reason(ReplyCode::misconfigured,
                       "unexpected reply for a Redis server; check host and port"),
           FollowUp::none};
 }
@@ -41,20 +41,20 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
   return true;
 }
 
-/// `answer` is held or foreign.
-Outcome held_by(Answer answer, const Reply& pttl, const Reply& holder) {
+/// `reply_code` is held or foreign.
+Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   Outcome outcome;
-  outcome.answer = answer;
+  outcome.reply_code = reply_code;
   outcome.remaining = remaining_from(pttl);
   outcome.holder = holder.text.substr(0, kMaxHolderLength);
   // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
   // servers.
   const std::optional<Holder> parsed = parse_holder(outcome.holder);
-  outcome.runs = parsed && !parsed->over;
-  outcome.finished = parsed && parsed->over;
-  outcome.calls_next = parsed.has_value() || is_kept_for_next(outcome.holder);
+  outcome.runs = parsed && !parsed->finished;
+  outcome.finished = parsed && parsed->finished;
+  outcome.notifies_next = parsed.has_value() || is_reservation(outcome.holder);
   outcome.holder_id =
-      outcome.calls_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
+      outcome.notifies_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
   return outcome;
 }
 
@@ -64,9 +64,9 @@ void set_server_id(const std::string& server, Outcome& outcome) {
   if (!outcome.uptime_hidden) outcome.server = server;
 }
 
-Judgement absent(Answer answer) {
+ParsedReply absent(ReplyCode reply_code) {
   Outcome outcome;
-  outcome.answer = answer;
+  outcome.reply_code = reply_code;
   return {std::move(outcome), FollowUp::confirm_absence};
 }
 
@@ -76,10 +76,10 @@ std::optional<Outcome> parse_held(const Reply& reply) {
   const std::size_t slots = types.size();
   while (types.size() < reply.elements.size()) types.insert(types.end(), {kInteger, kText});
   if (!has_types(reply, types)) return std::nullopt;
-  Outcome outcome = held_by(Answer::held, reply.elements[1], reply.elements[2]);
+  Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
   set_server_id(reply.elements[3].text, outcome);
   for (std::size_t i = slots; i < types.size(); i += 2) {
-    const Outcome slot = held_by(Answer::held, reply.elements[i], reply.elements[i + 1]);
+    const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
     if (reply.elements[i].integer == scripts::kPttlNoKey) {
       outcome.slots.emplace_back();
       continue;
@@ -88,17 +88,17 @@ std::optional<Outcome> parse_held(const Reply& reply) {
     if (slot.remaining >= outcome.remaining) continue;
     outcome.remaining = slot.remaining;
     outcome.holder = slot.holder;
-    outcome.calls_next = slot.calls_next;
+    outcome.notifies_next = slot.notifies_next;
   }
   return outcome;
 }
 
-Judgement parse_acquire(Code code, const Reply& reply) {
+ParsedReply parse_acquire(Code code, const Reply& reply) {
   if (code == Code::ok && has_types(reply, {kInteger, kText, kText})) {
-    const std::optional<std::uint64_t> fence = whole_number<std::uint64_t>(reply.elements[1].text);
+    const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(reply.elements[1].text);
     if (!fence) return unexpected();
     Outcome outcome;
-    outcome.answer = Answer::granted;
+    outcome.reply_code = ReplyCode::granted;
     outcome.fence = FencingToken(*fence);
     set_server_id(reply.elements[2].text, outcome);
     return {std::move(outcome), FollowUp::none};
@@ -109,11 +109,11 @@ Judgement parse_acquire(Code code, const Reply& reply) {
     return {std::move(*held), FollowUp::none};
   }
   if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
-    return {with_reason(Answer::failed, "a newer attempt of this run holds the key"),
+    return {with_reason(ReplyCode::failed, "a newer attempt of this run holds the key"),
             FollowUp::none};
   }
   if (code == Code::invalid_counter && has_types(reply, {kInteger})) {
-    return {with_reason(Answer::misconfigured,
+    return {with_reason(ReplyCode::misconfigured,
                         "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
                         "delete or rename it"),
             FollowUp::none};
@@ -125,55 +125,55 @@ Judgement parse_acquire(Code code, const Reply& reply) {
         uptime < 0 ? fmt::format("the server's clock was set back by at least {} since it started",
                                  printable(Duration() - Duration::seconds(uptime)))
                    : fmt::format("the server started {}s ago", uptime);
-    return {with_reason(Answer::young,
+    return {with_reason(ReplyCode::below_min_uptime,
                         cause + ", so --min-uptime excludes it from the quorum; use -w to wait"),
             FollowUp::none};
   }
   return unexpected();
 }
 
-Judgement parse_renew(Code code, const Reply& reply) {
+ParsedReply parse_renew(Code code, const Reply& reply) {
   if (code == Code::ok && has_types(reply, {kInteger, kInteger})) {
     Outcome outcome;
-    outcome.answer = Answer::granted;
+    outcome.reply_code = ReplyCode::granted;
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome), FollowUp::none};
   }
   if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
-    return {held_by(Answer::foreign, reply.elements[1], reply.elements[2]),
+    return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
-  if (code == Code::wrong_type && has_types(reply, {kInteger})) return absent(Answer::foreign);
-  if (code == Code::not_found && has_types(reply, {kInteger})) return absent(Answer::gone);
+  if (code == Code::wrong_type && has_types(reply, {kInteger})) return absent(ReplyCode::foreign);
+  if (code == Code::not_found && has_types(reply, {kInteger})) return absent(ReplyCode::gone);
   return unexpected();
 }
 
-Judgement parse_release(Code code, const Reply& reply) {
+ParsedReply parse_release(Code code, const Reply& reply) {
   if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
-    return {held_by(Answer::foreign, reply.elements[1], reply.elements[2]),
+    return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
             FollowUp::confirm_absence};
   }
   if (!has_types(reply, {kInteger})) return unexpected();
   if (code == Code::ok) {
     Outcome outcome;
-    outcome.answer = Answer::granted;
+    outcome.reply_code = ReplyCode::granted;
     return {std::move(outcome), FollowUp::none};
   }
-  if (code == Code::held) return absent(Answer::foreign);
-  if (code == Code::not_found) return absent(Answer::gone);
+  if (code == Code::held) return absent(ReplyCode::foreign);
+  if (code == Code::not_found) return absent(ReplyCode::gone);
   return unexpected();
 }
 
-Judgement parse_queue(const Reply& reply) {
+ParsedReply parse_queue(const Reply& reply) {
   if (!has_types(reply, {kInteger, kText, kText, kInteger, kText})) return unexpected();
-  const std::optional<std::uint64_t> place = whole_number<std::uint64_t>(reply.elements[2].text);
+  const std::optional<std::uint64_t> ticket = parse_integer<std::uint64_t>(reply.elements[2].text);
   const std::int64_t ahead = reply.elements[3].integer;
-  if (!place || ahead < 0) return unexpected();
-  Outcome outcome = held_by(Answer::held, reply.elements[0], reply.elements[1]);
-  if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.answer = Answer::gone;
-  outcome.standing = {
-      .place = *place, .ahead = static_cast<std::uint64_t>(ahead), .listening = *place > 0};
-  outcome.reason = server_words(reply.elements[4].text);
+  if (!ticket || ahead < 0) return unexpected();
+  Outcome outcome = held_by(ReplyCode::held, reply.elements[0], reply.elements[1]);
+  if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.reply_code = ReplyCode::gone;
+  outcome.queue_entry = {
+      .ticket = *ticket, .ahead = static_cast<std::uint64_t>(ahead), .subscribed = *ticket > 0};
+  outcome.reason = server_error_text(reply.elements[4].text);
   return {std::move(outcome), FollowUp::none};
 }
 
@@ -185,8 +185,8 @@ std::string_view role_name(const Reply& role) {
 
 }  // namespace
 
-Judgement judge(RequestKind kind, const Reply& reply) {
-  if (reply.kind == Reply::Kind::error) return judge_error(reply.text);
+ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
+  if (reply.kind == Reply::Kind::error) return classify_error(reply.text);
   if (reply.kind != Reply::Kind::array || reply.elements.empty() ||
       reply.elements.front().kind != kInteger) {
     return unexpected();
@@ -203,53 +203,55 @@ Judgement judge(RequestKind kind, const Reply& reply) {
     case RequestKind::queue:
       return parse_queue(reply);
   }
-  RR_ASSERT(false);
+  RR_UNREACHABLE();
 }
 
-Judgement judge_join(const Reply& reply, FencingToken fence) {
-  Judgement result = judge(RequestKind::renew, reply);
-  if (result.outcome.answer == Answer::granted) result.outcome.fence = fence;
-  if (result.outcome.answer == Answer::gone || result.outcome.answer == Answer::foreign) {
-    result.outcome = with_reason(Answer::misconfigured, "the lease to be joined has ended");
+ParsedReply parse_join_reply(const Reply& reply, FencingToken fence) {
+  ParsedReply result = parse_reply(RequestKind::renew, reply);
+  if (result.outcome.reply_code == ReplyCode::granted) result.outcome.fence = fence;
+  if (result.outcome.reply_code == ReplyCode::gone ||
+      result.outcome.reply_code == ReplyCode::foreign) {
+    result.outcome = with_reason(ReplyCode::misconfigured, "the lease to be joined has ended");
   }
   return result;
 }
 
-void note_subscription(const Reply& reply, Outcome& queued) {
+void apply_subscribe_reply(const Reply& reply, Outcome& queued) {
   const bool subscribed = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
                           reply.elements.front().text == "subscribe";
   if (subscribed) return;
-  queued.standing.listening = false;
-  queued.reason = reply.kind == Reply::Kind::error ? server_words(reply.text)
+  queued.queue_entry.subscribed = false;
+  queued.reason = reply.kind == Reply::Kind::error ? server_error_text(reply.text)
                                                    : "the server does not support SUBSCRIBE";
 }
 
-std::optional<Outcome> judge_auth(const Reply& reply) {
+std::optional<Outcome> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected().outcome;
   // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
-  Outcome outcome = judge_error(reply.text).outcome;
-  const bool state_error = outcome.answer == Answer::failed && !reply.text.starts_with("ERR ");
+  Outcome outcome = classify_error(reply.text).outcome;
+  const bool state_error =
+      outcome.reply_code == ReplyCode::failed && !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
   if (state_error || full) return outcome;
-  return with_reason(Answer::refused, server_words(reply.text));
+  return with_reason(ReplyCode::refused, server_error_text(reply.text));
 }
 
-std::optional<Outcome> judge_select(const Reply& reply) {
+std::optional<Outcome> check_select_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected().outcome;
   const bool has_code = !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
-  if (has_code || full) return judge_error(reply.text).outcome;
+  if (has_code || full) return classify_error(reply.text).outcome;
   if (reply.text.find("cluster mode") != std::string::npos) {
-    return with_reason(Answer::misconfigured,
-                       server_words(reply.text) +
+    return with_reason(ReplyCode::misconfigured,
+                       server_error_text(reply.text) +
                            " (databases in a cluster require Valkey 9; remove the number from the "
                            "URL and use --prefix)");
   }
   const bool unsupported = reply.text.starts_with("ERR unknown command");
-  return with_reason(Answer::misconfigured,
-                     server_words(reply.text) +
+  return with_reason(ReplyCode::misconfigured,
+                     server_error_text(reply.text) +
                          (unsupported ? " (the server has no databases; it may be a Sentinel)"
                                       : " (check the database number in the URL)"));
 }
@@ -259,76 +261,80 @@ namespace {
 /// The outcome for NOAUTH or a server-wide error; nullopt for an error specific to the command.
 std::optional<Outcome> general_failure(const Reply& reply) {
   if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
-  Outcome outcome = judge_error(reply.text).outcome;
+  Outcome outcome = classify_error(reply.text).outcome;
   const bool command_specific =
-      outcome.answer == Answer::refused && !reply.text.starts_with("NOAUTH");
+      outcome.reply_code == ReplyCode::refused && !reply.text.starts_with("NOAUTH");
   return command_specific ? std::nullopt : std::optional(std::move(outcome));
 }
 
 }  // namespace
 
-std::optional<Outcome> judge_cluster(const Reply& reply) {
+std::optional<Outcome> check_cluster_reply(const Reply& reply) {
   if (reply.text.find("cluster support disabled") == std::string::npos)
     return general_failure(reply);
-  return with_reason(Answer::misconfigured,
+  return with_reason(ReplyCode::misconfigured,
                      "cluster mode is disabled on this server; use redis://HOST:PORT");
 }
 
-std::optional<Outcome> judge_right_to_wait(const Reply& reply) {
+std::optional<Outcome> check_wait_permission(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
   // A replica rejects WAIT. Its reply to the script redirects to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
-  if (is_server_state(reply.text)) return judge_error(reply.text).outcome;
-  return with_reason(Answer::refused, server_words(reply.text) + " (--wait-replicas needs WAIT)");
+  if (is_server_state(reply.text)) return classify_error(reply.text).outcome;
+  return with_reason(ReplyCode::refused,
+                     server_error_text(reply.text) + " (--wait-replicas needs WAIT)");
 }
 
-std::optional<Outcome> judge_role(const Reply& reply) {
+std::optional<Outcome> check_role_reply(const Reply& reply) {
   if (auto failure = general_failure(reply)) return failure;
   const std::string_view name = role_name(reply);
   if (name != "slave" && name != "replica") return std::nullopt;
-  return with_reason(Answer::failed, "the server is still a replica");
+  return with_reason(ReplyCode::failed, "the server is still a replica");
 }
 
-Judgement judge_wait(const Judgement& granted, std::int64_t required, const Reply& reply) {
+ParsedReply check_wait_reply(const ParsedReply& granted, std::int64_t required,
+                             const Reply& reply) {
   // Any other reply is `failed` and never `refused`, because the key is set.
   if (reply.kind != kInteger) {
-    return {with_reason(Answer::failed, server_words(reply.text) + " (for WAIT)"), FollowUp::none};
+    return {with_reason(ReplyCode::failed, server_error_text(reply.text) + " (for WAIT)"),
+            FollowUp::none};
   }
   if (reply.integer >= required) return granted;
-  return {with_reason(Answer::failed,
+  return {with_reason(ReplyCode::failed,
                       fmt::format("only {} of {} replicas acknowledged the lock (--wait-replicas)",
                                   reply.integer, required)),
           FollowUp::none};
 }
 
-Judgement confirm_absence(const Judgement& tentative, const Reply& role) {
+ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role) {
   const std::string_view name = role_name(role);
   if (name == "slave" || name == "replica") {
     return {
-        with_reason(Answer::failed, fmt::format("the server is a replica ({})", kReplicaRemedy)),
+        with_reason(ReplyCode::failed, fmt::format("the server is a replica ({})", kReplicaRemedy)),
         FollowUp::reconnect};
   }
   if (name == "sentinel") {
-    return {with_reason(Answer::failed, "the server is now a Sentinel"), FollowUp::reconnect};
+    return {with_reason(ReplyCode::failed, "the server is now a Sentinel"), FollowUp::reconnect};
   }
   return {tentative.outcome, FollowUp::none};
 }
 
-Judgement explain_no_eval(const Judgement& tentative, const Reply& role) {
+ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
   if (role_name(role) != "sentinel") return {tentative.outcome, FollowUp::none};
   return {
       with_reason(
-          Answer::misplaced,
+          ReplyCode::is_sentinel,
           "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER"),
       FollowUp::none};
 }
 
-Outcome judge_instead(const Reply& reply) {
-  return reply.kind == Reply::Kind::error ? judge_error(reply.text).outcome : unexpected().outcome;
+Outcome classify_unexpected(const Reply& reply) {
+  return reply.kind == Reply::Kind::error ? classify_error(reply.text).outcome
+                                          : unexpected().outcome;
 }
 
 Outcome unknown(std::string_view reason) {
-  return with_reason(Answer::unknown, printable(reason));
+  return with_reason(ReplyCode::unknown, printable(reason));
 }
 
 Outcome transient(std::string_view reason) {
@@ -338,16 +344,16 @@ Outcome transient(std::string_view reason) {
 }
 
 Outcome refused(std::string_view reason) {
-  return with_reason(Answer::refused, printable(reason));
+  return with_reason(ReplyCode::refused, printable(reason));
 }
 
 Outcome not_redis(std::string_view detail) {
   // OpenSSL replies to a plaintext client with an alert, which starts with record type 21.
   if (detail.find("\\x15") != std::string_view::npos) {
-    return with_reason(Answer::misconfigured, "the server requires TLS; use rediss://");
+    return with_reason(ReplyCode::misconfigured, "the server requires TLS; use rediss://");
   }
   return with_reason(
-      Answer::misconfigured,
+      ReplyCode::misconfigured,
       fmt::format("the server does not speak the Redis protocol ({}); check host and port",
                   printable(detail, 100)));
 }

@@ -33,50 +33,50 @@ enum class FollowUp {
   /// Send ROLE first: a server without EVAL may be a Sentinel. See explain_no_eval().
   explain_no_eval,
   /// A proxy rejected the script's text: retry with a script that uses fewer features.
-  ask_simpler,
+  simplify_script,
 };
 
-struct Judgement {
+struct ParsedReply {
   core::Outcome outcome;
   FollowUp follow_up = FollowUp::none;
 };
 
 /// Parses the reply to the script for `kind` (redis/lua).
-Judgement judge(core::RequestKind kind, const Reply& reply);
+ParsedReply parse_reply(core::RequestKind kind, const Reply& reply);
 
 /// Parses the reply to the renewal with which a run joins another run's lease: granted, with
 /// `fence`, or misconfigured if that lease has ended.
-Judgement judge_join(const Reply& reply, FencingToken fence);
+ParsedReply parse_join_reply(const Reply& reply, FencingToken fence);
 
 /// Updates `queued`, the outcome of a queue request, if `reply` rejects the following SUBSCRIBE.
-void note_subscription(const Reply& reply, core::Outcome& queued);
+void apply_subscribe_reply(const Reply& reply, core::Outcome& queued);
 
 /// Checks the reply to AUTH or SELECT. Returns nullopt on success, otherwise the outcome for all
 /// requests pending on the connection. The outcome never quotes the command's arguments.
-std::optional<core::Outcome> judge_auth(const Reply& reply);
-std::optional<core::Outcome> judge_select(const Reply& reply);
+std::optional<core::Outcome> check_auth_reply(const Reply& reply);
+std::optional<core::Outcome> check_select_reply(const Reply& reply);
 
 /// Checks the reply to ROLE. Returns nullopt if the server is a master or its role is unknown.
-std::optional<core::Outcome> judge_role(const Reply& reply);
+std::optional<core::Outcome> check_role_reply(const Reply& reply);
 
 /// Checks the reply to ASKING or READWRITE. Returns nullopt unless cluster mode is disabled or the
 /// server reports an error that is not specific to the command.
-std::optional<core::Outcome> judge_cluster(const Reply& reply);
+std::optional<core::Outcome> check_cluster_reply(const Reply& reply);
 
 /// Checks the reply to a WAIT for 0 replicas. Returns nullopt if WAIT is permitted.
-std::optional<core::Outcome> judge_right_to_wait(const Reply& reply);
+std::optional<core::Outcome> check_wait_permission(const Reply& reply);
 
 /// Returns `granted` if the reply to WAIT reports at least `required` replicas, otherwise `failed`.
-Judgement judge_wait(const Judgement& granted, std::int64_t required, const Reply& reply);
+ParsedReply check_wait_reply(const ParsedReply& granted, std::int64_t required, const Reply& reply);
 
 /// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
 /// Sentinel. It is also returned if ROLE is denied or unsupported.
-Judgement confirm_absence(const Judgement& tentative, const Reply& role);
+ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role);
 /// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
-Judgement explain_no_eval(const Judgement& tentative, const Reply& role);
+ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role);
 
 /// The outcome for a reply that is an error or does not have the expected structure.
-core::Outcome judge_instead(const Reply& reply);
+core::Outcome classify_unexpected(const Reply& reply);
 
 /// The outcome of a request that received no reply.
 core::Outcome unknown(std::string_view reason);

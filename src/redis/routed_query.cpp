@@ -7,7 +7,7 @@
 
 namespace redlock::redis {
 
-RoutedQuery::RoutedQuery(const Outside& io, Router& router, SessionOptions options,
+RoutedQuery::RoutedQuery(const IoContext& io, Router& router, SessionOptions options,
                          QueryHandler& handler, Duration timeout)
     : io_(io), router_(router), options_(std::move(options)), handler_(handler), timeout_(timeout) {
   connect(handler.endpoint);
@@ -90,7 +90,7 @@ void RoutedQuery::on_closed() {
   std::optional<core::Outcome> failure = closed->failure();
   if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
   handler_.server = handler_.endpoint.display();
-  handler_.certificate_ends = closed->certificate_ends();
+  handler_.certificate_expiry = closed->certificate_expiry();
   if (!failure) return;
   if (closed->server() != handler_.endpoint) {
     failure->reason =

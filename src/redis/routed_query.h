@@ -23,7 +23,7 @@ struct ServerResult {
   /// Why the query did not complete.
   std::optional<core::Outcome> failure;
   /// In seconds since the epoch; nullopt without TLS.
-  std::optional<std::int64_t> certificate_ends;
+  std::optional<std::int64_t> certificate_expiry;
 };
 
 /// Produces the commands for one server and stores the results.
@@ -50,7 +50,7 @@ class RoutedQuery {
  public:
   /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
   /// applies to each connection attempt and each batch.
-  RoutedQuery(const Outside& io, Router& router, SessionOptions options, QueryHandler& handler,
+  RoutedQuery(const IoContext& io, Router& router, SessionOptions options, QueryHandler& handler,
               Duration timeout);
 
   bool finished() const { return !query_; }
@@ -71,7 +71,7 @@ class RoutedQuery {
   void resend(Pending request);
   void on_closed();
 
-  const Outside io_;
+  const IoContext io_;
   Router& router_;
   const SessionOptions options_;
   QueryHandler& handler_;

@@ -17,7 +17,7 @@ bool is_partitioned(std::string_view error) {
 
 }  // namespace
 
-Router::Router(const Outside& io, const Url& url, SentinelCredentials credentials,
+Router::Router(const IoContext& io, const Url& url, SentinelCredentials credentials,
                Sentinels::Done on_found)
     : kind_(url.kind),
       sentinels_(io, url, std::move(credentials), std::move(on_found)),

@@ -20,7 +20,7 @@ inline constexpr const char* kTooManyRedirects =
 class Router {
  public:
   /// `url` must outlive the router.
-  Router(const Outside& io, const Url& url, SentinelCredentials credentials,
+  Router(const IoContext& io, const Url& url, SentinelCredentials credentials,
          Sentinels::Done on_found);
 
   /// Returns the servers to try, in order. For a Sentinel URL it returns none and queries the

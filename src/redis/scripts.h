@@ -36,6 +36,6 @@ extern const char kQueue[];
 extern const char kQueueForSlots[];
 extern const char kStatus[];
 extern const char kReadHistory[];
-extern const char kTry[];
+extern const char kCheckCommands[];
 
 }  // namespace redlock::redis::scripts

@@ -20,7 +20,7 @@ constexpr Duration kMinGracePeriod = Duration::milliseconds(20);
 std::optional<Endpoint> parse_master_address(const Reply& reply) {
   if (reply.kind != Reply::Kind::array || reply.elements.size() != 2) return std::nullopt;
   const std::string& host = reply.elements[0].text;
-  const auto port = whole_number<std::uint16_t>(reply.elements[1].text);
+  const auto port = parse_integer<std::uint16_t>(reply.elements[1].text);
   if (!port || host.empty()) return std::nullopt;
   return Endpoint{.host = host, .port = *port};
 }
@@ -57,7 +57,8 @@ std::string master_field(const Reply& state, std::string_view name) {
   return {};
 }
 
-Sentinels::Sentinels(const Outside& io, const Url& url, SentinelCredentials credentials, Done done)
+Sentinels::Sentinels(const IoContext& io, const Url& url, SentinelCredentials credentials,
+                     Done done)
     : io_(io),
       url_(url),
       credentials_(std::move(credentials)),
@@ -85,7 +86,7 @@ void Sentinels::start(Duration timeout, Need need) {
       one.finished = true;
       if (one.query->failure()) one.failure = *one.query->failure();
       const std::string& reason = one.failure.reason;
-      if (requires_login(reason) || is_denied_by_acl(reason)) {
+      if (requires_authentication(reason) || is_denied_by_acl(reason)) {
         one.failure.reason += " (see --sentinel-password-file)";
       }
       check_complete();
@@ -103,7 +104,7 @@ void Sentinels::stop() {
 
 void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   const auto misconfigured = [](const std::string& reason) {
-    return with_reason(core::Answer::misconfigured, reason);
+    return with_reason(core::ReplyCode::misconfigured, reason);
   };
   vote.master = parse_master_address(reply);
   if (vote.master) return;
@@ -115,12 +116,12 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   } else if (reply.text.starts_with("ERR unknown command")) {
     vote.failure = misconfigured("not a Sentinel; for a Redis server, use redis://HOST:PORT");
   } else {
-    vote.failure = judge_error(reply.text).outcome;
+    vote.failure = classify_error(reply.text).outcome;
   }
 }
 
 void Sentinels::parse_state(Vote& vote, const Reply& state) {
-  vote.epoch = whole_number<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
+  vote.epoch = parse_integer<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
   // In the last two states the Sentinel already reports the new master.
   const std::string failover = master_field(state, "failover-state");
   vote.promotes =
@@ -144,11 +145,12 @@ Sentinels::Found Sentinels::found() const {
   for (const auto& vote : votes_) {
     if (!vote->master) {
       // One retryable failure makes the whole result retryable.
-      const core::Answer answer = vote->failure.answer;
-      const bool retryable = answer == core::Answer::unknown || answer == core::Answer::failed;
+      const core::ReplyCode reply_code = vote->failure.reply_code;
+      const bool retryable =
+          reply_code == core::ReplyCode::unknown || reply_code == core::ReplyCode::failed;
       std::string& all = found.failure.reason;
-      if (all.empty()) found.failure.answer = answer;
-      if (retryable) found.failure.answer = core::Answer::unknown;
+      if (all.empty()) found.failure.reply_code = reply_code;
+      if (retryable) found.failure.reply_code = core::ReplyCode::unknown;
       if (vote->failure.transient) found.failure.transient = true;
       const std::string& reason = vote->failure.reason;
       all +=

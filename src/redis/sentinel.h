@@ -58,7 +58,7 @@ class Sentinels {
   using Done = std::function<void(const Found&)>;
 
   /// `url` must outlive it.
-  Sentinels(const Outside& io, const Url& url, SentinelCredentials credentials, Done done);
+  Sentinels(const IoContext& io, const Url& url, SentinelCredentials credentials, Done done);
   ~Sentinels();
 
   /// Starts a new query. The timeout applies to each step.
@@ -90,7 +90,7 @@ class Sentinels {
   void finish();
   Found found() const;
 
-  const Outside io_;
+  const IoContext io_;
   const Url& url_;
   const SentinelCredentials credentials_;
   const Done done_;

@@ -12,7 +12,7 @@ namespace redlock::redis {
 ServerInfo::ServerInfo(const Reply& reply) {
   std::string_view rest = reply.kind == Reply::Kind::text ? reply.text : std::string_view();
   while (!rest.empty()) {
-    const std::string_view line = take_piece(rest, "\r\n");
+    const std::string_view line = take_field(rest, "\r\n");
     const std::size_t colon = line.find(':');
     if (colon != std::string_view::npos) {
       fields_[std::string(line.substr(0, colon))] = printable(line.substr(colon + 1));
@@ -32,7 +32,7 @@ std::int64_t ServerInfo::number(const std::string& name) const {
   return value;
 }
 
-bool ServerInfo::has_others_than(std::uint32_t db) const {
+bool ServerInfo::has_keys_outside(std::uint32_t db) const {
   const std::string own = "db" + std::to_string(db);
   return std::any_of(fields_.begin(), fields_.end(), [&own](const auto& field) {
     return field.first.starts_with("db") && field.first != own && field.second.starts_with("keys=");

@@ -23,7 +23,7 @@ class ServerInfo {
   /// Whether the server evicts keys, locks included, when its memory is full.
   bool may_evict() const;
   /// Whether any database other than `db` contains keys.
-  bool has_others_than(std::uint32_t db) const;
+  bool has_keys_outside(std::uint32_t db) const;
 
  private:
   std::map<std::string, std::string> fields_;

@@ -31,7 +31,7 @@ SessionOptions session_options(const Url& url) {
   return options;
 }
 
-Session::Session(const Outside& io, Endpoint endpoint, SessionOptions options, Listener listener)
+Session::Session(const IoContext& io, Endpoint endpoint, SessionOptions options, Listener listener)
     : io_(io),
       endpoint_(std::move(endpoint)),
       options_(std::move(options)),
@@ -140,7 +140,7 @@ void Session::on_password(const Result<std::string>& password) {
 }
 
 void Session::on_setup_failed(SetupStep setup, core::Outcome failure) {
-  const bool rejected = setup == SetupStep::auth && failure.answer == core::Answer::refused;
+  const bool rejected = setup == SetupStep::auth && failure.reply_code == core::ReplyCode::refused;
   if (!rejected || !options_.password_changes || password_is_current_)
     return end(std::move(failure));
   // Some servers close the connection after a failed AUTH, so the next one uses a new connection.
@@ -198,7 +198,7 @@ void Session::become_ready() {
 std::optional<core::Outcome> Session::check_setup_reply(SetupStep setup, const Reply& reply) const {
   switch (setup) {
     case SetupStep::auth: {
-      std::optional<core::Outcome> failure = judge_auth(reply);
+      std::optional<core::Outcome> failure = check_auth_reply(reply);
       if (failure && !options_.password) {
         failure->reason +=
             " (the URL has a user but no password; for only a password, use :PASSWORD@)";
@@ -206,13 +206,13 @@ std::optional<core::Outcome> Session::check_setup_reply(SetupStep setup, const R
       return failure;
     }
     case SetupStep::select:
-      return judge_select(reply);
+      return check_select_reply(reply);
     case SetupStep::role:
-      return judge_role(reply);
+      return check_role_reply(reply);
     case SetupStep::cluster:
-      return judge_cluster(reply);
+      return check_cluster_reply(reply);
     case SetupStep::wait:
-      return judge_right_to_wait(reply);
+      return check_wait_permission(reply);
   }
   RR_UNREACHABLE();
 }
@@ -249,10 +249,10 @@ void Session::on_events(const Connection::Events& events) {
 core::Outcome Session::outcome_of(const Connection::Failure& error) const {
   const std::string& reason = error.reason;
   switch (error.kind) {
-    case Connection::ErrorKind::distrust:
+    case Connection::ErrorKind::certificate_rejected:
       return refused(reason);
     case Connection::ErrorKind::server_error:
-      return judge_error(reason).outcome;
+      return classify_error(reason).outcome;
     case Connection::ErrorKind::not_redis:
       return not_redis(reason);
     case Connection::ErrorKind::refused:

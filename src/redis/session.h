@@ -23,7 +23,7 @@
 namespace redlock::redis {
 
 /// Services shared by all sessions, which they must outlive.
-struct Outside {
+struct IoContext {
   os::EventLoop& loop;
   LookupCache& lookups;
   /// nullptr if no server uses TLS.
@@ -73,7 +73,7 @@ class Session {
   };
   using Listener = std::function<void(const Events&)>;
 
-  Session(const Outside& io, Endpoint endpoint, SessionOptions options, Listener listener);
+  Session(const IoContext& io, Endpoint endpoint, SessionOptions options, Listener listener);
   ~Session();
 
   /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
@@ -95,7 +95,9 @@ class Session {
   const Endpoint& endpoint() const { return endpoint_; }
   /// These two require a ready session.
   int fd() const { return connection_->fd(); }
-  std::optional<std::int64_t> certificate_ends() const { return connection_->certificate_ends(); }
+  std::optional<std::int64_t> certificate_expiry() const {
+    return connection_->certificate_expiry();
+  }
 
  private:
   enum class State {
@@ -125,7 +127,7 @@ class Session {
   void report(const Events& events);
   void end(core::Outcome outcome);
 
-  const Outside io_;
+  const IoContext io_;
   const Endpoint endpoint_;
   SessionOptions options_;
   const Listener listener_;

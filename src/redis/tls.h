@@ -29,7 +29,7 @@ class TlsSession {
   enum class Step { done, wants_read, wants_write, failed };
   struct Failure {
     /// Either side rejected a certificate, so a retry would fail too.
-    bool distrust = false;
+    bool certificate_rejected = false;
     std::string reason;  ///< empty if the failure is not a TLS error
   };
 
@@ -41,13 +41,13 @@ class TlsSession {
   /// Attaches the session to `context`. Returns false if the handshake fails immediately.
   virtual bool begin(redisContext& context) = 0;
   /// Continues the handshake.
-  virtual Step shake_hands() = 0;
+  virtual Step handshake() = 0;
   /// When the server's certificate expires, in seconds since the epoch; nullopt if it has none.
-  virtual std::optional<std::int64_t> certificate_ends() const = 0;
+  virtual std::optional<std::int64_t> certificate_expiry() const = 0;
   /// Whether decrypted data is buffered, which poll(2) does not report.
-  virtual bool has_more() const = 0;
+  virtual bool has_pending_data() const = 0;
   /// Call before each read and write, because all connections share OpenSSL's error queue.
-  virtual void forget_errors() = 0;
+  virtual void clear_errors() = 0;
   /// Why the last step, read or write failed. `has_replied`: a reply was received earlier.
   virtual Failure failure(bool has_replied) const = 0;
 };

@@ -44,10 +44,10 @@ class OpenSslSession final : public TlsSession {
   }
 
   bool begin(redisContext& context) override;
-  Step shake_hands() override;
-  std::optional<std::int64_t> certificate_ends() const override;
-  bool has_more() const override { return ::SSL_pending(ssl_.get()) > 0; }
-  void forget_errors() override { ::ERR_clear_error(); }
+  Step handshake() override;
+  std::optional<std::int64_t> certificate_expiry() const override;
+  bool has_pending_data() const override { return ::SSL_pending(ssl_.get()) > 0; }
+  void clear_errors() override { ::ERR_clear_error(); }
   Failure failure(bool has_replied) const override;
 
   // OpenSSL callbacks.
@@ -94,7 +94,7 @@ bool OpenSslSession::begin(redisContext& context) {
   return true;
 }
 
-TlsSession::Step OpenSslSession::shake_hands() {
+TlsSession::Step OpenSslSession::handshake() {
   ::ERR_clear_error();
   const int result = ::SSL_do_handshake(ssl_.get());
   if (result == 1) return Step::done;
@@ -108,7 +108,7 @@ TlsSession::Step OpenSslSession::shake_hands() {
   }
 }
 
-std::optional<std::int64_t> OpenSslSession::certificate_ends() const {
+std::optional<std::int64_t> OpenSslSession::certificate_expiry() const {
   const X509* const certificate = ::SSL_get0_peer_certificate(ssl_.get());
   std::tm expiry{};
   if (certificate == nullptr ||

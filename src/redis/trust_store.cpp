@@ -79,7 +79,7 @@ void TrustStore::use_system_cas() {
   const bool overridden = !file.empty() || !list.empty();
   if (list.empty()) list = fmt::format("{}:{}", ::X509_get_default_cert_dir(), kHashedDirectory);
   for (std::string_view rest = list; !rest.empty();) {
-    const std::string directory(take_piece(rest, ":"));
+    const std::string directory(take_field(rest, ":"));
     if (!directory.empty()) directories_.push_back(absolute_path(directory));
   }
   const bool has_hashed = std::ranges::any_of(directories_, is_hashed);

@@ -100,14 +100,14 @@ ParseError parse_credentials(std::string_view text, Url& url) {
 }
 
 ParseError parse_url_port(std::string_view text, Endpoint& endpoint) {
-  const auto port = whole_number<std::uint16_t>(text);
+  const auto port = parse_integer<std::uint16_t>(text);
   if (!port || *port == 0) return "the port must be a number from 1 to 65535";
   endpoint.port = *port;
   return std::nullopt;
 }
 
 ParseError parse_db(std::string_view text, Url& url) {
-  const auto db = whole_number<std::uint32_t>(text);
+  const auto db = parse_integer<std::uint32_t>(text);
   if (!db || *db > static_cast<std::uint32_t>(std::numeric_limits<std::int32_t>::max())) {
     return "the database must be a number such as 0";
   }
@@ -243,12 +243,12 @@ std::string Url::display() const {
   return first;
 }
 
-bool certainly_same(const Url& a, const Url& b) {
+bool is_same_server(const Url& a, const Url& b) {
   // Sentinels may watch several masters, and the URL of a cluster may lead to any of its nodes.
   if (a.kind != b.kind || a.master != b.master) return false;
   return std::any_of(a.endpoints.begin(), a.endpoints.end(), [&b](const Endpoint& one) {
     return std::any_of(b.endpoints.begin(), b.endpoints.end(),
-                       [&one](const Endpoint& other) { return certainly_same(one, other); });
+                       [&one](const Endpoint& other) { return is_same_server(one, other); });
   });
 }
 

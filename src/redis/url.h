@@ -41,7 +41,7 @@ struct Url {
 };
 
 /// Whether both refer to the same server, without resolving names and ignoring the database.
-bool certainly_same(const Url& a, const Url& b);
+bool is_same_server(const Url& a, const Url& b);
 
 /// Whether `text` starts with a supported scheme; the rest may be invalid.
 bool is_url(std::string_view text);

@@ -55,7 +55,7 @@ bool is_program(const std::string& name) {
   const char* const path = std::getenv("PATH");
   std::string_view rest = path == nullptr ? "" : path;
   while (!rest.empty()) {
-    if (runs(std::string(take_piece(rest, ":")) + '/' + name)) return true;
+    if (runs(std::string(take_field(rest, ":")) + '/' + name)) return true;
   }
   return false;
 }
@@ -97,12 +97,12 @@ std::string unkillable_hint(const std::vector<pid_t>& pids) {
   return end;
 }
 
-std::string cannot_run(const std::string& command, int error, const LockName& name) {
+std::string exec_error_text(const std::string& command, int error, const LockName& name) {
   const std::string text = fmt::format("cannot run '{}': {}", command, exec_reason(error, command));
   return is_program(name.get()) ? text + "; is NAME missing?" : text;
 }
 
-std::string advice_on_name(const LockName& name) {
+std::string lock_name_warning(const LockName& name) {
   if (redis::is_url(name.get())) {
     return fmt::format("the lock is named '{}': is -r missing before it?", name.get());
   }

@@ -22,10 +22,10 @@ std::string unkillable_hint(const std::vector<pid_t>& pids);
 
 /// The message for an exec that failed with the errno `error`. If `name` is itself a program, it
 /// suggests that NAME was omitted.
-std::string cannot_run(const std::string& command, int error, const LockName& name);
+std::string exec_error_text(const std::string& command, int error, const LockName& name);
 
 /// A warning if `name` is an interpreter or wrapper (NAME was probably omitted) or a URL (-r was);
 /// otherwise empty.
-std::string advice_on_name(const LockName& name);
+std::string lock_name_warning(const LockName& name);
 
 }  // namespace redlock::report

@@ -7,7 +7,7 @@
 
 #include "base/duration.h"
 #include "core/validity.h"
-#include "report/wording.h"
+#include "report/format.h"
 
 namespace redlock::report {
 namespace {
@@ -22,23 +22,24 @@ std::string too_slow(const core::NodeReport& report) {
 /// Empty if no problem is known for this server.
 std::string FailureReasons::of_server(std::size_t server, bool include_held, TimePoint now) const {
   const core::NodeReport& report = lease_.report(NodeIndex(server));
-  if (report.twin) {
+  if (report.duplicate_of) {
     return fmt::format("it is the same server as {}; list each server once",
-                       servers_[report.twin->get()]);
+                       servers_[report.duplicate_of->get()]);
   }
   const core::Timing& timing = lease_.config().timing;
-  if (report.answer == core::Answer::granted && report.round_trip > timing.renew_interval) {
+  if (report.reply_code == core::ReplyCode::granted && report.round_trip > timing.renew_interval) {
     return too_slow(report);
   }
-  if (report.answer == core::Answer::granted) return {};
-  if (report.answer == core::Answer::held) return include_held ? "held by another client" : "";
-  if (!report.reason.empty()) return without_full_stop(report.reason);
+  if (report.reply_code == core::ReplyCode::granted) return {};
+  if (report.reply_code == core::ReplyCode::held)
+    return include_held ? "held by another client" : "";
+  if (!report.reason.empty()) return strip_trailing_period(report.reason);
   // If this attempt has only just started, the error of the previous one is more informative.
-  const Duration waited = now - report.wanting_since;
+  const Duration waited = now - report.awaiting_since;
   if (waited < timing.node_timeout && !report.previous_reason.empty()) {
-    return without_full_stop(report.previous_reason);
+    return strip_trailing_period(report.previous_reason);
   }
-  if (!report.silent && waited < timing.node_timeout) return {};
+  if (!report.overdue && waited < timing.node_timeout) return {};
   if (std::string pending = pending_(server); !pending.empty()) return pending;
   if (timing.strict_node_timeout) {
     return fmt::format("no reply within {}", format_duration(timing.node_timeout));
@@ -53,7 +54,7 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const std::string reason = of_server(i, include_held, now);
     if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
-    const bool awaits_reply = !lease_.report(NodeIndex(i)).wanting_since.is_never();
+    const bool awaits_reply = !lease_.report(NodeIndex(i)).awaiting_since.is_never();
     if (!reason.empty() || !awaits_reply) continue;
     const std::string pending = pending_(i);
     open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
@@ -75,18 +76,20 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    std::string reason = without_full_stop(report.reason);
-    if (report.answer == core::Answer::gone) {
+    std::string reason = strip_trailing_period(report.reason);
+    if (report.reply_code == core::ReplyCode::gone) {
       reason = "key not found";
-    } else if (report.answer == core::Answer::held || report.answer == core::Answer::foreign) {
+    } else if (report.reply_code == core::ReplyCode::held ||
+               report.reply_code == core::ReplyCode::foreign) {
       reason = "held by another client";
-    } else if (report.wanting_since.is_never()) {
+    } else if (report.awaiting_since.is_never()) {
       continue;
     } else if (std::string pending = pending_(i);
-               (reason.empty() || now - report.said > lease_.connect_limit()) && !pending.empty()) {
+               (reason.empty() || now - report.received_at > lease_.connect_limit()) &&
+               !pending.empty()) {
       reason = std::move(pending);
     } else if (reason.empty()) {
-      reason = fmt::format("no reply for {}", format_duration(now - report.wanting_since));
+      reason = fmt::format("no reply for {}", format_duration(now - report.awaiting_since));
     }
     all.push_back(servers_[i] + ": " + reason);
   }
@@ -100,7 +103,7 @@ std::string FailureReasons::of_release() const {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
     if (!lease_.may_have_key(NodeIndex(i))) continue;
     const std::string reason =
-        report.reason.empty() ? pending_(i) : without_full_stop(report.reason);
+        report.reason.empty() ? pending_(i) : strip_trailing_period(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   return fmt::format("{}", fmt::join(all, "; "));

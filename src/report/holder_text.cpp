@@ -10,19 +10,18 @@
 #include "base/printable.h"
 #include "os/clock.h"
 #include "redis/lock_text.h"
-#include "report/wording.h"
+#include "report/format.h"
 
 namespace redlock::report {
 
 std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now) {
-  if (redis::is_kept_for_next(report.holder))
-    return "just released and reserved for the next waiter";
-  const Duration left = std::max(report.said + report.remaining - now, Duration());
+  if (redis::is_reservation(report.holder)) return "just released and reserved for the next waiter";
+  const Duration left = std::max(report.received_at + report.remaining - now, Duration());
   std::string text = "held by another program";
   if (report.holder.empty()) {
     text = "held by another program (unknown format)";
   } else if (const std::optional<redis::Holder> holder = redis::parse_holder(report.holder)) {
-    if (holder->over && !report.remaining.is_infinite()) {
+    if (holder->finished && !report.remaining.is_infinite()) {
       return fmt::format("ran on {} at {}, free again in {}", holder->host,
                          local_time(holder->since), format_duration(left));
     }

@@ -49,7 +49,7 @@ bool is_own_metric(std::string_view line) {
 Values parse(std::string_view text, std::string& others) {
   Values values;
   while (!text.empty()) {
-    const std::string_view line = take_piece(text, "\n");
+    const std::string_view line = take_field(text, "\n");
     const std::size_t space = line.rfind(' ');
     if (!line.empty() && !is_own_metric(line)) {
       others.append(line) += '\n';
@@ -76,7 +76,7 @@ std::string seconds(Duration span) {
 }  // namespace
 
 std::string metrics_text(const LockName& name, const RunRecord& record,
-                         const core::Verdict& verdict, const config::ProcessEnd& end,
+                         const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);

@@ -11,7 +11,7 @@ namespace redlock::report {
 /// Returns the file content `before`, updated for this run. Preserves the series of other locks
 /// and, if COMMAND did not run, the gauges of its last execution.
 std::string metrics_text(const LockName& name, const RunRecord& record,
-                         const core::Verdict& verdict, const config::ProcessEnd& end,
+                         const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before);
 
 }  // namespace redlock::report

@@ -49,7 +49,7 @@ constexpr std::array<std::string_view, 8> kWrappers = {"sudo", "doas",   "env", 
 std::vector<std::string> words_of(std::string_view text) {
   std::vector<std::string> words;
   while (!text.empty()) {
-    const std::string_view word = take_piece(text, " \t\n");
+    const std::string_view word = take_field(text, " \t\n");
     if (!word.empty()) words.emplace_back(word);
   }
   return words;

@@ -51,7 +51,7 @@ std::string resolve_symlinks(std::string path) {
   if (::realpath(path.c_str(), real) != nullptr) return real;
   constexpr int kMaxSymlinks = 40;
   for (int link = 0; link < kMaxSymlinks; ++link) {
-    const std::string target = target_of_link(path);
+    const std::string target = read_symlink(path);
     if (target.empty()) break;
     const std::string directory = path.substr(0, path.rfind('/') + 1);
     path = target.starts_with('/') ? target : directory + target;
@@ -96,19 +96,20 @@ FileLock lock_file(const std::string& path, int out) {
 }
 
 /// Returns 0 or an errno.
-int replace(const std::string& path, Sharing sharing, const MakeText& make_text, int parent) {
+int replace(const std::string& path, WriteMode mode, const ContentBuilder& build_content,
+            int parent) {
   // A shared file must be readable by collectors that run as other users.
-  if (sharing == Sharing::shared) ::umask(022);
+  if (mode == WriteMode::shared) ::umask(022);
   struct stat file{};
   const bool exists = ::stat(path.c_str(), &file) == 0;
   if (exists && !S_ISREG(file.st_mode)) {
     const UniqueFd existing(::open(path.c_str(), O_WRONLY | O_APPEND | O_CLOEXEC));
-    return existing && write_all(existing.get(), make_text("")) ? 0 : errno;
+    return existing && write_all(existing.get(), build_content("")) ? 0 : errno;
   }
   const std::string target = resolve_symlinks(path);
-  const FileLock lock = sharing == Sharing::shared ? lock_file(target, parent) : FileLock();
+  const FileLock lock = mode == WriteMode::shared ? lock_file(target, parent) : FileLock();
   std::string before;
-  if (sharing == Sharing::shared) {
+  if (mode == WriteMode::shared) {
     // Another run may have created the file since the stat().
     Result<std::string> read = read_small_file(target, kMaxSharedFileSize);
     if (read.ok()) {
@@ -119,7 +120,7 @@ int replace(const std::string& path, Sharing sharing, const MakeText& make_text,
       return EACCES;
     }
   }
-  const std::string text = make_text(before);
+  const std::string text = build_content(before);
   // Not derived from the target's name, because that could exceed NAME_MAX.
   const std::string temporary =
       fmt::format("{}.redlock-run.{:08x}", target.substr(0, target.rfind('/') + 1),
@@ -138,8 +139,8 @@ int replace(const std::string& path, Sharing sharing, const MakeText& make_text,
 
 }  // namespace
 
-std::optional<Error> write_report(const std::string& path, Sharing sharing,
-                                  const MakeText& make_text, Duration limit) {
+std::optional<Error> write_report(const std::string& path, WriteMode mode,
+                                  const ContentBuilder& build_content, Duration limit) {
   const auto failure = [&path](const char* why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
@@ -150,7 +151,7 @@ std::optional<Error> write_report(const std::string& path, Sharing sharing,
   const pid_t child = ::fork();
   if (child < 0) return failure(std::strerror(errno));
   if (child == 0) {
-    send_status(out.get(), replace(path, sharing, make_text, out.get()));
+    send_status(out.get(), replace(path, mode, build_content, out.get()));
     ::_exit(0);
   }
   out.reset();

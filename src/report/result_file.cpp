@@ -7,7 +7,7 @@
 #include "base/assert.h"
 #include "base/json.h"
 #include "os/clock.h"
-#include "report/wording.h"
+#include "report/format.h"
 
 namespace redlock::report {
 namespace {
@@ -35,7 +35,7 @@ std::string json_of(const core::CommandStatus& status, Duration ran) {
 
 std::string json_of(const RunRecord::Server& server) {
   JsonObject one;
-  one.text("server", server.name).text("last_answer", name_of(server.answer));
+  one.text("server", server.name).text("last_answer", name_of(server.reply_code));
   if (!server.reason.empty()) one.text("reason", server.reason);
   return one.done();
 }
@@ -54,7 +54,7 @@ void Recorder::on_input(const core::RunInput& input, TimePoint now) {
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
     record_.command = ended->status;
     if (started_) record_.ran = now - *started_;
-  } else if (std::holds_alternative<core::StopLineCrossed>(input)) {
+  } else if (std::holds_alternative<core::StopDeadlineReached>(input)) {
     record_.loss = record_.loss.value_or(core::Loss::expired);
   }
 }
@@ -94,13 +94,13 @@ RunRecord Recorder::record(TimePoint now) const {
   if (granted_) record.held = now - *granted_;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = run_.lease().report(NodeIndex(i));
-    record.servers.push_back({servers_[i], report.answer, report.reason});
+    record.servers.push_back({servers_[i], report.reply_code, report.reason});
   }
   return record;
 }
 
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
-                        const core::Verdict& verdict, const config::ProcessEnd& end) {
+                        const core::Verdict& verdict, const config::ProcessExit& end) {
   std::vector<std::string> servers;
   servers.reserve(record.servers.size());
   for (const RunRecord::Server& server : record.servers) servers.push_back(json_of(server));

@@ -34,7 +34,7 @@ struct RunRecord {
   std::optional<core::Loss> loss = {};
   struct Server {
     std::string name;
-    core::Answer answer = core::Answer::unknown;
+    core::ReplyCode reply_code = core::ReplyCode::unknown;
     std::string reason;
   };
   std::vector<Server> servers = {};
@@ -65,6 +65,6 @@ class Recorder {
 
 /// The content of the result file: one JSON object.
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
-                        const core::Verdict& verdict, const config::ProcessEnd& end);
+                        const core::Verdict& verdict, const config::ProcessExit& end);
 
 }  // namespace redlock::report

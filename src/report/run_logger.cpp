@@ -11,8 +11,8 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "os/signal_name.h"
+#include "report/format.h"
 #include "report/remote_commands.h"
-#include "report/wording.h"
 
 namespace redlock::report {
 namespace {
@@ -46,7 +46,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (config_.lock.outer_lease) log_ignored_options();
     key_ = config_.lock.slot_keys[core::slot_of(granted->attempt, slots())];
     log_.show_status({});
-    if (log_.shows(LogLevel::info)) log_acquired(*granted, now);
+    if (log_.is_enabled(LogLevel::info)) log_acquired(*granted, now);
   } else if (std::holds_alternative<core::Extended>(effect)) {
     suspended_ = false;
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
@@ -70,7 +70,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (send->request.end && !std::exchange(releasing_, true)) {
       slow_release_at_ = now + kSlowRelease;
     }
-    if (log_.shows(LogLevel::debug)) log_request(*send);
+    if (log_.is_enabled(LogLevel::debug)) log_request(*send);
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
     if (stop->signal) {
       log_.warning(fmt::format("COMMAND ran for {} (--max-run): stopping it with {}",
@@ -99,20 +99,20 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
 void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
   if (std::holds_alternative<core::Begin>(input)) {
     started_at_ = now;
-    const std::string warning = list_advice(servers_.size());
+    const std::string warning = server_count_warning(servers_.size());
     if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
     if (config_.servers.is_default && !config_.lock.outer_lease) {
       // Unattended runs log this even with -q.
       const bool interactive = ::isatty(STDERR_FILENO) == 1;
-      log_.write(interactive ? LogLevel::warning : LogLevel::error, kNoServerNamed);
+      log_.write(interactive ? LogLevel::warning : LogLevel::error, kDefaultServerWarning);
     }
     if (config_.lock.wait > Duration()) schedule_progress(now);
   } else if (std::holds_alternative<core::Tick>(input)) {
     if (due_at_ + kHostDelay < now) delayed_at_ = now;
-  } else if (const auto* answer = std::get_if<core::NodeAnswer>(&input)) {
-    if (log_.shows(LogLevel::debug)) log_reply(*answer);
-    if (waiting()) log_polling_fallback(*answer);
-  } else if (const auto* call = std::get_if<core::Called>(&input)) {
+  } else if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
+    if (log_.is_enabled(LogLevel::debug)) log_reply(*reply);
+    if (waiting()) log_polling_fallback(*reply);
+  } else if (const auto* call = std::get_if<core::Notified>(&input)) {
     log_.debug(fmt::format(
         "{}: {}", servers_[call->node.get()],
         call->turns > 0 ? "notified: another waiter is next" : "notified: this waiter is next"));
@@ -121,20 +121,20 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     if (status.dumped_core) {
       log_.warning(fmt::format("COMMAND was terminated by {} and dumped core",
                                os::signal_name(status.value)));
-    } else if (log_.shows(LogLevel::info)) {
+    } else if (log_.is_enabled(LogLevel::info)) {
       log_.info(status.signalled
                     ? fmt::format("COMMAND was terminated by {}", os::signal_name(status.value))
                     : fmt::format("COMMAND exited with status {}", status.value));
     }
-  } else if (const auto* slip = std::get_if<core::TimeSlipped>(&input)) {
+  } else if (const auto* slip = std::get_if<core::ClockJumped>(&input)) {
     log_.info(fmt::format("the wall clock jumped ahead by {}: verifying the lease",
                           format_duration(slip->missed)));
   } else if (std::holds_alternative<core::Started>(input)) {
     log_.info("COMMAND started");
-    const bool warns = granted_ && !config_.lock.outer_lease && log_.shows(LogLevel::warning);
+    const bool warns = granted_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
     const std::string warning = warns ? remote_command_warning(config_.job.command) : "";
     if (!warning.empty()) log_.warning(warning);
-  } else if (std::holds_alternative<core::StopLineCrossed>(input)) {
+  } else if (std::holds_alternative<core::StopDeadlineReached>(input)) {
     if (!loss_logged_) log_lost(core::Loss::expired, now);
   } else if (std::holds_alternative<core::GuardDied>(input)) {
     if (std::exchange(loss_logged_, true)) return;
@@ -164,10 +164,10 @@ void RunLogger::log_request(const core::Send& send) {
                          send.request.id.get()));
 }
 
-void RunLogger::log_reply(const core::NodeAnswer& answer) {
-  log_.debug(fmt::format("{}: #{} {}{}{}", servers_[answer.node.get()], answer.request.get(),
-                         name_of(answer.outcome.answer), answer.outcome.reason.empty() ? "" : ": ",
-                         answer.outcome.reason));
+void RunLogger::log_reply(const core::NodeReply& reply) {
+  log_.debug(fmt::format("{}: #{} {}{}{}", servers_[reply.node.get()], reply.request.get(),
+                         name_of(reply.outcome.reply_code),
+                         reply.outcome.reason.empty() ? "" : ": ", reply.outcome.reason));
 }
 
 void RunLogger::tick(TimePoint now) {

@@ -14,7 +14,7 @@
 #include "config/config.h"
 #include "core/run.h"
 #include "report/failure_reasons.h"
-#include "report/server_watch.h"
+#include "report/server_warnings.h"
 
 namespace redlock::report {
 
@@ -49,7 +49,7 @@ class RunLogger {
   static constexpr Duration kHostDelay = Duration::milliseconds(500);
 
   void log_request(const core::Send& send);
-  void log_reply(const core::NodeAnswer& answer);
+  void log_reply(const core::NodeReply& reply);
   std::uint32_t slots() const { return run_.lease().config().slots; }
   bool waiting() const;
   bool holds_lease() const;
@@ -62,7 +62,7 @@ class RunLogger {
   void log_gave_up(core::Refusal why, TimePoint now);
   void log_unavailable(TimePoint now);
   void log_unlocked();
-  void log_polling_fallback(const core::NodeAnswer& answer);
+  void log_polling_fallback(const core::NodeReply& reply);
   void schedule_progress(TimePoint now);
   void log_progress(TimePoint now);
 

@@ -138,14 +138,15 @@ void RunLogger::log_unlocked() {
 }
 
 /// Not a warning: without notifications the wait is slower but still correct.
-void RunLogger::log_polling_fallback(const core::NodeAnswer& answer) {
-  const core::Outcome& outcome = answer.outcome;
-  const bool held = outcome.answer == core::Answer::held || outcome.answer == core::Answer::gone;
+void RunLogger::log_polling_fallback(const core::NodeReply& reply) {
+  const core::Outcome& outcome = reply.outcome;
+  const bool held =
+      outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
   if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
   log_.info(fmt::format(
       "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
-      servers_[answer.node.get()], outcome.reason));
+      servers_[reply.node.get()], outcome.reason));
 }
 
 void RunLogger::schedule_progress(TimePoint now) {
@@ -158,7 +159,7 @@ void RunLogger::log_progress(TimePoint now) {
     return;
   }
   schedule_progress(now);
-  if (!log_.shows(LogLevel::warning)) return;
+  if (!log_.is_enabled(LogLevel::warning)) return;
   const std::string limit = config_.lock.wait.is_infinite()
                                 ? std::string()
                                 : fmt::format(" of {}", format_duration(config_.lock.wait));

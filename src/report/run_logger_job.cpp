@@ -16,7 +16,7 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
   if (!deferred_error_.empty()) log_.error(deferred_error_);
   const std::string& command = config_.job.command.front();
   if (verdict.ending == core::Ending::not_executable) {
-    log_.error(cannot_run(command, verdict.value, config_.lock.name));
+    log_.error(exec_error_text(command, verdict.value, config_.lock.name));
   } else if (verdict.ending == core::Ending::not_started) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
@@ -43,8 +43,8 @@ void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
 void RunLogger::on_job_size(std::size_t processes) {
   const core::Timing& timing = config_.lock.timing;
   const auto fits = [processes](const core::Timing& candidate) {
-    return core::longer_to_kill(processes, candidate.kill_margin) <=
-           candidate.ttl - core::least_ttl(candidate);
+    return core::kill_lead_time_for(processes, candidate.kill_margin) <=
+           candidate.ttl - core::required_ttl(candidate);
   };
   if (size_logged_ || fits(timing)) return;
   size_logged_ = true;

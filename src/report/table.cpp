@@ -20,7 +20,7 @@ std::size_t width(std::string_view text) {
 
 }  // namespace
 
-std::string align(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
+std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
@@ -44,7 +44,7 @@ std::string wrap(std::string_view first, std::string_view text) {
   std::string lines(first);
   std::size_t column = indent;
   while (!text.empty()) {
-    const std::string_view word = take_piece(text, " ");
+    const std::string_view word = take_field(text, " ");
     const bool begins = column == indent;
     if (!begins && column + 1 + width(word) > kColumns) {
       lines += '\n' + std::string(indent, ' ');
@@ -59,18 +59,18 @@ std::string wrap(std::string_view first, std::string_view text) {
   return lines + '\n';
 }
 
-bool shows_colours() {
+bool use_colours() {
   const char* const none = std::getenv("NO_COLOR");
   const char* const type = std::getenv("TERM");
   const bool dumb = type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
   return (none == nullptr || *none == '\0') && !dumb && ::isatty(STDOUT_FILENO) == 1;
 }
 
-std::string paint(std::string text, Tone tone, bool coloured) {
+std::string colourize(std::string text, Severity severity, bool coloured) {
   if (!coloured) return text;
   // These are legible on both dark and light backgrounds.
   static constexpr const char* kColours[] = {"\x1b[32m", "\x1b[33m", "\x1b[31m"};
-  return kColours[static_cast<std::size_t>(tone)] + std::move(text) + "\x1b[0m";
+  return kColours[static_cast<std::size_t>(severity)] + std::move(text) + "\x1b[0m";
 }
 
 }  // namespace redlock::report

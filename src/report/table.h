@@ -9,17 +9,17 @@
 namespace redlock::report {
 
 /// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
-std::string align(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
+std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
 
 /// Wraps `text` at 80 columns without splitting words. `first` prefixes the first line, and the
 /// others are indented to match.
 std::string wrap(std::string_view first, std::string_view text);
 
-enum class Tone { good, doubtful, bad };
+enum class Severity { good, warning, bad };
 
 /// True if stdout is a terminal other than `dumb` and NO_COLOR (https://no-color.org) is not set.
-bool shows_colours();
-/// `text` in the colour for `tone`, if `coloured`.
-std::string paint(std::string text, Tone tone, bool coloured);
+bool use_colours();
+/// `text` in the colour for `severity`, if `coloured`.
+std::string colourize(std::string text, Severity severity, bool coloured);
 
 }  // namespace redlock::report

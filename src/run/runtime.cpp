@@ -97,7 +97,7 @@ std::string host_name() {
 
 }  // namespace
 
-Runtime::Runtime(const config::Config& config, const Surroundings& context, Log& log)
+Runtime::Runtime(const config::Config& config, const ProcessContext& context, Log& log)
     : config_(config),
       context_(context),
       log_(log),
@@ -119,7 +119,7 @@ Runtime::Runtime(const config::Config& config, const Surroundings& context, Log&
           .stop_signal = config.job.stop_signal,
           .kill_after = config.lock.timing.kill_after,
           .kill_margin = config.lock.timing.kill_margin,
-          .max_kill_lead_time = config.lock.timing.ttl - core::least_ttl(config.lock.timing),
+          .max_kill_lead_time = config.lock.timing.ttl - core::required_ttl(config.lock.timing),
           .leftover = config.job.leftover} {
   identity_.key = config.lock.key;
   identity_.slots = config.lock.slot_keys;
@@ -129,11 +129,11 @@ Runtime::Runtime(const config::Config& config, const Surroundings& context, Log&
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
   identity_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
   identity_.min_uptime = config.lock.min_uptime;
-  identity_.asks_for_memory = log.shows(LogLevel::info);
-  identity_.several = config.servers.urls.size() > 1;
+  identity_.checks_eviction = log.is_enabled(LogLevel::info);
+  identity_.multiple_servers = config.servers.urls.size() > 1;
   identity_.wait_replicas = config.servers.wait_replicas;
-  identity_.wait_limit = config.lock.timing.node_timeout;
-  identity_.strict_wait_limit = config.lock.timing.strict_node_timeout;
+  identity_.replica_timeout = config.lock.timing.node_timeout;
+  identity_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
   std::vector<std::string> names;
   for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
     add_node(NodeIndex(i), config.servers.urls[i]);
@@ -149,33 +149,33 @@ Runtime::Runtime(const config::Config& config, const Surroundings& context, Log&
 
 Runtime::~Runtime() = default;
 
-redis::NodeLimits Runtime::node_limits() const {
+redis::NodeTimeouts Runtime::node_limits() const {
   const Duration limit = run_.lease().connect_limit();
-  return {.connect = limit, .silence = limit};
+  return {.connect = limit, .reply = limit};
 }
 
 void Runtime::add_node(NodeIndex node, const redis::Url& server) {
-  const redis::Outside outside{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
+  const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
   const redis::Node::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
-            node_events_.emplace_back(core::NodeAnswer{node, request, std::move(outcome)});
+            node_events_.emplace_back(core::NodeReply{node, request, std::move(outcome)});
           },
       .link =
           [this, node](redis::Node::Link link) {
             const bool up = link != redis::Node::Link::down;
-            const bool doubtful =
-                link == redis::Node::Link::doubtful || (up && may_be_duplicate(node));
-            node_events_.emplace_back(core::NodeLink{node, up, doubtful});
+            const bool suspect =
+                link == redis::Node::Link::suspect || (up && may_be_duplicate(node));
+            node_events_.emplace_back(core::NodeLink{node, up, suspect});
           },
-      .call =
-          [this, node](const redis::Node::Call& call) {
-            node_events_.emplace_back(core::Called{node, call.turns, call.slot});
+      .notification =
+          [this, node](const redis::Node::Notification& notification) {
+            node_events_.emplace_back(core::Notified{node, notification.turns, notification.slot});
           },
       .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
   nodes_.push_back(std::make_unique<redis::Node>(server, config_.servers.sentinel, node_limits(),
-                                                 outside, identity_, sinks));
+                                                 io, identity_, sinks));
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
@@ -205,7 +205,7 @@ bool Runtime::may_be_duplicate(NodeIndex node) const {
   const std::optional<redis::Peer>& peer = nodes_.at(node.get())->peer();
   return peer && std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
            return other != nodes_[node.get()] && other->peer() &&
-                  redis::may_be_one(*peer, *other->peer());
+                  redis::may_be_same_server(*peer, *other->peer());
          });
 }
 
@@ -218,7 +218,7 @@ core::Verdict Runtime::run() {
     loop_.wait_until(wakeup());
     process_events();
   }
-  if (was_killed(verdict_)) terminal_.give_back();
+  if (was_killed(verdict_)) terminal_.restore();
   return verdict_;
 }
 
@@ -238,7 +238,7 @@ void Runtime::process_events() {
   feed_node_events();
   feed(core::Tick{});
   feed_node_events();
-  for (const auto& node : nodes_) node->set_limits(node_limits());
+  for (const auto& node : nodes_) node->set_timeouts(node_limits());
   logger_->tick(now_);
   service_manager_.tick(now_);
   if (check_quota_at_ <= now_) check_quota();
@@ -249,7 +249,7 @@ void Runtime::process_events() {
 void Runtime::detect_clock_jump() {
   const Duration offset = wall_clock_offset();
   const Duration missed = offset - std::exchange(wall_clock_offset_, offset);
-  if (missed > config_.lock.timing.drift()) feed(core::TimeSlipped{missed});
+  if (missed > config_.lock.timing.drift()) feed(core::ClockJumped{missed});
 }
 
 TimePoint Runtime::wakeup() const {
@@ -299,8 +299,8 @@ void Runtime::feed_node_events() {
 /// Deferred until after COMMAND's startup, so that it does not slow short jobs.
 void Runtime::check_quota() {
   check_quota_at_ = TimePoint::never();
-  if (!log_.shows(LogLevel::warning)) return;
-  const std::optional<double> share = os::cpu_quota(os::CgroupTexts::of_self());
+  if (!log_.is_enabled(LogLevel::warning)) return;
+  const std::optional<double> share = os::cpu_quota(os::CgroupProcFiles::of_self());
   if (!share || *share > kLowCpuQuota) return;
   const Duration margin =
       Duration::milliseconds(std::llround(static_cast<double>(kKillWorkMs) / *share));
@@ -325,7 +325,7 @@ void Runtime::perform(const core::RunEffect& effect) {
       [this](const core::Forward& request) {
         if (guard_) guard_->forward(request);
       },
-      [this](const core::Gather&) {
+      [this](const core::AdoptDescendants&) {
         if (guard_) guard_->gather();
       },
       [this](const core::EndLeftovers&) {
@@ -347,7 +347,7 @@ void Runtime::perform(const core::RunEffect& effect) {
       [](const core::Retaken&) {},
       [](const core::GaveUp&) {},
       [](const core::Released&) {},
-      [](const core::StoodBack&) {},
+      [](const core::Suspended&) {},
   };
   std::visit(handlers, effect);
 }

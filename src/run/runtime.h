@@ -41,7 +41,7 @@
 namespace redlock::run {
 
 /// Process-wide state that main() has inherited or created. Owns nothing.
-struct Surroundings {
+struct ProcessContext {
   os::InheritedSignals signals;
   /// The basis of COMMAND's environment; null-terminated.
   char* const* environment = nullptr;
@@ -56,7 +56,7 @@ struct Surroundings {
 class Runtime {
  public:
   /// `config`, `log` and everything that `context` points to must outlive the runtime.
-  Runtime(const config::Config& config, const Surroundings& context, Log& log);
+  Runtime(const config::Config& config, const ProcessContext& context, Log& log);
   ~Runtime();
 
   /// Call once. Returns when the job and the release have finished.
@@ -69,7 +69,7 @@ class Runtime {
   std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_node(NodeIndex node, const redis::Url& server);
-  redis::NodeLimits node_limits() const;
+  redis::NodeTimeouts node_limits() const;
   bool may_be_duplicate(NodeIndex node) const;
   void process_events();
   void detect_clock_jump();
@@ -90,13 +90,13 @@ class Runtime {
   void check_quota();
 
   const config::Config& config_;
-  const Surroundings context_;
+  const ProcessContext context_;
   Log& log_;
   os::ForeignChildren foreign_children_;
   os::Terminal terminal_;
   const bool shares_terminal_;
   os::EventLoop loop_;
-  os::SignalInbox inbox_;
+  os::SignalReader inbox_;
   redis::ForkedLookups lookups_;
   redis::LookupCache lookup_cache_;
   core::Random random_;

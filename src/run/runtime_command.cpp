@@ -25,7 +25,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
                                                                    : job::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
   if (unlocked) return job::filter_environment(context_.environment, {}, manager);
-  std::optional<config::LockFacts> facts = config_.lock.outer_lease;
+  std::optional<config::LeaseDetails> facts = config_.lock.outer_lease;
   auto environment = job::filter_environment(context_.environment, facts, manager);
   if (!facts) {
     const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
@@ -45,7 +45,7 @@ void Runtime::spawn(const core::Spawn& effect) {
   const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
   record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.
-  if (guard_ && guard_->fd() >= 0) loop_.forget(guard_->fd());
+  if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());
   guard_ = std::make_unique<job::Guard>(guard_spec_);
   if (const int error = guard_->start(command, effect.deadlines, latest_start); error != 0) {
     guard_.reset();
@@ -57,7 +57,7 @@ void Runtime::spawn(const core::Spawn& effect) {
 /// Once COMMAND has inherited the descriptors and working directory, the runner must not hold them.
 void Runtime::release_inherited_resources() {
   os::close_inherited_descriptors();
-  os::let_go_of_surroundings(false);
+  os::detach_stdio_and_cwd(false);
 }
 
 void Runtime::feed_guard() {
@@ -68,7 +68,7 @@ void Runtime::feed_guard() {
   if (std::exchange(guard_ready_, false)) {
     const int fd = guard_->fd();
     std::vector<core::RunInput> events = guard_->read();
-    if (guard_->fd() < 0 && fd >= 0) loop_.forget(fd);
+    if (guard_->fd() < 0 && fd >= 0) loop_.unwatch(fd);
     inputs.insert(inputs.end(), std::make_move_iterator(events.begin()),
                   std::make_move_iterator(events.end()));
     if (guard_->take_leftover_report()) logger_->on_leftovers(guard_->survivors());
@@ -137,14 +137,14 @@ void Runtime::feed_signals() {
         signal->sender > 0 && guard_ && os::descends_from(signal->sender, guard_->pid());
     feed(core::SignalArrived{.number = signal->number,
                              .from_kernel = signal->from_kernel,
-                             .command_has_it = command_received(*signal),
+                             .delivered_to_command = command_received(*signal),
                              .from_tree = from_tree});
   }
 }
 
 void Runtime::suspend_self(int signal) {
   terminal_.before_stop(guard_ ? guard_->pid() : 0);
-  os::stop_by(signal);
+  os::stop_with_signal(signal);
   // The rest of this iteration must not use the time from before the suspension.
   now_ = os::boot_now();
   resumed_ = true;
@@ -162,7 +162,7 @@ std::vector<pid_t> Runtime::own_children() const {
 /// Orphans adopted while the guard is alive are foreign, because the guard adopts those of the job.
 void Runtime::record_foreign_children() {
   if (!foreign_children_.possible()) return;
-  foreign_children_.note(own_children(), [this] { return !guard_ || guard_->alive(); });
+  foreign_children_.refresh(own_children(), [this] { return !guard_ || guard_->alive(); });
 }
 
 }  // namespace redlock::run

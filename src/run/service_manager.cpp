@@ -74,7 +74,7 @@ void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
                      unlocked_ ? "could not acquire" : "holding", name_));
   } else if (std::holds_alternative<core::CommandEnded>(input)) {
     send_stopping_at_ = now + kStoppingDelay;
-  } else if (std::holds_alternative<core::StopLineCrossed>(input) ||
+  } else if (std::holds_alternative<core::StopDeadlineReached>(input) ||
              std::holds_alternative<core::GuardDied>(input)) {
     send_stopping("lease lost, stopping COMMAND", now);
   }

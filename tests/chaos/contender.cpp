@@ -57,7 +57,7 @@ void Contender::start() {
   current_ = {.name = name_ + "." + std::to_string(++runs_),
               .started = test::boottime_ns(),
               .ended = 0,
-              .how = "",
+              .termination = "",
               .err = "",
               .allowed_exits = {}};
   run_.emplace(probe_job(quorum_, options_, next_job()).start());
@@ -66,7 +66,7 @@ void Contender::start() {
 void Contender::tick(std::vector<RunRecord>& done) {
   if (run_ && run_->ended()) {
     current_.ended = test::boottime_ns();
-    current_.how = run_->wait().how;
+    current_.termination = run_->wait().termination;
     current_.err = run_->wait().err;
     done.push_back(current_);
     run_.reset();

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "chaos/storm.h"
+#include "chaos/chaos_run.h"
 #include "support/lock_run.h"
 
 namespace redlock::chaos {
@@ -47,7 +47,7 @@ const std::vector<ChaosRun::Fault>& ChaosRun::faults() {
 }
 
 void ChaosRun::count_spare_servers() {
-  const std::string token = quorum_.agreed(test::kJobKey);
+  const std::string token = quorum_.majority_value(test::kJobKey);
   const std::vector<std::optional<std::string>> votes = quorum_.values(test::kJobKey);
   const std::int64_t now = test::boottime_ns();
   std::size_t safe = 0;
@@ -116,7 +116,7 @@ bool ChaosRun::pause_clients() {
 
 bool ChaosRun::close_connections() {
   for (std::int64_t times = random_int(rng_, 1, 15); times > 0; --times) {
-    quorum_.each(0, quorum_.size(), [](RedisServer& server) { server.cut_clients(); });
+    quorum_.each(0, quorum_.size(), [](RedisServer& server) { server.disconnect_clients(); });
     run_for(milliseconds(100));
   }
   return true;
@@ -140,7 +140,7 @@ bool ChaosRun::freeze_network() {
   return true;
 }
 bool ChaosRun::blackhole_network() {
-  inject_network_fault([](test::Proxy& proxy) { proxy.swallow(); });
+  inject_network_fault([](test::Proxy& proxy) { proxy.drop_all(); });
   return true;
 }
 bool ChaosRun::drop_replies() {
@@ -154,7 +154,7 @@ bool ChaosRun::reset_network() {
 
 /// The contender whose token is on a majority; null if the lock is free or that run has exited.
 Contender* ChaosRun::holder() {
-  const std::string token = quorum_.agreed(test::kJobKey);
+  const std::string token = quorum_.majority_value(test::kJobKey);
   for (const auto& contender : contenders_) {
     const std::string pid = ":" + std::to_string(contender->runner()) + ":";
     if (contender->is_running() && test::contains(token, pid)) return contender.get();

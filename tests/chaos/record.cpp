@@ -29,14 +29,14 @@ std::vector<std::string> overlaps(const Record& record) {
 }
 
 std::vector<std::string> fencing_violations(const Record& record) {
-  return list_of(test::fence_disorder(record.log));
+  return list_of(test::fencing_violation(record.log));
 }
 
 std::vector<std::string> lease_overruns(const Record& record) {
   std::vector<std::string> found;
   for (const Outage& outage : record.outages) {
     const std::int64_t end = outage.from + record.ttl;
-    for (const test::Stamp& stamp : record.log) {
+    for (const test::JobRecord& stamp : record.log) {
       if (stamp.at < end || stamp.at >= outage.until) continue;
       found.push_back("run " + stamp.run + " was alive (" + stamp.what + ") " +
                       std::to_string((stamp.at - end) / 1'000'000) +
@@ -50,12 +50,13 @@ std::vector<std::string> lease_overruns(const Record& record) {
 std::vector<std::string> unexpected_exits(const Record& record) {
   std::vector<std::string> found;
   for (const RunRecord& run : record.runs) {
-    if (run.how == kNormalExit || contains(run.allowed_exits, run.how)) continue;
+    if (run.termination == kNormalExit || contains(run.allowed_exits, run.termination)) continue;
     const bool outage =
         std::any_of(record.outages.begin(), record.outages.end(),
                     [&](const Outage& one) { return affected_by(run, one, record.ttl); });
-    if (run.how == kLeaseLostExit && outage) continue;
-    found.push_back("run " + run.name + " ended unexpectedly with " + run.how + ": " + run.err);
+    if (run.termination == kLeaseLostExit && outage) continue;
+    found.push_back("run " + run.name + " ended unexpectedly with " + run.termination + ": " +
+                    run.err);
   }
   return found;
 }

@@ -14,7 +14,7 @@ struct RunRecord {
   std::string name;
   std::int64_t started = 0;
   std::int64_t ended = 0;
-  std::string how;
+  std::string termination;
   std::string err;
   /// Additional exits that are allowed because a fault was injected into its processes.
   std::vector<std::string> allowed_exits;

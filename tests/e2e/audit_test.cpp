@@ -8,7 +8,7 @@
 #include <memory>
 #include <set>
 
-#include "support/escapees.h"
+#include "support/escaping_processes.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -25,7 +25,7 @@ long number_after(const std::string& text, const std::string& before) {
   return at == std::string::npos ? -1 : std::atol(text.c_str() + at + before.size());
 }
 
-bool is_fork(const Traced& call) {
+bool is_fork(const TracedCall& call) {
   return contains(call.name, "fork") || contains(call.name, "clone");
 }
 
@@ -35,7 +35,7 @@ class SignalAuditor {
   SignalAuditor(pid_t sender, std::set<pid_t> job, pid_t command)
       : sender_(sender), job_(std::move(job)), command_(command) {}
 
-  void read(const Traced& call) {
+  void read(const TracedCall& call) {
     CAPTURE(call.text);
     if (call.name == "kill") {
       check_target(number_after(call.text, "kill("));
@@ -85,7 +85,7 @@ class AuditedJob {
     std::vector<std::string> all{"-w", "20s", "--ttl", "6s", "-k", "1s"};
     all.insert(all.end(), options.begin(), options.end());
     std::vector<std::string> actions{"enter", log_, "job"};
-    for (const std::string& shape : kSixShapes) {
+    for (const std::string& shape : kCommonProcessKinds) {
       actions.insert(actions.end(), {"spawn", shape, log_, "job"});
     }
     actions.insert(actions.end(), {"beat-forever", log_, "job"});
@@ -102,12 +102,12 @@ class AuditedJob {
     const auto all_started = [this] { return pids_of(read_log(log_), "job").size() == 7; };
     REQUIRE_MESSAGE(wait_until(all_started), run_->err());
   }
-  void check(const std::string& ending) {
-    CHECK_ENDING(run_->wait(), ending);
-    const std::vector<Traced> calls = read_strace(dir_.file("strace"));
+  void check(const std::string& result) {
+    CHECK_EXIT(run_->wait(), result);
+    const std::vector<TracedCall> calls = read_strace(dir_.file("strace"));
     std::set<pid_t> job;
     // A process killed during fork, or before its first call, appears in only one of these sources.
-    for (const Traced& call : calls) {
+    for (const TracedCall& call : calls) {
       job.insert(call.pid);
       if (is_fork(call)) job.insert(static_cast<pid_t>(number_after(call.text, "= ")));
     }
@@ -119,7 +119,7 @@ class AuditedJob {
     // On a loaded machine the runner may kill a guard that misses its deadline.
     job.insert(guard);
     SignalAuditor runner_auditor(run_->pid(), job, command);
-    for (const Traced& call : calls) {
+    for (const TracedCall& call : calls) {
       if (call.pid == run_->pid()) runner_auditor.read(call);
       if (call.pid == guard) guard_auditor.read(call);
     }

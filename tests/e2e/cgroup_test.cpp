@@ -43,7 +43,7 @@ struct CgroupJob {
                   .args({"enter", log, "first", "spawn", "daemon", log, "first", "spawn", "session",
                          log, "first", "beat-until", log, "first", go})
                   .start();
-    run.reach([this] { return pids().size() == 3; });
+    run.run_until([this] { return pids().size() == 3; });
     return run;
   }
   std::vector<pid_t> pids() const { return pids_of(read_log(log), "first"); }
@@ -53,7 +53,7 @@ struct CgroupJob {
   }
   /// The cgroup of the only run.
   std::string group() const {
-    const std::vector<std::string> groups = parent.of_runs();
+    const std::vector<std::string> groups = parent.run_cgroups();
     REQUIRE(groups.size() == 1);
     return groups.front();
   }
@@ -67,18 +67,18 @@ TEST_CASE("the cgroup under DIR contains exactly the job's processes and is remo
   // The daemon's intermediate parent may not have exited yet.
   CHECK(wait_until([&group] { return processes_in(group).size() == 3; }));
   job.server.del(kJobKey);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(job.alive() == 0);
-  CHECK(job.parent.of_runs().empty());
+  CHECK(job.parent.run_cgroups().empty());
 }
 
 TEST_CASE("an unrelated process moved into the cgroup is killed before the lock is released") {
   CgroupJob job;
   Run run = job.start();
-  const pid_t unrelated = fork_off([] { ::pause(); });
-  REQUIRE(put(job.group() + "/cgroup.procs", std::to_string(unrelated)));
+  const pid_t unrelated = fork_and_run([] { ::pause(); });
+  REQUIRE(write_control_file(job.group() + "/cgroup.procs", std::to_string(unrelated)));
   ::kill(run.guard(), SIGKILL);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(!is_running(unrelated));
   CHECK(::waitpid(unrelated, nullptr, 0) == unrelated);
 }
@@ -87,14 +87,14 @@ TEST_CASE("--cgroup auto creates a child of the current cgroup if that is delega
   RedisServer server;
   const TestCgroup parent = TestCgroup::unified();
   const Unprivileged user;
-  parent.give_to(Unprivileged::kUser);
-  const Ending ending = user.job(server, {"--cgroup", "auto"}, {"cat", "/proc/self/cgroup"})
-                            .under(parent.inside())
-                            .run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.out, parent.path().substr(parent.path().rfind('/')) + "/redlock-run."));
-  CHECK(ending.err == "");
-  CHECK(parent.of_runs().empty());
+  parent.delegate_to(Unprivileged::kUser);
+  const ProcessResult result = user.job(server, {"--cgroup", "auto"}, {"cat", "/proc/self/cgroup"})
+                                   .under(parent.command_prefix())
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, parent.path().substr(parent.path().rfind('/')) + "/redlock-run."));
+  CHECK(result.err == "");
+  CHECK(parent.run_cgroups().empty());
 }
 
 TEST_CASE("--cgroup auto without delegation still runs COMMAND, and only -v logs it") {
@@ -102,13 +102,13 @@ TEST_CASE("--cgroup auto without delegation still runs COMMAND, and only -v logs
   const TestCgroup parent = TestCgroup::unified();
   const Unprivileged user;
   for (const bool verbose : {false, true}) {
-    const Ending ending =
+    const ProcessResult result =
         user.job(server, {verbose ? "-v" : "-x", "--cgroup", "auto"}, {"cat", "/proc/self/cgroup"})
-            .under(parent.inside())
+            .under(parent.command_prefix())
             .run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(!contains(ending.out, "redlock-run."));
-    CHECK(contains(ending.err, "is not delegated to this process") == verbose);
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(!contains(result.out, "redlock-run."));
+    CHECK(contains(result.err, "is not delegated to this process") == verbose);
   }
 }
 
@@ -117,15 +117,15 @@ TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server 
   const TempDir dir;
   const TestCgroup parent = TestCgroup::unified();
   const TestCgroup delegated = TestCgroup::unified();
-  delegated.give_to(Unprivileged::kUser);
+  delegated.delegate_to(Unprivileged::kUser);
   const Unprivileged user;
   server.reset_counters();
   const auto refused = [](const Launch& launch, const std::string& reason) {
-    const Ending ending = launch.run();
-    CHECK_ENDING(ending, exit_with(78));
-    CHECK(contains(ending.err, "--cgroup: "));
-    CHECK(contains(ending.err, reason));
-    CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
+    const ProcessResult result = launch.run();
+    CHECK_EXIT(result, exit_with(78));
+    CHECK(contains(result.err, "--cgroup: "));
+    CHECK(contains(result.err, reason));
+    CHECK(std::count(result.err.begin(), result.err.end(), '\n') == 1);
   };
   const auto in = [](const std::string& where) {
     return std::vector<std::string>{"--cgroup", where};
@@ -135,8 +135,8 @@ TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server 
   refused(user.job(server, in(parent.path()), {"true"}), "Permission denied; delegate it");
   // The cgroup is writable, but migration from the current cgroup is not permitted.
   refused(user.job(server, in(delegated.path()), {"true"}), "cannot move a process into");
-  CHECK(parent.of_runs().empty());
-  CHECK(delegated.of_runs().empty());
+  CHECK(parent.run_cgroups().empty());
+  CHECK(delegated.run_cgroups().empty());
   CHECK(server.script_calls() == 0);
 }
 
@@ -146,7 +146,7 @@ TEST_CASE("COMMAND inherits no cgroup file descriptor") {
   const TestCgroup parent = TestCgroup::unified();
   const auto descriptors_in = [&](const std::vector<std::string>& options) {
     const std::string report = dir.file("report");
-    CHECK_ENDING(probe_job(server, options, {"report", report}).run(), exit_with(0));
+    CHECK_EXIT(probe_job(server, options, {"report", report}).run(), exit_with(0));
     std::istringstream lines(read_file(report));
     std::string found;
     for (std::string line; std::getline(lines, line);) {
@@ -167,7 +167,7 @@ TEST_CASE("child cgroups created by COMMAND are killed and removed when the runn
   run.signal(SIGKILL);
   run.wait();
   CHECK(wait_until([&job] { return job.alive() == 0; }));
-  CHECK(wait_until([&job] { return job.parent.of_runs().empty(); }));
+  CHECK(wait_until([&job] { return job.parent.run_cgroups().empty(); }));
 }
 
 /// An unprivileged COMMAND with a descendant whose real, effective and saved UIDs are root.
@@ -178,7 +178,7 @@ struct JobWithRootChild {
   const std::string log = user.file("log");
 
   Run start(const std::vector<std::string>& options) {
-    parent.give_to(Unprivileged::kUser);
+    parent.delegate_to(Unprivileged::kUser);
     // Both users write to the log, and either could create it first.
     touch(log);
     REQUIRE(::chmod(log.c_str(), 0666) == 0);
@@ -187,7 +187,7 @@ struct JobWithRootChild {
         "exec \"$0\" enter \"$2\" first beat-forever \"$2\" first";
     Run run =
         user.job(server, options, {"sh", "-c", script, user.probe(), user.setuid_probe(), log})
-            .under(parent.inside())
+            .under(parent.command_prefix())
             .start();
     REQUIRE_MESSAGE(wait_until([this] {
                       return !pids_of(read_log(log), "root").empty() &&
@@ -203,12 +203,12 @@ struct JobWithRootChild {
 TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and keeps the key") {
   JobWithRootChild job;
   Run run = job.start({"--ttl", "10s", "--max-run", "2s", "-k", "0"});
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(123));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(123));
   CHECK(is_running(job.child()));
   CHECK(
-      contains(ending.err, "pid " + std::to_string(job.child()) + " (setuid-probe, no permission"));
-  CHECK(contains(ending.err, "--cgroup"));
+      contains(result.err, "pid " + std::to_string(job.child()) + " (setuid-probe, no permission"));
+  CHECK(contains(result.err, "--cgroup"));
   CHECK(job.server.exists(kJobKey));
 }
 
@@ -218,19 +218,19 @@ TEST_CASE("with --cgroup, a privileged descendant is killed before a lost lease 
   const std::int64_t expires = boottime_ns() + job.server.pttl(kJobKey) * 1'000'000;
   job.server.pause();
   CHECK(wait_until([&job] { return !is_running(job.child()); }));
-  CHECK(last_sign_of_life(read_log(job.log), "root") < expires);
+  CHECK(last_activity_time(read_log(job.log), "root") < expires);
   job.server.resume();
-  CHECK_ENDING(run.wait(), exit_with(122));
-  CHECK(job.parent.of_runs().empty());
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK(job.parent.run_cgroups().empty());
 }
 
 TEST_CASE("the runner kills the cgroup if the guard is killed") {
   JobWithRootChild job;
   Run run = job.start({"--ttl", "2s", "--cgroup", "auto"});
   ::kill(run.guard(), SIGKILL);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(!is_running(job.child()));
-  CHECK(job.parent.of_runs().empty());
+  CHECK(job.parent.run_cgroups().empty());
 }
 
 TEST_CASE("if runner and guard are killed, cgroup.kill works and the next run removes the cgroup") {
@@ -247,11 +247,11 @@ TEST_CASE("if runner and guard are killed, cgroup.kill works and the next run re
   run.wait();
   CHECK(wait_until([&job] { return job.alive() == 2; }));  // COMMAND is killed with its parent
   CHECK(processes_in(group).size() == 2);
-  REQUIRE(put(group + "/cgroup.kill", "1"));
+  REQUIRE(write_control_file(group + "/cgroup.kill", "1"));
   CHECK(wait_until([&job] { return job.alive() == 0; }));
-  CHECK_ENDING(redlock(job.server, {"--cgroup", job.parent.path(), "other", "true"}).run(),
-               exit_with(0));
-  CHECK(job.parent.of_runs().empty());
+  CHECK_EXIT(redlock(job.server, {"--cgroup", job.parent.path(), "other", "true"}).run(),
+             exit_with(0));
+  CHECK(job.parent.run_cgroups().empty());
 }
 
 TEST_CASE("a waiter's empty cgroup is removed by another run only after the waiter is killed") {
@@ -260,16 +260,16 @@ TEST_CASE("a waiter's empty cgroup is removed by another run only after the wait
   const std::vector<std::string> other{"--cgroup", parent.path(), "other", "true"};
   server.set(kJobKey, "somebody else's");
   Run waiting = redlock(server, {"--cgroup", parent.path(), "-w", "inf", "job", "true"}).start();
-  REQUIRE(wait_until([&parent] { return parent.of_runs().size() == 1; }));
-  const std::string group = parent.of_runs().front();
+  REQUIRE(wait_until([&parent] { return parent.run_cgroups().size() == 1; }));
+  const std::string group = parent.run_cgroups().front();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
-  CHECK_ENDING(redlock(server, other).run(), exit_with(0));
-  CHECK(parent.of_runs() == std::vector<std::string>{group});
+  CHECK_EXIT(redlock(server, other).run(), exit_with(0));
+  CHECK(parent.run_cgroups() == std::vector<std::string>{group});
   waiting.signal(SIGKILL);
   waiting.wait();
-  CHECK(parent.of_runs() == std::vector<std::string>{group});
-  CHECK_ENDING(redlock(server, other).run(), exit_with(0));
-  CHECK(parent.of_runs().empty());
+  CHECK(parent.run_cgroups() == std::vector<std::string>{group});
+  CHECK_EXIT(redlock(server, other).run(), exit_with(0));
+  CHECK(parent.run_cgroups().empty());
 }
 
 TEST_CASE("COMMAND is not started if its cgroup has been removed") {
@@ -280,12 +280,12 @@ TEST_CASE("COMMAND is not started if its cgroup has been removed") {
   Run run = probe_job(server, {"--cgroup", parent.path(), "-w", "inf"}, {"touch", dir.file("ran")})
                 .start();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
-  REQUIRE(parent.of_runs().size() == 1);
-  REQUIRE(::rmdir(parent.of_runs().front().c_str()) == 0);
+  REQUIRE(parent.run_cgroups().size() == 1);
+  REQUIRE(::rmdir(parent.run_cgroups().front().c_str()) == 0);
   server.del(kJobKey);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(71));
-  CHECK(contains(ending.err, "in cgroup '" + parent.path()));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(71));
+  CHECK(contains(result.err, "in cgroup '" + parent.path()));
   CHECK(!exists(dir.file("ran")));
   CHECK(only_records_left(server));
 }
@@ -294,15 +294,15 @@ TEST_CASE("a daemon keeps running in the cgroup after COMMAND exits") {
   CgroupJob job;
   Run run = job.start();
   touch(job.go);
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(job.alive() == 2);
   CHECK(processes_in(job.group()).size() == 2);
 }
 
 TEST_CASE("the fallback for cgroup.kill kills only processes that are still in the cgroup") {
   const TestCgroup parent = TestCgroup::unified();
-  const pid_t member = fork_off([] { ::pause(); });
-  REQUIRE(put(parent.file("cgroup.procs"), std::to_string(member)));
+  const pid_t member = fork_and_run([] { ::pause(); });
+  REQUIRE(write_control_file(parent.file("cgroup.procs"), std::to_string(member)));
   const UniqueFd group(::open(parent.path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   os::kill_members(group.get(), "another-name");
   CHECK(is_running(member));

@@ -75,7 +75,7 @@ TEST_CASE("a lease lost before an outage, or more than a TTL after it, is a viol
 
 TEST_CASE("a process fault allows an abnormal exit only for the run that received it") {
   Record record = valid_record();
-  record.runs[0].how = "signal 9";
+  record.runs[0].termination = "signal 9";
   CHECK(unexpected_exits(record).size() == 1);
   record.runs[1].allowed_exits = {"signal 9"};
   CHECK(unexpected_exits(record).size() == 1);
@@ -85,8 +85,8 @@ TEST_CASE("a process fault allows an abnormal exit only for the run that receive
 
 TEST_CASE("an outage allows no abnormal exit other than a lost lease") {
   Record record = valid_record();
-  for (const char* how : {"exit 75", "exit 69", "exit 123", "exit 70", "signal 6"}) {
-    record.runs[1].how = how;
+  for (const char* termination : {"exit 75", "exit 69", "exit 123", "exit 70", "signal 6"}) {
+    record.runs[1].termination = termination;
     CHECK(unexpected_exits(record).size() == 1);
   }
 }

@@ -5,8 +5,8 @@
 #include <cstdlib>
 #include <random>
 
-#include "chaos/storm.h"
-#include "support/whole.h"
+#include "chaos/chaos_run.h"
+#include "support/test_size.h"
 
 TEST_SUITE_BEGIN("chaos");
 
@@ -21,7 +21,7 @@ std::uint64_t env_number(const char* name, std::uint64_t fallback) {
 TEST_CASE("random faults cause no overlap, fencing violation, unexplained lease loss or leak") {
   const ChaosPlan plan{
       .length =
-          test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::whole_or(25U, 10U))),
+          test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::full_or_quick(25U, 10U))),
       .seed = env_number("RR_CHAOS_SEED", std::random_device()()),
   };
   std::printf("chaos run with seed %llu\n", static_cast<unsigned long long>(plan.seed));

@@ -22,21 +22,21 @@ namespace {
 
 using StringList = std::vector<std::string>;
 
-Ending check(const std::string& url, StringList options = {}) {
+ProcessResult check(const std::string& url, StringList options = {}) {
   options.insert(options.begin(), {"-r", url, "--check"});
   return redlock(options).run();
 }
 
 TEST_CASE("--check passes a correctly configured server and leaves no keys") {
   RedisServer server({.arguments = {"--appendonly", "yes"}});
-  const Ending ending = check(server.url());
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.out.starts_with(server.name() + ": "));
+  const ProcessResult result = check(server.url());
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out.starts_with(server.name() + ": "));
   // The warning about a loopback address is unavoidable in tests.
-  CHECK(ending.out.find("WARN  address") == ending.out.rfind("WARN"));
-  CHECK(contains(ending.out, "OK    rights"));
-  CHECK(contains(ending.out, "OK    distance"));
-  CHECK(!contains(ending.out, "\x1b"));
+  CHECK(result.out.find("WARN  address") == result.out.rfind("WARN"));
+  CHECK(contains(result.out, "OK    rights"));
+  CHECK(contains(result.out, "OK    distance"));
+  CHECK(!contains(result.out, "\x1b"));
   CHECK(server.keys().empty());
 }
 
@@ -59,20 +59,20 @@ TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is 
                   .start();
     REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), " ms, max "); }));
     CHECK(contains(shown, "\x1b[32mOK\x1b[0m") == row.coloured);
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
   }
 }
 
 TEST_CASE("--check warns about eviction, missing persistence and low memory, with a remedy") {
   RedisServer server({.arguments = {"--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru"}});
-  const Ending ending = check(server.url());
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.out, "WARN  eviction     allkeys-lru: "));
+  const ProcessResult result = check(server.url());
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, "WARN  eviction     allkeys-lru: "));
   // An empty server may be a cache that was restarted.
   CHECK(contains(check(server.url(), {"--json"}).out, "use a server that is not a cache"));
   server.set(kJobFence, "7");
   CHECK(contains(check(server.url(), {"--json"}).out, "CONFIG SET maxmemory-policy noeviction"));
-  CHECK(contains(ending.out, "WARN  persistence"));
+  CHECK(contains(result.out, "WARN  persistence"));
   // Without eviction an application could not write to its cache when memory is full.
   server.set("session:4711", "x");
   CHECK(contains(check(server.url()).out, "it is used as a cache"));
@@ -93,35 +93,36 @@ TEST_CASE("-v logs that the server may evict the lock") {
   Run run = probe_job(server, {"-v", "--ttl", "1s"}, {"await", dir.file("go")}).start();
   REQUIRE(wait_until([&] { return contains(run.err(), "may evict locks"); }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("a server with constant replies is rejected, and an endless SCAN is aborted") {
   for (const std::string& reply :
        {resp::ok(), resp::integer(1), resp::array({}), resp::nil(), resp::bulk("x")}) {
-    const FakeRedis constant([&reply](const FakeRedis::Command&) { return Reaction{reply}; });
-    const Ending ending = check(constant.url());
-    CHECK_ENDING(ending, exit_with(78));
-    CHECK_MESSAGE(contains(ending.out, "FAIL  answers"), ending.out);
-    const Ending status = redlock({"-r", constant.url(), "--status", "job"}).run();
+    const FakeRedis constant([&reply](const FakeRedis::Command&) { return FakeResponse{reply}; });
+    const ProcessResult result = check(constant.url());
+    CHECK_EXIT(result, exit_with(78));
+    CHECK_MESSAGE(contains(result.out, "FAIL  answers"), result.out);
+    const ProcessResult status = redlock({"-r", constant.url(), "--status", "job"}).run();
     CHECK_MESSAGE(contains(status.out, "unexpected reply for a Redis server"), status.out);
   }
   std::atomic<int> cursor = 1;
   const FakeRedis endless([&cursor](const FakeRedis::Command&) {
-    return Reaction{resp::array({resp::bulk(std::to_string(cursor++ % 100 + 1)), resp::array({})})};
+    return FakeResponse{
+        resp::array({resp::bulk(std::to_string(cursor++ % 100 + 1)), resp::array({})})};
   });
-  const Ending list = redlock({"-r", endless.url(), "--list"}).run();
-  CHECK_ENDING(list, exit_with(69));
+  const ProcessResult list = redlock({"-r", endless.url(), "--list"}).run();
+  CHECK_EXIT(list, exit_with(69));
   CHECK(contains(list.err, "SCAN does not terminate"));
 }
 
 TEST_CASE("--check distinguishes a missing or wrong password from a missing permission") {
   RedisServer server({.password = "pw"});
   for (const std::string& url : {server.url(), server.url(":wrong")}) {
-    const Ending ending = check(url);
-    CHECK_ENDING(ending, exit_with(77));
-    CHECK(contains(ending.out, "FAIL  access"));
-    CHECK(!contains(ending.out, "+info"));
+    const ProcessResult result = check(url);
+    CHECK_EXIT(result, exit_with(77));
+    CHECK(contains(result.out, "FAIL  access"));
+    CHECK(!contains(result.out, "+info"));
   }
 }
 
@@ -138,14 +139,14 @@ TEST_CASE("--check lists missing permissions and fails only for required ones") 
     REQUIRE(server.command(command).text == "OK");
     return check(server.url("cron:pw"));
   };
-  const Ending minimal = with("+eval +get +set +pttl +pexpire +del");
-  CHECK_ENDING(minimal, exit_with(0));
+  const ProcessResult minimal = with("+eval +get +set +pttl +pexpire +del");
+  CHECK_EXIT(minimal, exit_with(0));
   CHECK(contains(minimal.out, "INFO is denied"));
   CHECK(contains(minimal.out, "without +role"));
   CHECK(contains(minimal.out, "+zadd"));
   CHECK(!contains(minimal.out, "FAIL"));
-  const Ending insufficient = with("+eval +get +pttl +pexpire +del");
-  CHECK_ENDING(insufficient, exit_with(78));
+  const ProcessResult insufficient = with("+eval +get +pttl +pexpire +del");
+  CHECK_EXIT(insufficient, exit_with(78));
   CHECK(contains(insufficient.out, "ACL SETUSER cron +set\n"));
 }
 
@@ -154,32 +155,32 @@ TEST_CASE("--check fails for unreachable and duplicate servers") {
   quorum[2].stop();
   StringList options = quorum.arguments();
   options.push_back("--check");
-  const Ending down = redlock(options).run();
-  CHECK_ENDING(down, exit_with(78));
+  const ProcessResult down = redlock(options).run();
+  CHECK_EXIT(down, exit_with(78));
   CHECK(contains(down.out, quorum[2].name() + "\n  FAIL  reachable    connection refused"));
   quorum[1].stop();
-  CHECK_ENDING(redlock(options).run(), exit_with(69));
+  CHECK_EXIT(redlock(options).run(), exit_with(69));
 
   RedisServer master;
-  const Ending twice = redlock({"-r", master.url(), "-r", master.socket_url(), "-r",
-                                quorum[0].url(), "--check", "--json"})
-                           .run();
-  CHECK_ENDING(twice, exit_with(78));
+  const ProcessResult twice = redlock({"-r", master.url(), "-r", master.socket_url(), "-r",
+                                       quorum[0].url(), "--check", "--json"})
+                                  .run();
+  CHECK_EXIT(twice, exit_with(78));
   CHECK(contains(twice.out, "are the same server"));
 }
 
 TEST_CASE("--check inspects the master and each Sentinel, and counts the replicas") {
   SentinelGroup group({.replicas = 1});
-  const Ending good = check(group.url(), {"--wait-replicas", "1"});
-  CHECK_ENDING(good, exit_with(0));
+  const ProcessResult good = check(group.url(), {"--wait-replicas", "1"});
+  CHECK_EXIT(good, exit_with(0));
   for (std::size_t i = 0; i < 3; ++i) {
     CHECK(contains(good.out, group.sentinel(i).name() + ": Sentinel\n"));
   }
-  const Ending too_few = check(group.url(), {"--wait-replicas", "2"});
-  CHECK_ENDING(too_few, exit_with(78));
+  const ProcessResult too_few = check(group.url(), {"--wait-replicas", "2"});
+  CHECK_EXIT(too_few, exit_with(78));
   CHECK(contains(too_few.out, "1 of the 2 that --wait-replicas requires"));
-  const Ending replica = check(group.server(1).url());
-  CHECK_ENDING(replica, exit_with(78));
+  const ProcessResult replica = check(group.server(1).url());
+  CHECK_EXIT(replica, exit_with(78));
   CHECK(contains(replica.out, "the server is a replica"));
 }
 
@@ -189,17 +190,17 @@ TEST_CASE("--check reports a replica whose fast clock would expire locks early a
       {.arguments = {"--replicaof", "127.0.0.1", std::to_string(master.port())},
        .under = {"env", std::string("LD_PRELOAD=") + RR_CLOCK_AHEAD, "RR_AHEAD=20"}});
   REQUIRE(wait_until([&master] { return master.online_replicas() == 1; }));
-  const Ending ending = check(master.url());
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK_MESSAGE(contains(ending.out, replica.name()), ending.out);
-  CHECK_MESSAGE(contains(ending.out, "s ahead: after"), ending.out);
+  const ProcessResult result = check(master.url());
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(contains(result.out, replica.name()), result.out);
+  CHECK_MESSAGE(contains(result.out, "s ahead: after"), result.out);
 }
 
 TEST_CASE("--check --json covers all masters of a cluster") {
   const Cluster cluster(3);
-  const Ending ending = check(cluster.url(), {"--json"});
-  CHECK_ENDING(ending, exit_with(0));
-  const auto json = nlohmann::json::parse(ending.out, nullptr, false);
+  const ProcessResult result = check(cluster.url(), {"--json"});
+  CHECK_EXIT(result, exit_with(0));
+  const auto json = nlohmann::json::parse(result.out, nullptr, false);
   REQUIRE(!json.is_discarded());
   CHECK(json["servers"].size() == 3);
   for (const auto& server : json["servers"]) {

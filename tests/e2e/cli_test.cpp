@@ -15,9 +15,9 @@ using Words = std::vector<std::string>;
 Words arguments_after(RedisServer& server, const Words& between, const Words& arguments) {
   Launch launch = redlock(server, {"job"});
   launch.args(between).args({"printf", "%s\\0"}).args(arguments);
-  const Ending ending = launch.run();
-  CHECK_ENDING(ending, exit_with(0));
-  return split_at_nul(ending.out);
+  const ProcessResult result = launch.run();
+  CHECK_EXIT(result, exit_with(0));
+  return split_at_nul(result.out);
 }
 
 TEST_CASE("COMMAND's arguments are preserved byte for byte") {
@@ -33,14 +33,14 @@ TEST_CASE("COMMAND's arguments are preserved byte for byte") {
 TEST_CASE("only the first -- after NAME is removed") {
   RedisServer server;
   CHECK(arguments_after(server, {"--"}, {"--", "x"}) == Words{"--", "x"});
-  CHECK_ENDING(redlock(server, {"job", "--", "--", "true"}).run(), exit_with(127));
-  CHECK_ENDING(redlock(server, {"job", "--", "-c", "true"}).run(), exit_with(127));
+  CHECK_EXIT(redlock(server, {"job", "--", "--", "true"}).run(), exit_with(127));
+  CHECK_EXIT(redlock(server, {"job", "--", "-c", "true"}).run(), exit_with(127));
 }
 
 TEST_CASE("options stop at NAME") {
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"job", "-n", "true"}).run(), exit_with(127));
-  CHECK_ENDING(redlock(server, {"job", "--help"}).run(), exit_with(127));
+  CHECK_EXIT(redlock(server, {"job", "-n", "true"}).run(), exit_with(127));
+  CHECK_EXIT(redlock(server, {"job", "--help"}).run(), exit_with(127));
 }
 
 TEST_CASE("-c runs its string in $SHELL, or in /bin/sh") {
@@ -48,11 +48,11 @@ TEST_CASE("-c runs its string in $SHELL, or in /bin/sh") {
   const TempDir dir;
   const std::string shell =
       dir.write("shell", "#!/bin/sh\nprintf '%s\\0' own \"$@\"\nexit 9\n", 0755);
-  const Ending own = redlock(server, {"job", "-c", "a; b"}).env("SHELL", shell).run();
-  CHECK_ENDING(own, exit_with(9));
+  const ProcessResult own = redlock(server, {"job", "-c", "a; b"}).env("SHELL", shell).run();
+  CHECK_EXIT(own, exit_with(9));
   CHECK(split_at_nul(own.out) == Words{"own", "-c", "a; b"});
-  const Ending standard = redlock(server, {"job", "-c", "echo $0; exit 9"}).run();
-  CHECK_ENDING(standard, exit_with(9));
+  const ProcessResult standard = redlock(server, {"job", "-c", "echo $0; exit 9"}).run();
+  CHECK_EXIT(standard, exit_with(9));
   CHECK(standard.out == "/bin/sh\n");
 }
 
@@ -60,11 +60,11 @@ TEST_CASE("-c runs its string in $SHELL, or in /bin/sh") {
 void check_usage_error(RedisServer& server, const Words& args, const std::string& subject) {
   CAPTURE(args);
   server.reset_counters();
-  const Ending ending = redlock(server, args).run();
-  CHECK_ENDING(ending, exit_with(64));
-  CHECK(ending.err.find("redlock-run: ") == 0);
-  CHECK_MESSAGE(contains(ending.err, subject), ending.err);
-  CHECK(ending.out == "");
+  const ProcessResult result = redlock(server, args).run();
+  CHECK_EXIT(result, exit_with(64));
+  CHECK(result.err.find("redlock-run: ") == 0);
+  CHECK_MESSAGE(contains(result.err, subject), result.err);
+  CHECK(result.out == "");
   CHECK(server.script_calls() == 0);
 }
 
@@ -107,20 +107,20 @@ TEST_CASE("a TTL below 500 ms is rejected") {
   const auto with_ttl = [](const std::string& ttl) {
     return redlock({"-r", "unix:///nowhere", "--ttl", ttl, "job", "true"}).run();
   };
-  const Ending ending = with_ttl("499ms");
-  CHECK_ENDING(ending, exit_with(64));
-  CHECK(contains(ending.err, "--ttl: 499ms is not between 500ms and 30d"));
-  CHECK_ENDING(with_ttl("500ms"), exit_with(69));
+  const ProcessResult result = with_ttl("499ms");
+  CHECK_EXIT(result, exit_with(64));
+  CHECK(contains(result.err, "--ttl: 499ms is not between 500ms and 30d"));
+  CHECK_EXIT(with_ttl("500ms"), exit_with(69));
 }
 
 TEST_CASE("inconsistent timings exit with status 78 and name the options") {
   RedisServer server;
-  const Ending grace = redlock(server, {"--ttl", "2s", "-k", "5s", "job", "true"}).run();
-  CHECK_ENDING(grace, exit_with(78));
+  const ProcessResult grace = redlock(server, {"--ttl", "2s", "-k", "5s", "job", "true"}).run();
+  CHECK_EXIT(grace, exit_with(78));
   CHECK(contains(grace.err, "kill-after"));
-  const Ending margin =
+  const ProcessResult margin =
       redlock(server, {"--ttl", "2s", "--kill-margin", "2s", "job", "true"}).run();
-  CHECK_ENDING(margin, exit_with(78));
+  CHECK_EXIT(margin, exit_with(78));
   CHECK(contains(margin.err, "kill-margin"));
   CHECK(server.keys().empty());
 }
@@ -130,9 +130,9 @@ TEST_CASE("a bad URL is a usage error that never shows the password") {
                                 "redis://:s3cret@127.0.0.1:abc", "redis://:s3cret@127.0.0.1/x",
                                 "s3cret", "redis://:s3cret@", "redis://:s3cret@[::1"}) {
     CAPTURE(url);
-    const Ending ending = redlock({"-r", url, "job", "true"}).run();
-    CHECK_ENDING(ending, exit_with(64));
-    if (url != "s3cret") CHECK(!contains(ending.err, "s3cret"));
+    const ProcessResult result = redlock({"-r", url, "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(64));
+    if (url != "s3cret") CHECK(!contains(result.err, "s3cret"));
   }
 }
 
@@ -144,50 +144,50 @@ TEST_CASE("every documented duration format is accepted") {
       {"1d", "86400000"}, {"1.5s", "1500"}, {"1m0.5s", "60500"}};
   for (const auto& form : forms) {
     CAPTURE(form.first);
-    const Ending ending =
+    const ProcessResult result =
         redlock(server, {"--ttl", form.first, "job", "sh", "-c", "echo $REDLOCK_TTL_MS"}).run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(ending.out == form.second + "\n");
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out == form.second + "\n");
   }
 }
 
 TEST_CASE("flock's -x and -o are accepted, and -F is rejected") {
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"-x", "-o", "-n", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"-x", "-o", "-n", "job", "true"}).run(), exit_with(0));
   check_usage_error(server, {"-F", "job", "true"}, "-F");
 }
 
 TEST_CASE("short options can be combined and can have an attached or separate value") {
   RedisServer server;
   server.set_px(kJobKey, "x", 60'000);
-  CHECK_ENDING(redlock(server, {"-E3", "job", "true"}).run(), exit_with(3));
-  CHECK_ENDING(redlock(server, {"-nE", "3", "job", "true"}).run(), exit_with(3));
-  CHECK_ENDING(redlock(server, {"--conflict-exit-code=3", "job", "true"}).run(), exit_with(3));
+  CHECK_EXIT(redlock(server, {"-E3", "job", "true"}).run(), exit_with(3));
+  CHECK_EXIT(redlock(server, {"-nE", "3", "job", "true"}).run(), exit_with(3));
+  CHECK_EXIT(redlock(server, {"--conflict-exit-code=3", "job", "true"}).run(), exit_with(3));
 }
 
 TEST_CASE("help and version go to stdout and need neither a server nor a name") {
   for (const std::string option : {"-h", "--help"}) {
-    const Ending ending = redlock({option}).run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(contains(ending.out, "--ttl"));
-    CHECK(ending.err == "");
+    const ProcessResult result = redlock({option}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(contains(result.out, "--ttl"));
+    CHECK(result.err == "");
   }
   for (const std::string option : {"-V", "--version"}) {
-    const Ending ending = redlock({option}).run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(ending.out.find("redlock-run ") == 0);
-    CHECK(ending.err == "");
+    const ProcessResult result = redlock({option}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out.find("redlock-run ") == 0);
+    CHECK(result.err == "");
   }
 }
 
 /// Runs in a new network namespace, where nothing listens on the default address.
 TEST_CASE("use of the default server is reported, even with -q") {
   const Words isolated{"unshare", ::geteuid() == 0 ? "-n" : "-rn"};
-  const Ending ending = redlock({"-q", "job", "true"}).under(isolated).run();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, "no server was named"));
-  const Ending status = redlock({"--status", "job"}).under(isolated).run();
-  CHECK_ENDING(status, exit_with(69));
+  const ProcessResult result = redlock({"-q", "job", "true"}).under(isolated).run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, "no server was named"));
+  const ProcessResult status = redlock({"--status", "job"}).under(isolated).run();
+  CHECK_EXIT(status, exit_with(69));
   CHECK(contains(status.err, "no server was named"));
 }
 
@@ -206,20 +206,21 @@ TEST_CASE("options are read from the environment, and the command line overrides
   server.set_px(kJobKey, "x", 60'000);
   Launch conflict = redlock(server, {"job", "true"});
   conflict.env("REDLOCK_RUN_CONFLICT_EXIT_CODE", "3").env("REDLOCK_RUN_WAIT", "1s");
-  const Ending waited = conflict.run();
-  CHECK_ENDING(waited, exit_with(3));
+  const ProcessResult waited = conflict.run();
+  CHECK_EXIT(waited, exit_with(3));
   CHECK(waited.elapsed >= milliseconds(1'000));
-  const Ending at_once =
+  const ProcessResult at_once =
       redlock(server, {"-n", "job", "true"}).env("REDLOCK_RUN_WAIT", "60s").run();
-  CHECK_ENDING(at_once, exit_with(75));
+  CHECK_EXIT(at_once, exit_with(75));
 }
 
 TEST_CASE("a bad value in the environment is a usage error that names it") {
   RedisServer server;
-  const Ending ending = redlock(server, {"job", "true"}).env("REDLOCK_RUN_TTL", "bogus").run();
-  CHECK_ENDING(ending, exit_with(64));
-  const bool named = contains(ending.err, "REDLOCK_RUN_TTL") || contains(ending.err, "--ttl");
-  CHECK_MESSAGE(named, ending.err);
+  const ProcessResult result =
+      redlock(server, {"job", "true"}).env("REDLOCK_RUN_TTL", "bogus").run();
+  CHECK_EXIT(result, exit_with(64));
+  const bool named = contains(result.err, "REDLOCK_RUN_TTL") || contains(result.err, "--ttl");
+  CHECK_MESSAGE(named, result.err);
 }
 
 }  // namespace

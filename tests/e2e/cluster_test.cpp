@@ -29,26 +29,26 @@ void check_names(Cluster& cluster) {
     for (const std::string& name : names) {
       CAPTURE(name);
       const std::string held = "lock:" + name;
-      CHECK_ENDING(run_at(cluster.url(node), {name, probe(), "exit", "6"}).run(), exit_with(6));
+      CHECK_EXIT(run_at(cluster.url(node), {name, probe(), "exit", "6"}).run(), exit_with(6));
       CHECK(!cluster.owner(held).exists(held));
     }
   }
   for (std::size_t node = 0; node < cluster.size(); ++node)
     CHECK(only_records_left(cluster.node(node)));
   for (const std::string name : {"a}b", "{}a", "}"}) {
-    const Ending refused = run_at(cluster.url(), {name, "true"}).run();
-    CHECK_ENDING(refused, exit_with(78));
+    const ProcessResult refused = run_at(cluster.url(), {name, "true"}).run();
+    CHECK_EXIT(refused, exit_with(78));
     CHECK(contains(refused.err, "choose another NAME"));
   }
 }
 
 /// A redis:// URL for a cluster node fails and suggests redis+cluster://.
 void check_single_node(Cluster& cluster) {
-  const Ending ending = run_at(cluster.stranger(kJobKey).url(), {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(78));
-  CHECK(contains(ending.err, "redis+cluster://"));
-  const Ending check = run_at(cluster.node(0).url(), {"--check"}).run();
-  CHECK_ENDING(check, exit_with(78));
+  const ProcessResult result = run_at(cluster.non_owner(kJobKey).url(), {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(78));
+  CHECK(contains(result.err, "redis+cluster://"));
+  const ProcessResult check = run_at(cluster.node(0).url(), {"--check"}).run();
+  CHECK_EXIT(check, exit_with(78));
   CHECK(contains(check.out, "redis+cluster://"));
 }
 
@@ -59,24 +59,24 @@ void check_slot_migration(Cluster& cluster) {
   Run run =
       run_at(cluster.url(), {"--ttl", "3s", "job", probe(), "await", go, "exit", "3"}).start();
   RedisServer& from = cluster.owner(kJobKey);
-  RedisServer& to = cluster.stranger(kJobKey);
+  RedisServer& to = cluster.non_owner(kJobKey);
   REQUIRE(wait_until([&] { return from.exists(kJobKey); }));
   const auto await_renewal = [&](RedisServer& server) {
     server.command({"ASKING"});
     server.reset_counters();
     REQUIRE(wait_until([&] { return server.script_calls() > 0; }));
   };
-  cluster.begin_move(kJobKey, to);
+  cluster.begin_migration(kJobKey, to);
   await_renewal(from);
-  cluster.move_key(kJobFence, to);  // the keys are now on different nodes
-  cluster.move_key(kJobHistory, to);
-  cluster.move_key(kJobKey, to);
+  cluster.migrate_key(kJobFence, to);  // the keys are now on different nodes
+  cluster.migrate_key(kJobHistory, to);
+  cluster.migrate_key(kJobKey, to);
   await_renewal(to);
-  CHECK_ENDING(run_at(cluster.url(), {"job", "true"}).run(), exit_with(75));
-  cluster.end_move(kJobKey, to);
+  CHECK_EXIT(run_at(cluster.url(), {"job", "true"}).run(), exit_with(75));
+  cluster.finish_migration(kJobKey, to);
   await_renewal(to);
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(3));
+  CHECK_EXIT(run.wait(), exit_with(3));
   CHECK(!to.exists(kJobKey));
   CHECK(!from.exists(kJobKey));
 }
@@ -87,15 +87,15 @@ void check_release_during_migration(Cluster& cluster) {
   const std::string go = dir.file("go");
   Run run = run_at(cluster.url(), {"job", probe(), "await", go}).start();
   RedisServer& from = cluster.owner(kJobKey);
-  RedisServer& to = cluster.stranger(kJobKey);
+  RedisServer& to = cluster.non_owner(kJobKey);
   REQUIRE(wait_until([&] { return from.exists(kJobKey); }));
-  cluster.begin_move(kJobKey, to);
-  cluster.move_key(kJobKey, to);
+  cluster.begin_migration(kJobKey, to);
+  cluster.migrate_key(kJobKey, to);
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(0));
-  cluster.move_key(kJobFence, to);
-  cluster.move_key(kJobHistory, to);
-  cluster.end_move(kJobKey, to);
+  CHECK_EXIT(run.wait(), exit_with(0));
+  cluster.migrate_key(kJobFence, to);
+  cluster.migrate_key(kJobHistory, to);
+  cluster.finish_migration(kJobKey, to);
   CHECK(only_records_left(to));
   CHECK(only_records_left(from));
 }
@@ -110,7 +110,7 @@ void check_waiting(Cluster& cluster) {
                                                "n" + std::to_string(i), "100"})
                        .start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(overlap(read_log(log)) == "");
 }
 
@@ -146,7 +146,7 @@ TEST_CASE("the lease survives the failure of the slot owner, even if it is the o
   REQUIRE_MESSAGE(wait_until([&] { return next.script_calls() > 0; }), run.err());
   CHECK(next.exists(kJobKey));
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(2));
+  CHECK_EXIT(run.wait(), exit_with(2));
   CHECK(!next.exists(kJobKey));
 }
 
@@ -154,7 +154,7 @@ TEST_CASE("other nodes are tried when the slot owner, which is the first seed, h
   Cluster cluster(3, 1);
   RedisServer& owner = cluster.owner(kJobKey);
   const std::string url =
-      "redis+cluster://" + owner.name() + "," + cluster.stranger(kJobKey).name();
+      "redis+cluster://" + owner.name() + "," + cluster.non_owner(kJobKey).name();
   const TempDir dir;
   const std::string go = dir.file("go");
   const std::string in = dir.file("in");
@@ -175,18 +175,18 @@ TEST_CASE("other nodes are tried when the slot owner, which is the first seed, h
   REQUIRE_MESSAGE(
       wait_until([replica] { return replica->script_calls() > 0; }, milliseconds(25'000)),
       run.err());
-  CHECK_ENDING(run_at(url, {"job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(run_at(url, {"job", "true"}).run(), exit_with(75));
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(4));
-  CHECK_ENDING(run_at(url, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(4));
+  CHECK_EXIT(run_at(url, {"job", "true"}).run(), exit_with(0));
   owner.resume();
 }
 
 TEST_CASE("a cluster URL for a server without cluster mode is rejected") {
   RedisServer server;
-  const Ending ending = run_at("redis+cluster://" + server.name(), {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(78));
-  CHECK(contains(ending.err, "use redis://HOST:PORT"));
+  const ProcessResult result = run_at("redis+cluster://" + server.name(), {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(78));
+  CHECK(contains(result.err, "use redis://HOST:PORT"));
   CHECK(server.keys().empty());
 }
 
@@ -196,10 +196,10 @@ TEST_CASE("a cluster with a failed master exits 69 and reports CLUSTERDOWN") {
   RedisServer& alive = cluster.node(0).pid() > 0 ? cluster.node(0) : cluster.node(1);
   REQUIRE(wait_until(
       [&] { return contains(alive.command({"CLUSTER", "INFO"}).text, "cluster_state:fail"); }));
-  const Ending ending =
+  const ProcessResult result =
       run_at("redis+cluster://" + alive.name(), {"--connect-timeout", "1s", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, "CLUSTERDOWN"));
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, "CLUSTERDOWN"));
 }
 
 TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
@@ -212,31 +212,31 @@ TEST_CASE("the end of a run is recorded at every stage of a slot migration") {
     Run run = redlock({"-r", cluster.url(), "--once-per", "1h", name, probe(), "touch",
                        dir.file("in"), "await", dir.file("go")})
                   .start();
-    run.reach([&] { return exists(dir.file("in")); });
-    RedisServer& target = cluster.stranger(key);
-    cluster.begin_move(key, target);
-    if (stage % 2 == 1) cluster.move_key(key, target);
-    if (stage >= 2) cluster.move_key("{" + key + "}:history{}:fence", target);
+    run.run_until([&] { return exists(dir.file("in")); });
+    RedisServer& target = cluster.non_owner(key);
+    cluster.begin_migration(key, target);
+    if (stage % 2 == 1) cluster.migrate_key(key, target);
+    if (stage >= 2) cluster.migrate_key("{" + key + "}:history{}:fence", target);
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(run.err() == "");
-    CHECK_ENDING(run_at(cluster.url(), {"--history", name, "--within", "1h"}).run(), exit_with(0));
+    CHECK_EXIT(run_at(cluster.url(), {"--history", name, "--within", "1h"}).run(), exit_with(0));
     for (const std::string& rest : cluster.owner(key).keys()) {
-      if (contains(rest, key)) cluster.move_key(rest, target);
+      if (contains(rest, key)) cluster.migrate_key(rest, target);
     }
-    cluster.end_move(key, target);
+    cluster.finish_migration(key, target);
     CHECK(target.pttl(key) > 60'000);
-    CHECK_ENDING(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run(),
-                 exit_with(0));
+    CHECK_EXIT(redlock({"-r", cluster.url(), "--history", name, "--within", "1h"}).run(),
+               exit_with(0));
   }
 }
 
 /// Returns stdout and stderr of an invocation that must exit with `status`.
 std::string output_at(const std::string& url, const std::vector<std::string>& args, int status) {
   CAPTURE(args);
-  const Ending ending = run_at(url, args).run();
-  CHECK_ENDING(ending, exit_with(status));
-  return ending.out + ending.err;
+  const ProcessResult result = run_at(url, args).run();
+  CHECK_EXIT(result, exit_with(status));
+  return result.out + result.err;
 }
 
 /// Inspects and breaks a running job. The bits of `stage` select the keys that have been migrated.
@@ -250,16 +250,16 @@ void check_inspection_at_stage(Cluster& cluster, unsigned stage) {
   const std::vector<std::string> keys{key, tag + ":fence", tag + ":history{}:fence",
                                       tag + ":waiters"};
   Run run = run_at(url, {name, probe(), "touch", dir.file("in"), "await", "/never"}).start();
-  run.reach([&] { return exists(dir.file("in")); });
+  run.run_until([&] { return exists(dir.file("in")); });
   RedisServer& source = cluster.owner(key);
-  RedisServer& target = cluster.stranger(key);
+  RedisServer& target = cluster.non_owner(key);
   const std::string fence = source.get(keys[1]).value_or("missing");
   // From stage 16 on, the wait queue does not exist.
   const std::string waiting = stage < 16 ? "1" : "0";
   if (stage < 16) source.command({"ZADD", keys[3], "1", "waiter"});
-  cluster.begin_move(key, target);
+  cluster.begin_migration(key, target);
   for (std::size_t i = 0; i < keys.size(); ++i) {
-    if ((stage >> i & 1U) != 0) cluster.move_key(keys[i], target);
+    if ((stage >> i & 1U) != 0) cluster.migrate_key(keys[i], target);
   }
   const std::string details =
       "\"fencing_token\":" + fence + ",\"waiting\":" + waiting + ",\"servers_agreeing\":1";
@@ -321,7 +321,7 @@ TEST_CASE("inspection names the missing permission instead of reporting no locks
   CHECK(contains(output_at(source.url("u:pw"), {"--list"}, 77), "'lock:job': NOPERM"));
   CHECK(contains(output_at(deny("cluster"), {"--list"}, 77), "+cluster|slots"));
   CHECK(contains(output_at(deny("cluster|nodes"), {"--list"}, 0), "+cluster|nodes"));
-  cluster.begin_move(kJobKey, cluster.stranger(kJobKey));
+  cluster.begin_migration(kJobKey, cluster.non_owner(kJobKey));
   for (const char* action : {"--status", "--list", "--history", "--break"}) {
     CHECK(contains(output_at(deny("asking"), {action, "job"}, 77), "'asking'"));
   }
@@ -330,7 +330,7 @@ TEST_CASE("inspection names the missing permission instead of reporting no locks
 TEST_CASE("--check tests the permissions while the slot of its scratch key is migrating") {
   Cluster cluster(2);
   for (const char* key : {"lock:redlock-run --check", "{tag}"}) {
-    cluster.begin_move(key, cluster.stranger(key));
+    cluster.begin_migration(key, cluster.non_owner(key));
   }
   CHECK(contains(output_at(cluster.url(), {"--check"}, 0), "OK    rights"));
   // With a hash tag in the prefix, every key is in the migrating slot.
@@ -341,8 +341,8 @@ TEST_CASE("--check tests the permissions while the slot of its scratch key is mi
 TEST_CASE("--wait-replicas works whichever node the URL names, replicas included") {
   Cluster cluster(1, 1);
   for (std::size_t node = 0; node < cluster.size(); ++node) {
-    CHECK_ENDING(redlock({"-r", cluster.url(node), "--wait-replicas", "1", "job", "true"}).run(),
-                 exit_with(0));
+    CHECK_EXIT(redlock({"-r", cluster.url(node), "--wait-replicas", "1", "job", "true"}).run(),
+               exit_with(0));
   }
 }
 
@@ -355,22 +355,22 @@ TEST_CASE("a database number works in a cluster that has databases, and is an er
   const auto run = [](const std::string& url) {
     return redlock({"-r", url, "--min-hold", "1m", "job", "true"}).run();
   };
-  const Ending first = run(cluster.url(0) + "/2");
-  CHECK_ENDING(first, exit_with(supported ? 0 : 78));
+  const ProcessResult first = run(cluster.url(0) + "/2");
+  CHECK_EXIT(first, exit_with(supported ? 0 : 78));
   CHECK(contains(first.err, "require Valkey 9") != supported);
-  CHECK_ENDING(run(cluster.url(1) + "/2"), exit_with(supported ? 75 : 78));
-  CHECK_ENDING(run(cluster.url(1)), exit_with(0));
+  CHECK_EXIT(run(cluster.url(1) + "/2"), exit_with(supported ? 75 : 78));
+  CHECK_EXIT(run(cluster.url(1)), exit_with(0));
 }
 
 TEST_CASE("--check names the ttl that outlasts a failover of the cluster") {
   Cluster cluster(1, 1);
   cluster.node(0).command({"CONFIG", "SET", "cluster-node-timeout", "15000"});
-  const Ending ending = redlock({"-r", cluster.url(), "--check", "--json"}).run();
-  CHECK_ENDING(ending, exit_with(0));
+  const ProcessResult result = redlock({"-r", cluster.url(), "--check", "--json"}).run();
+  CHECK_EXIT(result, exit_with(0));
   CHECK(
-      contains(ending.out, "(cluster-node-timeout), which can stop a running job; use --ttl 60s"));
-  CHECK(contains(ending.out, "about 25.5s"));
-  CHECK(!contains(ending.out, "a failover to it"));
+      contains(result.out, "(cluster-node-timeout), which can stop a running job; use --ttl 60s"));
+  CHECK(contains(result.out, "about 25.5s"));
+  CHECK(!contains(result.out, "a failover to it"));
 }
 
 }  // namespace

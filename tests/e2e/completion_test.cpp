@@ -83,8 +83,8 @@ class CompletionShell {
   explicit CompletionShell(ShellKind kind) {
     const std::string build = std::filesystem::path(binary()).parent_path();
     const std::string prefix = home_.file(".local");
-    const Ending ending = Launch({"cmake", "--install", build, "--prefix", prefix}).run();
-    REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
+    const ProcessResult result = Launch({"cmake", "--install", build, "--prefix", prefix}).run();
+    REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
     std::filesystem::remove(prefix + "/bin/redlock-run");
     for (const char* program : {"redlock-run", "fetch"}) {
       home_.write(std::string(".local/bin/") + program, kCompletionStub, 0755);
@@ -101,15 +101,15 @@ class CompletionShell {
                                         : std::vector<std::string>{"bash", "-i"};
     shell.env = {{"HOME", home_.path()}, {"PATH", prefix + "/bin:/usr/bin:/bin"}};
     session_ = std::make_unique<ShellSession>("", shell);
-    session_->runs("cd");
+    session_->run_line("cd");
   }
 
   /// Types `keys` and Enter; returns the arguments that the stub received, each in brackets.
   std::string submit(const std::string& keys) {
     std::filesystem::remove(home_.file("ran"));
     session_->enter("redlock-run " + keys);
-    session_->sees("it ran\n");
-    session_->sees_prompt(0);
+    session_->expect_output("it ran\n");
+    session_->expect_prompt(0);
     return read_file(home_.file("ran"));
   }
 

@@ -72,13 +72,13 @@ std::size_t count_children(pid_t pid) {
 TEST_CASE("as init, the runner sends READY=1 although SYSTEMD_EXEC_PID is its outer pid") {
   RedisServer server;
   NotifyStub manager;
-  CHECK_ENDING(redlock(server, {"job", "true"})
-                   .under(kAsInit)
-                   .env("NOTIFY_SOCKET", manager.address())
-                   .env("SYSTEMD_EXEC_PID", "4242")
-                   .run(),
-               exit_with(0));
-  CHECK(manager.hears("READY=1"));
+  CHECK_EXIT(redlock(server, {"job", "true"})
+                 .under(kAsInit)
+                 .env("NOTIFY_SOCKET", manager.address())
+                 .env("SYSTEMD_EXEC_PID", "4242")
+                 .run(),
+             exit_with(0));
+  CHECK(manager.wait_for_message("READY=1"));
 }
 
 /// A command prefix that enters the PID namespace of `member`, as docker exec does.
@@ -90,9 +90,9 @@ TEST_CASE("COMMAND's exit status is propagated as init, below init and with a fo
   RedisServer server;
   for (const auto& under : {kAsInit, kBelowInit, kWithForeignProc}) {
     CAPTURE(under);
-    CHECK_ENDING(redlock(server, shell_job("exit 0")).under(under).run(), exit_with(0));
-    CHECK_ENDING(redlock(server, shell_job("exit 7")).under(under).run(), exit_with(7));
-    CHECK_ENDING(redlock(server, shell_job("kill -KILL $$")).under(under).run(), exit_with(137));
+    CHECK_EXIT(redlock(server, shell_job("exit 0")).under(under).run(), exit_with(0));
+    CHECK_EXIT(redlock(server, shell_job("exit 7")).under(under).run(), exit_with(7));
+    CHECK_EXIT(redlock(server, shell_job("kill -KILL $$")).under(under).run(), exit_with(137));
     CHECK(only_records_left(server));
   }
 }
@@ -107,7 +107,7 @@ TEST_CASE("as init, the runner forwards TERM and exits 143 if that terminates CO
           .start();
   REQUIRE(wait_until([&] { return exists(dir.file("up")); }));
   ::kill(runner_of(trapping), SIGTERM);
-  CHECK_ENDING(trapping.wait(), exit_with(5));
+  CHECK_EXIT(trapping.wait(), exit_with(5));
   CHECK(exists(dir.file("term")));
 
   Run untrapped = redlock(server, shell_job("touch " + dir.file("up2") + "; exec sleep 60"))
@@ -115,7 +115,7 @@ TEST_CASE("as init, the runner forwards TERM and exits 143 if that terminates CO
                       .start();
   REQUIRE(wait_until([&] { return exists(dir.file("up2")); }));
   ::kill(runner_of(untrapped), SIGTERM);
-  CHECK_ENDING(untrapped.wait(), exit_with(143));
+  CHECK_EXIT(untrapped.wait(), exit_with(143));
   CHECK(only_records_left(server));
 }
 
@@ -126,7 +126,7 @@ TEST_CASE("as init, a waiter exits 143 on TERM") {
   server.reset_counters();
   REQUIRE(wait_until([&] { return server.script_calls() > 0; }));
   ::kill(runner_of(run), SIGTERM);
-  CHECK_ENDING(run.wait(), exit_with(143));
+  CHECK_EXIT(run.wait(), exit_with(143));
 }
 
 TEST_CASE("as init, a lost lease kills every descendant, whichever /proc is mounted") {
@@ -140,12 +140,12 @@ TEST_CASE("as init, a lost lease kills every descendant, whichever /proc is moun
     }
     actions.insert(actions.end(), {"beat-forever", log, "first"});
     Run run = probe_job(server, {"--ttl", "1s", "-k", "100ms"}, actions).under(under).start();
-    run.reach([&] { return pids_of(read_log(log), "first").size() == 6; });
+    run.run_until([&] { return pids_of(read_log(log), "first").size() == 6; });
     const pid_t runner = runner_of(run);
     const std::vector<pid_t> all = descendants_of(runner);
     CHECK(all.size() >= 7);
     server.command({"DEL", kJobKey});
-    CHECK_ENDING(run.wait(), exit_with(122));
+    CHECK_EXIT(run.wait(), exit_with(122));
     for (const pid_t pid : all) CHECK(!is_running(pid));
   }
 }
@@ -155,10 +155,10 @@ TEST_CASE("failure to mount the namespace's /proc exits 71 before any server req
   std::vector<std::string> under = kWithForeignProc;
   under.insert(under.end(), {"setpriv", "--bounding-set", "-sys_admin"});
   server.reset_counters();
-  const Ending ending = redlock(server, {"job", "true"}).under(under).run();
-  CHECK(ending.how == exit_with(71));
-  CHECK(contains(ending.err, "/proc"));
-  CHECK(contains(ending.err, "mount"));
+  const ProcessResult result = redlock(server, {"job", "true"}).under(under).run();
+  CHECK(result.termination == exit_with(71));
+  CHECK(contains(result.err, "/proc"));
+  CHECK(contains(result.err, "mount"));
   CHECK(server.script_calls() == 0);
 }
 
@@ -170,17 +170,17 @@ TEST_CASE("as init, the runner reaps unrelated orphans and does not kill running
                 .start();
   const pid_t runner = runner_of(run);
   const pid_t guard = guard_of(runner);
-  CHECK_ENDING(Launch({"sh", "-c", "sleep 60 & sleep 0.01 & sleep 0.01 & :"})
-                   .under(in_pid_namespace_of(runner))
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(Launch({"sh", "-c", "sleep 60 & sleep 0.01 & sleep 0.01 & :"})
+                 .under(in_pid_namespace_of(runner))
+                 .run(),
+             exit_with(0));
   // Only the guard and the long sleep remain; the two short ones must be reaped.
   CHECK(wait_until([&] { return count_children(runner) == 2; }));
   const std::vector<pid_t> children = children_of(runner);
   CHECK(children.size() == 2);
   CHECK(std::count(children.begin(), children.end(), guard) == 1);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 /// Wraps the launch in a shell that starts a background job and then execs redlock-run.
@@ -204,7 +204,7 @@ TEST_CASE("a child inherited across exec is not part of the job") {
 
   // It neither delays the release nor is killed when the lease is lost.
   Run quick = with_inherited_child(redlock(server, {"job", "true"}), dir.file("pid1")).start();
-  CHECK_ENDING(quick.wait(), exit_with(0));
+  CHECK_EXIT(quick.wait(), exit_with(0));
   CHECK(only_records_left(server));
 
   Run run = with_inherited_child(probe_job(server, {},
@@ -216,7 +216,7 @@ TEST_CASE("a child inherited across exec is not part of the job") {
   REQUIRE(wait_until([&] { return pids_of(read_log(log), "first").size() == 3; }));
   // The guard's children are reparented to the runner and become siblings of the inherited child.
   ::kill(run.guard(), SIGKILL);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   for (const pid_t pid : pids_of(read_log(log), "first")) CHECK(!is_running(pid));
   CHECK(is_running(inherited));
   CHECK(only_records_left(server));
@@ -234,7 +234,7 @@ TEST_CASE("an inherited child that exits is reaped while COMMAND runs") {
   ::kill(inherited, SIGKILL);
   CHECK(wait_until([&] { return count_children(run.pid()) == 1; }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 }  // namespace

@@ -14,7 +14,7 @@ namespace {
 TEST_CASE("acquire and release take one request each") {
   RedisServer server;
   server.reset_counters();
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
   CHECK(server.script_calls() == 2);
   CHECK(server.calls("role") == 0);
   CHECK(server.calls("ping") == 0);
@@ -24,7 +24,7 @@ TEST_CASE("with 5 servers, acquire and release take one request per server in ev
   Quorum quorum(5);
   quorum.each(0, 5, [](RedisServer& server) { server.reset_counters(); });
   for (int run = 0; run < 3; ++run) {
-    CHECK_ENDING(redlock(quorum, {"job", "sleep", "0.2"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(quorum, {"job", "sleep", "0.2"}).run(), exit_with(0));
   }
   quorum.each(0, 5, [](RedisServer& server) {
     // Agreeing on the fencing token takes no additional request.
@@ -36,7 +36,7 @@ TEST_CASE("with 5 servers, acquire and release take one request per server in ev
 TEST_CASE("a run uses one connection") {
   RedisServer server;
   server.reset_counters();
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
   // The test's own connection predates the reset and is not counted.
   CHECK(server.info("stats", "total_connections_received") == "1");
 }
@@ -47,7 +47,7 @@ TEST_CASE("a lock is renewed every third of its TTL, with few wake-ups of runner
   Run run = probe_job(server, {"--ttl", "1500ms"}, {"await", dir.file("go")}).start();
   const pid_t guard = run.guard();
   REQUIRE(run.command() > 0);
-  pace(milliseconds(300));  // exclude startup from the measurement
+  sleep_for(milliseconds(300));  // exclude startup from the measurement
   const char* switches = "voluntary_ctxt_switches";
   const long runner_before = status_number(run.pid(), switches);
   const long guard_before = status_number(guard, switches);
@@ -64,13 +64,13 @@ TEST_CASE("a lock is renewed every third of its TTL, with few wake-ups of runner
   CHECK(runner_switches <= 8 * 4);
   CHECK(guard_switches <= 8 * 2);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("a run leaves no process or connection behind") {
   RedisServer server;
   Run run = redlock(server, {"job", "true"}).start();
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(wait_until([&server] { return children_of(::getpid()) == std::vector{server.pid()}; }));
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
 }

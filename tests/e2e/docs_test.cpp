@@ -52,10 +52,10 @@ struct Help {
 
 /// Parses the `  -a,--long VALUE   description` lines of --help, and the -c in its synopsis.
 Help read_help() {
-  const Ending ending = redlock({"--help"}).run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
+  const ProcessResult result = redlock({"--help"}).run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
   Help help;
-  for (const std::string& line : lines_of(ending.out)) {
+  for (const std::string& line : lines_of(result.out)) {
     if (contains(line, " NAME -c ")) help.options.insert("-c");
     if (!line.starts_with("  -")) continue;
     const std::vector<std::string> words = words_of(line);
@@ -179,12 +179,12 @@ TEST_CASE("the README mentions only existing options") {
 }
 
 TEST_CASE("the man page lists the exit statuses that --help lists") {
-  const Ending ending = redlock({"--help"}).run();
-  const std::size_t begin = ending.out.find("Exit status: ");
+  const ProcessResult result = redlock({"--help"}).run();
+  const std::size_t begin = result.out.find("Exit status: ");
   REQUIRE(begin != std::string::npos);
   const std::string man = document("man/redlock-run.1");
   int seen = 0;
-  for (const std::string& word : words_of(ending.out.substr(begin))) {
+  for (const std::string& word : words_of(result.out.substr(begin))) {
     if (word.find_first_not_of("0123456789") != std::string::npos) continue;
     ++seen;
     CHECK_MESSAGE(contains(man, "\n.It " + word + "\n"), word);

@@ -16,16 +16,16 @@ constexpr const char* kSecret = "s3cret-pass";
 
 /// COMMAND's environment, one variable per line.
 std::string environment_of(const Launch& launch) {
-  const Ending ending = launch.run();
-  CHECK_ENDING(ending, exit_with(0));
-  return "\n" + ending.out;
+  const ProcessResult result = launch.run();
+  CHECK_EXIT(result, exit_with(0));
+  return "\n" + result.out;
 }
 
 /// The fencing token that one run gets.
 unsigned long long fence(const RedisServer& server) {
-  const Ending ending = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_FENCE"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  return std::stoull(ending.out);
+  const ProcessResult result = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_FENCE"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  return std::stoull(result.out);
 }
 
 unsigned long long wall_clock_ms() {
@@ -51,15 +51,15 @@ TEST_CASE("COMMAND receives the lock's name, key, token, fencing token and TTL")
   CHECK(contains(env, "\nREDLOCK_FENCE=" + server.get("{lock:a job}:fence").value_or("?") + "\n"));
   CHECK(!contains(env, "\nREDLOCK_SLOT="));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("the token contains the run ID, attempt, host, pid and start time") {
   RedisServer server;
-  const Ending ending = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_TOKEN"}).run();
-  CHECK(std::regex_match(ending.out, std::regex("[0-9a-f]{32}\\.[0-9]+@[^:]+:[0-9]+:[0-9]+\n")));
-  const Ending again = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_TOKEN"}).run();
-  CHECK(ending.out.substr(0, 32) != again.out.substr(0, 32));
+  const ProcessResult result = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_TOKEN"}).run();
+  CHECK(std::regex_match(result.out, std::regex("[0-9a-f]{32}\\.[0-9]+@[^:]+:[0-9]+:[0-9]+\n")));
+  const ProcessResult again = redlock(server, {"job", "sh", "-c", "echo $REDLOCK_TOKEN"}).run();
+  CHECK(result.out.substr(0, 32) != again.out.substr(0, 32));
 }
 
 TEST_CASE("the fencing token increases with every run, even after the server loses all data") {
@@ -70,7 +70,7 @@ TEST_CASE("the fencing token increases with every run, even after the server los
     CHECK(next > last);
     last = next;
   }
-  pace(milliseconds(20));
+  sleep_for(milliseconds(20));
   server.command({"FLUSHALL"});
   CHECK(fence(server) > last);
 }
@@ -117,20 +117,20 @@ TEST_CASE("--notify child passes the service manager's variables to COMMAND") {
       binary(),   "-r",    server.url(),
       "--notify", "child", "job",
       "sh",       "-c",    "test $NOTIFY_SOCKET = s && test -z \"$WATCHDOG_PID\""};
-  CHECK_ENDING(Launch({"sh", "-c", "export NOTIFY_SOCKET=s WATCHDOG_PID=$$; exec \"$@\"", "sh"})
-                   .args(rest)
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(Launch({"sh", "-c", "export NOTIFY_SOCKET=s WATCHDOG_PID=$$; exec \"$@\"", "sh"})
+                 .args(rest)
+                 .run(),
+             exit_with(0));
 }
 
 TEST_CASE("LISTEN_PID is set to COMMAND's pid only if it referred to the runner") {
   RedisServer server;
   const std::vector<std::string> rest{binary(), "-r", server.url(),           "job",
                                       "sh",     "-c", "test $LISTEN_PID = $$"};
-  CHECK_ENDING(Launch({"sh", "-c", "export LISTEN_PID=$$; exec \"$@\"", "sh"}).args(rest).run(),
-               exit_with(0));
-  CHECK_ENDING(Launch({"sh", "-c", "export LISTEN_PID=1; exec \"$@\"", "sh"}).args(rest).run(),
-               exit_with(1));
+  CHECK_EXIT(Launch({"sh", "-c", "export LISTEN_PID=$$; exec \"$@\"", "sh"}).args(rest).run(),
+             exit_with(0));
+  CHECK_EXIT(Launch({"sh", "-c", "export LISTEN_PID=1; exec \"$@\"", "sh"}).args(rest).run(),
+             exit_with(1));
 }
 
 TEST_CASE("REDLOCK_RUN_PASSWORD is used and removed from COMMAND's environment") {
@@ -174,7 +174,7 @@ TEST_CASE("no password appears in the cmdline or environ of runner, guard or COM
       CHECK(!contains(proc_file(pid, "environ"), kSecret));
     }
     touch(go);
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
     std::remove(go.c_str());
   };
   check_clean(redlock({"-r", url}));
@@ -195,22 +195,23 @@ TEST_CASE("runner and guard have distinct process names") {
   }));
   CHECK(!contains(proc_file(run.guard(), "cmdline"), "redlock-run"));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("an unknown variable causes a warning, and an empty REDLOCK_RUN_REDIS a usage error") {
   RedisServer server;
-  const Ending misspelt = redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
-  CHECK_ENDING(misspelt, exit_with(0));
+  const ProcessResult misspelt =
+      redlock(server, {"job", "true"}).env("REDLOCK_RUN_TLL", "5s").run();
+  CHECK_EXIT(misspelt, exit_with(0));
   CHECK(contains(misspelt.err, "REDLOCK_RUN_TLL: unknown variable"));
-  const Ending known = redlock(server, {"job", "true"})
-                           .env("REDLOCK_RUN_KILL_AFTER", "1s")
-                           .env("REDLOCK_RUN_PASSWORD", "")
-                           .run();
-  CHECK_ENDING(known, exit_with(0));
+  const ProcessResult known = redlock(server, {"job", "true"})
+                                  .env("REDLOCK_RUN_KILL_AFTER", "1s")
+                                  .env("REDLOCK_RUN_PASSWORD", "")
+                                  .run();
+  CHECK_EXIT(known, exit_with(0));
   CHECK(known.err == "");
-  const Ending empty = redlock({"job", "true"}).env("REDLOCK_RUN_REDIS", " ").run();
-  CHECK_ENDING(empty, exit_with(64));
+  const ProcessResult empty = redlock({"job", "true"}).env("REDLOCK_RUN_REDIS", " ").run();
+  CHECK_EXIT(empty, exit_with(64));
   CHECK(contains(empty.err, "REDLOCK_RUN_REDIS is empty"));
 }
 

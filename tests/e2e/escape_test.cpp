@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "e2e/prey.h"
-#include "support/escapees.h"
-#include "support/whole.h"
+#include "e2e/tracked_job.h"
+#include "support/escaping_processes.h"
+#include "support/test_size.h"
 
 TEST_SUITE_BEGIN("escape");
 
@@ -22,23 +22,24 @@ struct SpawnSpec {
   std::size_t processes;
 };
 
-/// Runs the jobs concurrently as `user` and applies `how` to each.
-void check_jobs_killed(const Unprivileged* user, const std::vector<SpawnSpec>& specs, KillCause how,
-                       const std::string& ending) {
+/// Runs the jobs concurrently as `user` and applies `cause` to each.
+void check_jobs_killed(const Unprivileged* user, const std::vector<SpawnSpec>& specs,
+                       KillCause cause, const std::string& result) {
   std::vector<std::unique_ptr<TrackedJob>> all;
   for (const SpawnSpec& spec : specs) {
     all.push_back(std::make_unique<TrackedJob>(user, spec.shapes, spec.processes));
   }
   for (const auto& job : all)
-    job->start(job->launch(how == KillCause::max_run ? kTrackedMaxRunOptions : kTrackedJobOptions));
+    job->start(
+        job->launch(cause == KillCause::max_run ? kTrackedMaxRunOptions : kTrackedJobOptions));
   // A contender would acquire a deleted key immediately, so only the lease deadline is checked.
-  if (how != KillCause::key_deleted) {
+  if (cause != KillCause::key_deleted) {
     for (const auto& job : all) job->start_contender();
   }
   for (const auto& job : all) job->await_all();
-  for (const auto& job : all) job->trigger(how);
+  for (const auto& job : all) job->trigger(cause);
   check_all_dead_in_time(all, [](const auto& job) -> TrackedJob& { return *job; });
-  for (const auto& job : all) job->check_exit(ending);
+  for (const auto& job : all) job->check_exit(result);
 }
 
 enum class User { current, nobody };
@@ -48,20 +49,20 @@ enum class ForkWorkload {
 };
 
 /// Tests this workload and user, or all combinations with RR_WHOLE. Only root can switch users.
-void check_workload_killed(KillCause how, const std::string& ending, ForkWorkload workload,
+void check_workload_killed(KillCause cause, const std::string& result, ForkWorkload workload,
                            User user) {
-  const bool all = whole_or(true, false);
+  const bool all = full_or_quick(true, false);
   const bool is_root = ::geteuid() == 0;
   std::vector<std::vector<SpawnSpec>> workloads;
   if (all || workload == ForkWorkload::shapes) {
-    workloads.push_back({{kSixShapes, kSixShapes.size() + 1}, {{"storm"}, 64}});
+    workloads.push_back({{kCommonProcessKinds, kCommonProcessKinds.size() + 1}, {{"storm"}, 64}});
   }
   if (all || workload == ForkWorkload::bouncers) workloads.push_back({{{"bouncers"}, 64}});
   for (const std::vector<SpawnSpec>& specs : workloads) {
-    if (!is_root || all || user == User::current) check_jobs_killed(nullptr, specs, how, ending);
+    if (!is_root || all || user == User::current) check_jobs_killed(nullptr, specs, cause, result);
     if (!is_root || (!all && user == User::current)) continue;
     const Unprivileged nobody;
-    check_jobs_killed(&nobody, specs, how, ending);
+    check_jobs_killed(&nobody, specs, cause, result);
   }
 }
 

@@ -14,7 +14,8 @@ namespace {
 
 TEST_CASE("the example configuration is fully commented out and names only existing options") {
   const std::string help = redlock({"--help"}).run().out;
-  std::istringstream file(read_file(std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.conf"));
+  std::istringstream file(
+      read_file(std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.conf"));
   int settings = 0;
   for (std::string line; std::getline(file, line);) {
     if (line.empty()) continue;

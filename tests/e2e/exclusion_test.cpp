@@ -26,7 +26,7 @@ void check_single_winner(const std::vector<std::string>& options, milliseconds i
         probe_job(server, options,
                   {"enter", log, name, "await", dir.file("go"), "leave", log, name, "exit", "11"})
             .start());
-    pace(interval);
+    sleep_for(interval);
   }
   const auto running = [&runs] {
     return std::count_if(runs.begin(), runs.end(), [](Run& run) { return !run.ended(); });
@@ -37,11 +37,11 @@ void check_single_winner(const std::vector<std::string>& options, milliseconds i
 
   std::size_t winners = 0;
   for (Run& run : runs) {
-    if (run.wait().how == exit_with(11)) {
+    if (run.wait().termination == exit_with(11)) {
       ++winners;
       continue;
     }
-    CHECK_ENDING(run.wait(), exit_with(conflict));
+    CHECK_EXIT(run.wait(), exit_with(conflict));
   }
   CHECK(winners == 1);
   CHECK(count(read_log(log), "enter") == 1);
@@ -76,7 +76,7 @@ TEST_CASE("12 waiters all run without overlap") {
                              {"enter", log, name, "beat", log, name, "20", "leave", log, name})
                        .start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(milliseconds(60'000)), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(milliseconds(60'000)), exit_with(0));
   CHECK(count(read_log(log), "leave") == 12);
   CHECK(overlap(read_log(log)) == "");
   CHECK(only_records_left(server));
@@ -96,14 +96,13 @@ TEST_CASE("a job that runs for four times the TTL holds the lock throughout") {
   const Stopwatch watch;
   for (int attempt = 0; watch.elapsed() < milliseconds(4'000); ++attempt) {
     const std::string name = "rival" + std::to_string(attempt);
-    CHECK_ENDING(probe_job(server, {"--ttl", "5s", "-n"}, {"enter", log, name}).run(),
-                 exit_with(75));
+    CHECK_EXIT(probe_job(server, {"--ttl", "5s", "-n"}, {"enter", log, name}).run(), exit_with(75));
     CHECK(server.get(kJobKey) == token);
-    pace(milliseconds(50));
+    sleep_for(milliseconds(50));
   }
   REQUIRE(!holder.ended());
   touch(dir.file("go"));
-  CHECK_ENDING(holder.wait(), exit_with(11));
+  CHECK_EXIT(holder.wait(), exit_with(11));
   CHECK(count(read_log(log), "enter") == 1);
   CHECK(only_records_left(server));
 }
@@ -118,7 +117,7 @@ TEST_CASE("a lock expires after all of its holder's processes are killed") {
     REQUIRE(wait_until([&log] { return count(read_log(log), "beat", "a") > 0; }));
   }  // kills all processes of the run at once
   CHECK(server.exists(kJobKey));
-  CHECK_ENDING(probe_job(server, {"-w", "30s"}, {"enter", log, "b"}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, {"-w", "30s"}, {"enter", log, "b"}).run(), exit_with(0));
   CHECK(overlap(read_log(log)) == "");
 }
 
@@ -127,9 +126,9 @@ TEST_CASE("jobs with different names do not exclude each other") {
   const TempDir dir;
   Run first = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
-  CHECK_ENDING(redlock(server, {"other", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"other", "true"}).run(), exit_with(0));
   touch(dir.file("go"));
-  CHECK_ENDING(first.wait(), exit_with(0));
+  CHECK_EXIT(first.wait(), exit_with(0));
 }
 
 TEST_CASE("the same name in a different database is a different lock") {
@@ -137,16 +136,16 @@ TEST_CASE("the same name in a different database is a different lock") {
   const TempDir dir;
   Run first = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
-  CHECK_ENDING(redlock({"-r", server.url("", "/3"), "job", "true"}).run(), exit_with(0));
-  CHECK_ENDING(redlock({"-r", server.url("", "/0"), "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock({"-r", server.url("", "/3"), "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock({"-r", server.url("", "/0"), "job", "true"}).run(), exit_with(75));
   touch(dir.file("go"));
-  CHECK_ENDING(first.wait(), exit_with(0));
+  CHECK_EXIT(first.wait(), exit_with(0));
 }
 
 TEST_CASE("an expiring key set by another program counts as held and is not modified") {
   RedisServer server;
   server.set_px("job", "0123456789abcdef", 60'000);
-  CHECK_ENDING(redlock(server, {"--prefix", "", "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"--prefix", "", "job", "true"}).run(), exit_with(75));
   CHECK(server.get("job") == "0123456789abcdef");
   CHECK(server.pttl("job") > 30'000);
 }

@@ -17,19 +17,19 @@ TEST_CASE("a copy of the executable works alone and can be replaced under a hold
   const TempDir dir;
   const std::string program = dir.file("redlock-run");
   std::filesystem::copy_file(binary(), program);
-  CHECK_ENDING(Launch({program, "--help"}).run(), exit_with(0));
+  CHECK_EXIT(Launch({program, "--help"}).run(), exit_with(0));
   RedisServer server;
   Run holder =
       Launch({program, "-r", server.url(), "job", probe(), "await", dir.file("go")}).start();
-  holder.reach([&] { return server.exists(kJobKey); });
+  holder.run_until([&] { return server.exists(kJobKey); });
   Run waiter =
       Launch({program, "-r", server.url(), "-w", "inf", "job", "sh", "-c", "exit 5"}).start();
-  waiter.reach([&] { return server.calls("subscribe") > 0; });
+  waiter.run_until([&] { return server.calls("subscribe") > 0; });
   dir.write("new", "not an executable");
   std::filesystem::rename(dir.file("new"), program);
   touch(dir.file("go"));
-  CHECK_ENDING(holder.wait(), exit_with(0));
-  CHECK_ENDING(waiter.wait(), exit_with(5));
+  CHECK_EXIT(holder.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(5));
 }
 
 TEST_CASE("the executable is PIE and uses the system's OpenSSL" *
@@ -42,12 +42,12 @@ TEST_CASE("the executable is PIE and uses the system's OpenSSL" *
 
 TEST_CASE("the build does not override the caller's flags") {
   const TempDir dir;
-  CHECK_ENDING(Launch({"cmake", "-S", RR_SOURCE_DIR, "-B", dir.path(), "-G", RR_GENERATOR,
-                       "-DBUILD_TESTING=OFF"})
-                   .env("CXXFLAGS", "-O1 -fstack-protector-all")
-                   .env("CPPFLAGS", "-D_FORTIFY_SOURCE=1")
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(Launch({"cmake", "-S", RR_SOURCE_DIR, "-B", dir.path(), "-G", RR_GENERATOR,
+                     "-DBUILD_TESTING=OFF"})
+                 .env("CXXFLAGS", "-O1 -fstack-protector-all")
+                 .env("CPPFLAGS", "-D_FORTIFY_SOURCE=1")
+                 .run(),
+             exit_with(0));
   const std::string commands = read_file(dir.file("compile_commands.json"));
   for (const std::string flag : {" -O1", "-fstack-protector-all", "-D_FORTIFY_SOURCE=1"}) {
     CHECK_MESSAGE(contains(commands, flag), flag);
@@ -63,9 +63,9 @@ TEST_CASE("TLS can be configured through a pipe") {
   const std::uint16_t port = ReservedPort().number();
   RedisServer server({.arguments = certificates.server_arguments(port, "server", "no")});
   const std::string lines = "redis = rediss://127.0.0.1:" + std::to_string(port) +
-                            "\\ncacert = " + certificates.authority();
+                            "\\ncacert = " + certificates.ca_certificate();
   const std::string run = binary() + " --config <(printf '" + lines + "\\n') job sh -c 'exit 5'";
-  CHECK_ENDING(Launch({"bash", "-c", run}).run(), exit_with(5));
+  CHECK_EXIT(Launch({"bash", "-c", run}).run(), exit_with(5));
 }
 
 }  // namespace

@@ -24,10 +24,10 @@ void check_scripts(const std::vector<std::pair<std::string, std::string>>& expec
     }
     for (std::size_t i = first; i < end; ++i) {
       CAPTURE(expectations[i].first);
-      const Ending& ending = runs[i - first].wait();
-      CHECK_ENDING(ending, expectations[i].second);
-      CHECK(ending.err == "");
-      CHECK(!ending.dumped_core);
+      const ProcessResult& result = runs[i - first].wait();
+      CHECK_EXIT(result, expectations[i].second);
+      CHECK(result.err == "");
+      CHECK(!result.dumped_core);
     }
   }
   CHECK(only_records_left(server));
@@ -68,31 +68,31 @@ TEST_CASE("re-raising a signal that dumps core leaves no core file") {
   const TempDir dir;
   for (const std::string name : {"SEGV", "ABRT", "QUIT"}) {
     const std::string script = "ulimit -c 0; kill -" + name + " $$";
-    const Ending ending =
+    const ProcessResult result =
         redlock(server, {"job", "sh", "-c", script}).cwd(dir.path()).core_files_allowed().run();
-    CHECK(ending.how.find("signal ") == 0);
-    CHECK(!ending.dumped_core);
+    CHECK(result.termination.find("signal ") == 0);
+    CHECK(!result.dumped_core);
   }
   CHECK(std::filesystem::is_empty(dir.path()));
 }
 
 TEST_CASE("a shell reports 128 + N if COMMAND is terminated by signal N") {
   RedisServer server;
-  const Ending ending = Launch({"sh", "-c", "\"$@\"; echo $?", "sh", binary(), "-r", server.url(),
-                                "job", "sh", "-c", "kill -TERM $$"})
-                            .run();
-  CHECK(ending.out == "143\n");
+  const ProcessResult result = Launch({"sh", "-c", "\"$@\"; echo $?", "sh", binary(), "-r",
+                                       server.url(), "job", "sh", "-c", "kill -TERM $$"})
+                                   .run();
+  CHECK(result.out == "143\n");
 }
 
 /// Checks that a failed start exits with `code`, names `command` and releases the lock.
 void check_not_started(const std::string& command, int code) {
   CAPTURE(command);
   RedisServer server;
-  const Ending ending = redlock(server, {"--ttl", "60s", "job", command}).run();
-  CHECK_ENDING(ending, exit_with(code));
-  CHECK(ending.err.find("redlock-run: ") == 0);
-  CHECK(contains(ending.err, command));
-  CHECK(ending.out == "");
+  const ProcessResult result = redlock(server, {"--ttl", "60s", "job", command}).run();
+  CHECK_EXIT(result, exit_with(code));
+  CHECK(result.err.find("redlock-run: ") == 0);
+  CHECK(contains(result.err, command));
+  CHECK(result.out == "");
   CHECK(only_records_left(server));
 }
 
@@ -114,16 +114,16 @@ TEST_CASE("with -w, a non-executable path is reported before any server request"
   server.reset_counters();
   const auto check_rejected = [&](const std::string& command, int code) {
     CAPTURE(command);
-    const Ending ending = redlock(server, {"-w", "inf", "job", command}).run();
-    CHECK(ending.how == exit_with(code));
-    CHECK(contains(ending.err, "cannot run '" + command + "'"));
+    const ProcessResult result = redlock(server, {"-w", "inf", "job", command}).run();
+    CHECK(result.termination == exit_with(code));
+    CHECK(contains(result.err, "cannot run '" + command + "'"));
     CHECK(server.script_calls() == 0);
   };
   check_rejected("/no/such/path", 127);
   check_rejected("./no-such-file", 127);
   check_rejected(dir.write("script", "#!/bin/sh\n", 0644), 126);
   // The PATH search is left to exec, after the lock is acquired.
-  CHECK_ENDING(redlock(server, {"-w", "inf", "job", "no-such-command"}).run(), exit_with(127));
+  CHECK_EXIT(redlock(server, {"-w", "inf", "job", "no-such-command"}).run(), exit_with(127));
   CHECK(server.script_calls() > 0);
 }
 
@@ -144,23 +144,21 @@ TEST_CASE("a symbolic link loop exits 126") {
 TEST_CASE("a script without a shebang line runs in the shell, as with execvp") {
   const TempDir dir;
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"job", dir.write("script", "exit 11\n", 0755)}).run(),
-               exit_with(11));
+  CHECK_EXIT(redlock(server, {"job", dir.write("script", "exit 11\n", 0755)}).run(), exit_with(11));
 }
 
 TEST_CASE("a relative path is resolved from the caller's directory") {
   const TempDir dir;
   dir.write("script", "#!/bin/sh\nexit 11\n", 0755);
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"job", "./script"}).cwd(dir.path()).run(), exit_with(11));
+  CHECK_EXIT(redlock(server, {"job", "./script"}).cwd(dir.path()).run(), exit_with(11));
 }
 
 TEST_CASE("orphans that exit concurrently with COMMAND do not affect the exit status") {
   RedisServer server;
   for (int round = 0; round < 20; ++round) {
     const std::string code = std::to_string(round + 10);
-    CHECK_ENDING(probe_job(server, {}, {"orphans", "10", "exit", code}).run(),
-                 exit_with(round + 10));
+    CHECK_EXIT(probe_job(server, {}, {"orphans", "10", "exit", code}).run(), exit_with(round + 10));
   }
   CHECK(only_records_left(server));
 }
@@ -175,7 +173,7 @@ TEST_CASE("the lock is kept while processes of the job's session still run") {
   const std::string line = read_file(log);
   const pid_t orphan = std::stoi(line.substr(line.find(" a ") + 3));
   ::kill(orphan, SIGKILL);
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   CHECK(only_records_left(server));
 }
 
@@ -185,7 +183,7 @@ TEST_CASE("a daemon that left the job's session does not keep the lock") {
   const std::string log = dir.file("log");
   Run run =
       probe_job(server, {}, {"spawn", "daemon", log, "a", "await", log, "exit", "11"}).start();
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   CHECK(only_records_left(server));
 }
 

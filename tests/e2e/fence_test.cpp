@@ -2,7 +2,7 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
-#include "support/escapees.h"
+#include "support/escaping_processes.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -21,7 +21,7 @@ struct HandoffFixture {
 
   Launch holder(const std::vector<std::string>& options = {"--ttl", "2s"}) {
     std::vector<std::string> actions{"enter", log, "first"};
-    for (const std::string& shape : kSixShapes) {
+    for (const std::string& shape : kCommonProcessKinds) {
       actions.insert(actions.end(), {"spawn", shape, log, "first"});
     }
     actions.insert(actions.end(), {"beat-forever", log, "first"});
@@ -30,8 +30,9 @@ struct HandoffFixture {
 
   Run start_holder(const Launch& launch) {
     Run run = launch.start();
-    REQUIRE(wait_until(
-        [this] { return pids_of(read_log(log), "first").size() == kSixShapes.size() + 1; }));
+    REQUIRE(wait_until([this] {
+      return pids_of(read_log(log), "first").size() == kCommonProcessKinds.size() + 1;
+    }));
     return run;
   }
 
@@ -47,7 +48,7 @@ struct HandoffFixture {
 
   /// Waits for the contender's COMMAND to start; no process of the first job may remain by then.
   void check_handoff() {
-    REQUIRE(wait_until([this] { return entered(read_log(log), "second") >= 0; }));
+    REQUIRE(wait_until([this] { return entry_time(read_log(log), "second") >= 0; }));
     for (const pid_t pid : pids_of(read_log(log), "first")) {
       CAPTURE(pid);
       CHECK(!is_running(pid));
@@ -56,7 +57,7 @@ struct HandoffFixture {
 
   void finish(Run& contender) {
     touch(go);
-    CHECK_ENDING(contender.wait(), exit_with(0));
+    CHECK_EXIT(contender.wait(), exit_with(0));
     CHECK(overlap(read_log(log)) == "");
     CHECK(only_records_left(server));
   }
@@ -68,7 +69,7 @@ TEST_CASE("kill -9 of the runner kills the whole tree before the lock is free") 
   Run contender = fixture.start_contender();
   holder.signal(SIGKILL);
   fixture.check_handoff();
-  CHECK_ENDING(holder.wait(), killed_by(SIGKILL));
+  CHECK_EXIT(holder.wait(), killed_by(SIGKILL));
   fixture.finish(contender);
 }
 
@@ -78,7 +79,7 @@ TEST_CASE("kill -9 of the guard kills the whole tree, then releases the lock and
   Run contender = fixture.start_contender();
   ::kill(holder.guard(), SIGKILL);
   fixture.check_handoff();
-  CHECK_ENDING(holder.wait(), exit_with(122));
+  CHECK_EXIT(holder.wait(), exit_with(122));
   CHECK(holder.err() != "");
   fixture.finish(contender);
 }
@@ -91,7 +92,7 @@ TEST_CASE("if the runner is stopped past its lease, the job is killed and the lo
   fixture.check_handoff();
   const auto contender_token = fixture.server.get(kJobKey);
   holder.signal(SIGCONT);
-  CHECK_ENDING(holder.wait(), exit_with(122));
+  CHECK_EXIT(holder.wait(), exit_with(122));
   CHECK(fixture.server.get(kJobKey) == contender_token);
   fixture.finish(contender);
 }
@@ -104,12 +105,12 @@ TEST_CASE("a runner that resumes before the stop deadline does not affect the jo
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   run.signal(SIGSTOP);
-  pace(milliseconds(800));  // the stop deadline is always at least 1.4 s away
+  sleep_for(milliseconds(800));  // the stop deadline is always at least 1.4 s away
   run.signal(SIGCONT);
   // A remaining TTL this high proves that the runner has renewed since it resumed.
   CHECK(wait_until([&server] { return server.pttl(kJobKey) > 3'300; }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
 }
 
 TEST_CASE("kill -9 of the runner kills a COMMAND that ignores TERM and has no children") {
@@ -138,8 +139,8 @@ TEST_CASE("after kill -9 of the runner the job receives TERM, then KILL after th
   holder.signal(SIGKILL);
   CHECK(wait_until([job] { return !is_running(job); }));
   CHECK(read_file(signals) == "15\n");
-  CHECK(last_sign_of_life(read_log(fixture.log), "first") > killed + 500'000'000);
-  CHECK(last_sign_of_life(read_log(fixture.log), "first") < killed + 5'000'000'000);
+  CHECK(last_activity_time(read_log(fixture.log), "first") > killed + 500'000'000);
+  CHECK(last_activity_time(read_log(fixture.log), "first") < killed + 5'000'000'000);
 }
 
 TEST_CASE("COMMAND does not run if its exec would complete after the lease expires") {
@@ -157,10 +158,10 @@ TEST_CASE("COMMAND does not run if its exec would complete after the lease expir
     run.guard();
     run.signal(signal);
     CHECK(wait_until([&server] { return !server.exists(kJobKey); }));
-    pace(milliseconds(700));
+    sleep_for(milliseconds(700));
     CHECK(!exists(dir.file("ran")));
     run.signal(SIGCONT);
-    CHECK_ENDING(run.wait(), signal == SIGKILL ? killed_by(SIGKILL) : exit_with(122));
+    CHECK_EXIT(run.wait(), signal == SIGKILL ? killed_by(SIGKILL) : exit_with(122));
   }
 }
 
@@ -168,7 +169,7 @@ TEST_CASE("a lost lease sends TERM before KILL, including to processes in other 
   HandoffFixture fixture;
   Run holder = fixture.start_holder(fixture.holder({"--ttl", "6s"}));
   fixture.server.del(kJobKey);
-  CHECK_ENDING(holder.wait(), exit_with(122));
+  CHECK_EXIT(holder.wait(), exit_with(122));
   CHECK(count(read_log(fixture.log), "term", "first") == 1);
   for (const pid_t pid : pids_of(read_log(fixture.log), "first")) CHECK(!is_running(pid));
 }
@@ -186,9 +187,9 @@ TEST_CASE("descendants that ignore TERM are killed even if COMMAND exits on TERM
   const std::int64_t paused = boottime_ns();
   const auto tree = pids_of(read_log(fixture.log), "first");
   for (const pid_t pid : tree) CHECK(wait_until([pid] { return !is_running(pid); }));
-  CHECK(last_sign_of_life(read_log(fixture.log), "first") < paused + 2'000'000'000);
+  CHECK(last_activity_time(read_log(fixture.log), "first") < paused + 2'000'000'000);
   fixture.server.resume();
-  CHECK_ENDING(holder.wait(), exit_with(122));
+  CHECK_EXIT(holder.wait(), exit_with(122));
   fixture.check_handoff();
   fixture.finish(contender);
 }

@@ -16,10 +16,10 @@ namespace {
 
 /// The rendered text of redlock-run-limits(7).
 std::string limits_page() {
-  const Ending ending =
+  const ProcessResult result =
       Launch({"mandoc", "-T", "ascii", RR_SOURCE_DIR "/man/redlock-run-limits.7"}).run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
-  return ending.out;
+  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
+  return result.out;
 }
 
 /// The example whose first line is `first` and whose second begins with `second`, without its
@@ -63,13 +63,13 @@ class Examples {
     return launch.cwd(dir_.path())
         .env("PATH", dir_.path() + ":/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin");
   }
-  Ending shell(const std::string& command) const {
+  ProcessResult shell(const std::string& command) const {
     return in_directory(Launch({"sh", "-c", command})).run();
   }
 
   /// `write N` stores a number and `read` prints it. A holder writes 1 and 2, then loses the lock
   /// undetected, as it renews only every 20 s. The next holder writes 3; the first then tries 4.
-  Ending write_late(const std::string& write, const std::string& read) {
+  ProcessResult write_late(const std::string& write, const std::string& read) {
     const auto stored = [&] { return shell(read).out; };
     const std::string go = dir_.file("go");
     Run former = job({"--ttl", "60s"}, write + " 1 && " + write + " 2 && touch ready && " +
@@ -78,7 +78,7 @@ class Examples {
     REQUIRE_MESSAGE(wait_until([this] { return exists(dir_.file("ready")); }), former.err());
     CHECK(stored() == "2\n");
     server_.del(kJobKey);
-    CHECK_ENDING(job({}, write + " 3").run(), exit_with(0));
+    CHECK_EXIT(job({}, write + " 3").run(), exit_with(0));
     CHECK(stored() == "3\n");
     touch(go);
     return former.wait();
@@ -86,19 +86,19 @@ class Examples {
 
   void check_rejected(const std::string& write, const std::string& read,
                       const std::string& message) {
-    const Ending late = write_late(write, read);
+    const ProcessResult late = write_late(write, read);
     INFO("stderr: ", late.err);
-    CHECK(late.how != exit_with(0));
-    CHECK(late.how != exit_with(122));  // the status is that of the write
+    CHECK(late.termination != exit_with(0));
+    CHECK(late.termination != exit_with(122));  // the status is that of the write
     CHECK(contains(late.err, message));
     CHECK(shell(read).out == "3\n");
-    CHECK_ENDING(job({}, write + " 5").run(), exit_with(0));
-    CHECK(shell(write + " 6").how != exit_with(0));  // without any lock
+    CHECK_EXIT(job({}, write + " 5").run(), exit_with(0));
+    CHECK(shell(write + " 6").termination != exit_with(0));  // without any lock
     CHECK(shell(read).out == "5\n");
   }
 
   void check_accepted(const std::string& write, const std::string& read) {
-    CHECK_ENDING(write_late(write, read), exit_with(0));
+    CHECK_EXIT(write_late(write, read), exit_with(0));
     CHECK(shell(read).out == "4\n");
   }
 
@@ -121,7 +121,7 @@ TEST_CASE("the SQL example rejects a former holder because of the trigger's cond
     Examples examples;
     examples.add("set-total", job);
     const std::string text = checked ? tables : replaced(tables, "new.last < old.last", "0");
-    CHECK_ENDING(examples.shell(text), exit_with(0));
+    CHECK_EXIT(examples.shell(text), exit_with(0));
     if (checked) {
       examples.check_rejected("set-total", read, "a later holder has written");
     } else {

@@ -22,10 +22,11 @@ TEST_CASE("`setsid COMMAND` runs to completion under the lock") {
   const TempDir dir;
   const std::string log = dir.file("log");
   for (const std::string run : {"a", "b"}) {
-    const Ending ending = redlock(server, {"job", "setsid", probe(), "enter", log, run, "beat", log,
-                                           run, "300", "leave", log, run, "exit", "7"})
-                              .run();
-    CHECK_ENDING(ending, exit_with(7));
+    const ProcessResult result =
+        redlock(server, {"job", "setsid", probe(), "enter", log, run, "beat", log, run, "300",
+                         "leave", log, run, "exit", "7"})
+            .run();
+    CHECK_EXIT(result, exit_with(7));
     CHECK(count(read_log(log), "leave", run) == 1);
   }
   CHECK(overlap(read_log(log)) == "");
@@ -40,9 +41,9 @@ TEST_CASE("TERM is forwarded to the job's other process groups") {
   Run run = redlock(server, {"job", "sh", "-c", script}).start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   run.signal(SIGTERM);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, killed_by(SIGTERM));
-  CHECK(ending.elapsed < milliseconds(30'000));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, killed_by(SIGTERM));
+  CHECK(result.elapsed < milliseconds(30'000));
   CHECK(only_records_left(server));
 }
 
@@ -56,13 +57,13 @@ TEST_CASE("a process receives TERM before KILL even if it has left the session")
         .start();
   };
   SUBCASE("--max-run") {
-    CHECK_ENDING(start({"--max-run", "1s", "-k", "500ms"}).wait(), exit_with(124));
+    CHECK_EXIT(start({"--max-run", "1s", "-k", "500ms"}).wait(), exit_with(124));
   }
   SUBCASE("TERM sent to the runner, with -k") {
     Run run = start({"-k", "500ms"});
     REQUIRE(wait_until([&log] { return pids_of(read_log(log), "a").size() == 1; }));
     run.signal(SIGTERM);
-    CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+    CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   }
   CHECK(count(read_log(log), "term", "a") == 1);
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
@@ -73,14 +74,14 @@ TEST_CASE("leftover processes hidden by hidepid are waited for") {
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");
-  const Ending ending =
+  const ProcessResult result =
       user.job(server, {},
-               {user.closed_probe(), "children-live", "800", "spawn", "child", log, "a"})
+               {user.execute_only_probe(), "children-live", "800", "spawn", "child", log, "a"})
           .under({"unshare", "--mount", "sh", "-c",
                   "mount -t proc -o hidepid=2 proc /proc && exec \"$@\"", "sh"})
           .run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.elapsed >= milliseconds(750));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.elapsed >= milliseconds(750));
   CHECK(only_records_left(server));
 }
 
@@ -90,9 +91,9 @@ TEST_CASE("a leftover process that repeatedly forks and exits is waited for") {
   const std::string log = dir.file("log");
   for (int round = 0; round < 20; ++round) {
     const std::string run = std::to_string(round);
-    const Ending ending =
+    const ProcessResult result =
         probe_job(server, {"-q"}, {"children-live", "200", "spawn", "relay", log, run}).run();
-    CHECK_ENDING(ending, exit_with(0));
+    CHECK_EXIT(result, exit_with(0));
     CHECK(count(read_log(log), "leave", run) == 1);
   }
 }
@@ -114,18 +115,18 @@ TEST_CASE("processes that a job starts in an unrelated PID namespace are killed 
   for (int round = 0; round < 12; ++round) {
     const std::string run = std::to_string(round);
     const std::string work = probe() + " beat-forever " + log + " " + run;
-    const Ending ending =
+    const ProcessResult result =
         redlock(server, {"--pgrp", "share", "-k", "0", "--max-run", "200ms", "job", "nsenter",
                          "--target", std::to_string(init), "--pid", "sh", "-c",
                          "sh -c \"sh -c '" + work + " & wait' & wait\" & " + work + " & wait"})
             .run();
     const std::int64_t end = boottime_ns();
-    CHECK_ENDING(ending, exit_with(124));
-    pace(milliseconds(30));
-    CHECK(last_sign_of_life(read_log(log), run) < end);
+    CHECK_EXIT(result, exit_with(124));
+    sleep_for(milliseconds(30));
+    CHECK(last_activity_time(read_log(log), run) < end);
   }
   touch(dir.file("over"));
-  CHECK_ENDING(other.wait(), exit_with(0));
+  CHECK_EXIT(other.wait(), exit_with(0));
 }
 
 }  // namespace

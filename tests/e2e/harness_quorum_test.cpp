@@ -22,53 +22,53 @@ JobLog log_with_fencing_tokens(std::int64_t first, std::int64_t second) {
 }
 
 TEST_CASE("the fencing checker accepts increasing tokens in any order of log lines") {
-  CHECK(fence_disorder({}).empty());
-  CHECK(fence_disorder(log_with_fencing_tokens(5, 6)).empty());
+  CHECK(fencing_violation({}).empty());
+  CHECK(fencing_violation(log_with_fencing_tokens(5, 6)).empty());
   JobLog log = log_with_fencing_tokens(5, 6);
   std::swap(log[0], log[2]);
-  CHECK(fence_disorder(log).empty());
+  CHECK(fencing_violation(log).empty());
 }
 
 TEST_CASE("the fencing checker detects a repeated, decreasing or missing token") {
-  CHECK(!fence_disorder(log_with_fencing_tokens(5, 5)).empty());
-  CHECK(!fence_disorder(log_with_fencing_tokens(6, 5)).empty());
-  CHECK(!fence_disorder(log_with_fencing_tokens(5, 0)).empty());
-  CHECK(!fence_disorder(log_with_fencing_tokens(0, 5)).empty());
+  CHECK(!fencing_violation(log_with_fencing_tokens(5, 5)).empty());
+  CHECK(!fencing_violation(log_with_fencing_tokens(6, 5)).empty());
+  CHECK(!fencing_violation(log_with_fencing_tokens(5, 0)).empty());
+  CHECK(!fencing_violation(log_with_fencing_tokens(0, 5)).empty());
 }
 
 TEST_CASE("the fencing checker orders entries by timestamp, not by position") {
   JobLog log = log_with_fencing_tokens(5, 6);
   std::swap(log[0].fence, log[2].fence);
   std::swap(log[0], log[2]);
-  CHECK(!fence_disorder(log).empty());
+  CHECK(!fencing_violation(log).empty());
 }
 
 TEST_CASE("the probe's enter action logs the fencing token from its environment") {
   const TempDir dir;
   const std::string log = dir.file("log");
-  CHECK_ENDING(
+  CHECK_EXIT(
       Launch({probe(), "enter", log, "a", "leave", log, "a"}).env("REDLOCK_FENCE", "77").run(),
       exit_with(0));
-  CHECK_ENDING(Launch({probe(), "enter", log, "b"}).run(), exit_with(0));
+  CHECK_EXIT(Launch({probe(), "enter", log, "b"}).run(), exit_with(0));
   REQUIRE(read_log(log).size() == 3);
   CHECK(read_log(log)[0].fence == 77);
   CHECK(read_log(log)[1].fence == 0);
-  CHECK(fence_disorder(read_log(log)) == "run b entered with 0 after run a with 77");
+  CHECK(fencing_violation(read_log(log)) == "run b entered with 0 after run a with 77");
 }
 
 TEST_CASE("the probe's gather action waits for daemonized and orphaned processes") {
   const TempDir dir;
   const std::string log = dir.file("log");
-  CHECK_ENDING(Launch({probe(), "children-live", "100", "spawn", "daemon", log, "a", "spawn",
-                       "orphan", log, "a", "gather", "leave", log, "b"})
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(Launch({probe(), "children-live", "100", "spawn", "daemon", log, "a", "spawn",
+                     "orphan", log, "a", "gather", "leave", log, "b"})
+                 .run(),
+             exit_with(0));
   CHECK(count(read_log(log), "beat", "a") > 0);
-  CHECK(last_sign_of_life(read_log(log), "a") < last_sign_of_life(read_log(log), "b"));
+  CHECK(last_activity_time(read_log(log), "a") < last_activity_time(read_log(log), "b"));
 }
 
 TEST_CASE("a persistent test server keeps its data across kill -9 unless restarted empty") {
-  RedisServer server({.keeps_data = true});
+  RedisServer server({.persistent = true});
   server.set("k", "v");
   server.kill9();
   server.restart();
@@ -98,7 +98,7 @@ TEST_CASE("a test server can pause its clients for a given time and disconnect t
   Run other = Launch({"redis-cli", "-p", std::to_string(server.port()), "blpop", "x", "0"}).start();
   REQUIRE(
       wait_until([&server] { return server.calls("blpop") > 0 || server.other_clients() > 0; }));
-  server.cut_clients();
+  server.disconnect_clients();
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
 }
 
@@ -134,7 +134,7 @@ TEST_CASE("a proxy can drop requests, or forward them and drop only the replies"
   RedisServer server;
   Proxy proxy(server.port());
   const std::string port = std::to_string(proxy.port());
-  proxy.swallow();
+  proxy.drop_all();
   CHECK(Launch({"timeout", "0.5", "redis-cli", "-p", port, "set", "a", "v"}).run().out == "");
   proxy.drop_replies();
   CHECK(Launch({"timeout", "0.5", "redis-cli", "-p", port, "set", "b", "v"}).run().out == "");
@@ -150,7 +150,7 @@ TEST_CASE("a refusing proxy resets both established and new connections") {
   Run established = Launch({"redis-cli", "-p", port, "blpop", "x", "0"}).start();
   REQUIRE(wait_until([&server] { return server.info("clients", "blocked_clients") == "1"; }));
   proxy.refuse();
-  CHECK_ENDING(established.wait(), exit_with(1));
+  CHECK_EXIT(established.wait(), exit_with(1));
   CHECK(ping(proxy.port()) == "");
   proxy.pass();
   CHECK(ping(proxy.port()) == "PONG\n");
@@ -159,7 +159,7 @@ TEST_CASE("a refusing proxy resets both established and new connections") {
 TEST_CASE("a test network can partition one host from one server and then heal") {
   Network network;
   RedisServer server(
-      {.port = 6379, .addresses = {Network::address(2)}, .under = network.among_servers()});
+      {.port = 6379, .addresses = {Network::address(2)}, .under = network.on_server_host()});
   const auto set_from = [&network](std::size_t host, const std::string& key) {
     return Launch({"timeout", "0.5", "redis-cli", "-h", Network::address(2), "set", key, "v"})
         .under(network.on_host(host))

@@ -34,7 +34,7 @@ TEST_CASE("the overlap checker detects concurrent runs") {
 TEST_CASE("the overlap checker compares with the longest earlier run, not just the adjacent one") {
   JobLog log = two_runs(1'000, 150);
   log.push_back({"enter", "c", 4, 900});
-  std::erase_if(log, [](const Stamp& stamp) { return stamp.run == "b"; });
+  std::erase_if(log, [](const JobRecord& stamp) { return stamp.run == "b"; });
   CHECK(!overlap(log).empty());
 }
 
@@ -48,7 +48,7 @@ TEST_CASE("the overlap checker detects two jobs that run without a lock") {
   }
   REQUIRE(wait_until([&log] { return count(read_log(log), "enter") == 2; }));
   touch(dir.file("go"));
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(!overlap(read_log(log)).empty());
 }
 
@@ -61,36 +61,36 @@ TEST_CASE("the overlap checker detects jobs under a wrapper that does not lock")
     runs.push_back(
         Launch({"timeout", "60", probe(), "enter", log, name, "beat", log, name, "300"}).start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(!overlap(read_log(log)).empty());
 }
 
 TEST_CASE("a process result distinguishes exit statuses from signals") {
-  CHECK(Launch({"sh", "-c", "exit 137"}).run().how == exit_with(137));
-  CHECK(Launch({"sh", "-c", "kill -9 $$"}).run().how == killed_by(SIGKILL));
+  CHECK(Launch({"sh", "-c", "exit 137"}).run().termination == exit_with(137));
+  CHECK(Launch({"sh", "-c", "kill -9 $$"}).run().termination == killed_by(SIGKILL));
 }
 
 TEST_CASE("output of any size is captured without a reader") {
-  const Ending ending =
+  const ProcessResult result =
       Launch({"sh", "-c", "head -c 1000000 /dev/zero; head -c 500000 /dev/zero >&2"}).run();
-  CHECK(ending.out.size() == 1'000'000);
-  CHECK(ending.err.size() == 500'000);
+  CHECK(result.out.size() == 1'000'000);
+  CHECK(result.err.size() == 500'000);
 }
 
 TEST_CASE("a launched program starts with exactly the requested process state") {
   const TempDir dir;
   const std::string report = dir.file("report");
   const Pipe pipe;
-  CHECK_ENDING(Launch({probe(), "report", report})
-                   .env("A", "b")
-                   .descriptor(7, pipe.writer.get())
-                   .closed(1)
-                   .cwd("/usr")
-                   .umask(027)
-                   .ignoring(SIGUSR1)
-                   .blocking(SIGUSR2)
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(Launch({probe(), "report", report})
+                 .env("A", "b")
+                 .descriptor(7, pipe.writer.get())
+                 .closed(1)
+                 .cwd("/usr")
+                 .umask(027)
+                 .ignoring(SIGUSR1)
+                 .blocking(SIGUSR2)
+                 .run(),
+             exit_with(0));
   const std::string text = read_file(report);
   CAPTURE(text);
   CHECK(text.find("fd 0 /dev/null\nfd 2 ") == 0);
@@ -118,12 +118,12 @@ TEST_CASE("a run that goes out of scope leaves nothing running") {
   for (const pid_t pid : pids) CHECK(!is_running(pid));
 }
 
-/// Runs a test case of RR_SHAKY. Returns its exit followed by the cases that ran, in order.
+/// Runs a test case of RR_FLAKY. Returns its exit followed by the cases that ran, in order.
 std::string retry_outcome(const std::string& test_case) {
   const TempDir dir;
-  const Ending ending =
-      Launch({RR_SHAKY, "--test-case=" + test_case}).env("RR_SHAKY_LOG", dir.file("log")).run();
-  return ending.how + ": " + read_file(dir.file("log"));
+  const ProcessResult result =
+      Launch({RR_FLAKY, "--test-case=" + test_case}).env("RR_FLAKY_LOG", dir.file("log")).run();
+  return result.termination + ": " + read_file(dir.file("log"));
 }
 
 /// True if any of several attempts gives `expected`; a loaded machine may cause additional retries.
@@ -144,7 +144,7 @@ TEST_CASE("a failed test is retried only if it was starved of CPU time") {
 }
 
 TEST_CASE("a test that crashes while its failure is printed does not hang") {
-  CHECK_ENDING(Launch({RR_SHAKY, "--test-case=crashes*"}).run(), killed_by(SIGABRT));
+  CHECK_EXIT(Launch({RR_FLAKY, "--test-case=crashes*"}).run(), killed_by(SIGABRT));
 }
 
 TEST_CASE("the strace parser distinguishes unfinished system calls from completed ones") {
@@ -155,7 +155,7 @@ TEST_CASE("the strace parser distinguishes unfinished system calls from complete
                                     "7 <... kill resumed>) = 0\n"
                                     "8 +++ killed by SIGKILL +++\n"
                                     "7 +++ exited with 0 +++\n");
-  const std::vector<Traced> calls = read_strace(log);
+  const std::vector<TracedCall> calls = read_strace(log);
   REQUIRE(calls.size() == 4);
   CHECK(calls[0].text == "kill(9, SIGTERM <unfinished ...>) = 0");
   CHECK(!calls[0].unfinished);
@@ -167,7 +167,7 @@ TEST_CASE("a zombie does not count as running") {
   Run run = Launch({"true"}).start();
   CHECK(wait_until([&run] { return !is_running(run.pid()); }));
   CHECK(process_stat(run.pid())->state == 'Z');
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("a test server can be queried, paused, killed and restarted empty on the same port") {

@@ -24,10 +24,10 @@ using StringList = std::vector<std::string>;
 template <class Servers>
 Json history(const Servers& servers, const std::string& name, StringList options = {}) {
   options.insert(options.end(), {"--json", "--history", name});
-  const Ending ending = redlock(servers, options).run();
-  CAPTURE(ending.out);
-  CAPTURE(ending.err);
-  const Json json = Json::parse(ending.out, nullptr, false);
+  const ProcessResult result = redlock(servers, options).run();
+  CAPTURE(result.out);
+  CAPTURE(result.err);
+  const Json json = Json::parse(result.out, nullptr, false);
   REQUIRE(!json.is_discarded());
   return json;
 }
@@ -61,7 +61,7 @@ TEST_CASE("the history records every kind of outcome") {
   Run lost = redlock(server, {"--ttl", "1s", "job", "sleep", "100"}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   server.del(kJobKey);
-  CHECK_ENDING(lost.wait(), exit_with(122));
+  CHECK_EXIT(lost.wait(), exit_with(122));
 
   const Json job = history(server, "job");
   CHECK(job["key"] == kJobKey);
@@ -77,14 +77,14 @@ TEST_CASE("the history records every kind of outcome") {
   CHECK(runs[5]["outcome"] == "success");
   CHECK(job["last_success"].is_string());
 
-  const Ending shown = redlock(server, {"--history", "job"}).run();
-  CHECK_ENDING(shown, exit_with(0));
+  const ProcessResult shown = redlock(server, {"--history", "job"}).run();
+  CHECK_EXIT(shown, exit_with(0));
   CHECK(shown.out.starts_with("STARTED "));
   for (const char* result : {"ok\n", "exit status 3\n", "killed by SIGKILL\n", "not started: ",
                              "stopped by --max-run\n", "stopped: lock lost, or guard killed\n"}) {
     CHECK_MESSAGE(contains(shown.out, result), shown.out);
   }
-  const Ending status = redlock(server, {"--status", "job"}).run();
+  const ProcessResult status = redlock(server, {"--status", "job"}).run();
   CHECK_MESSAGE(contains(status.out, "job: last run 20"), status.out);
   CHECK(contains(status.out, ": stopped: lock lost, or guard killed\n"));
 }
@@ -96,9 +96,9 @@ TEST_CASE("with --on-lost warn, the history records both the outcome and the los
       probe_job(server, {"--ttl", "1s", "--on-lost", "warn"}, {"await", dir.file("go")}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   server.del(kJobKey);
-  run.reach([&run] { return contains(run.err(), "lease lost"); });
+  run.run_until([&run] { return contains(run.err(), "lease lost"); });
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   const Json last = history(server, "job")["runs"][0];
   CHECK(last["outcome"] == "success");
   CHECK(last["lost_lock"] == true);
@@ -116,7 +116,7 @@ TEST_CASE("after a host crash a run is listed as running until its lease expires
     simulate_host_crash(run);
     REQUIRE(wait_until([&] { return quorum.count(kJobKey) == 0; }));
     CHECK(outcomes(quorum, "job") == StringList{"unknown"});
-    const Ending shown = redlock(quorum, {"--history", "job"}).run();
+    const ProcessResult shown = redlock(quorum, {"--history", "job"}).run();
     CHECK_MESSAGE(
         contains(shown.out, "  -     no end recorded: possible host or network failure\n"),
         shown.out);
@@ -128,7 +128,7 @@ TEST_CASE("the history omits attempts that did not acquire the lock") {
   // Another holder has two of the three servers; the attempt acquires the third and releases it.
   quorum[1].set_px(kJobKey, "somebody", 60'000);
   quorum[2].set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(75));
   CHECK(outcomes(quorum, "job").empty());
   // The entry of an attempt that crashed after acquiring only that server.
   quorum[0].command(
@@ -136,25 +136,25 @@ TEST_CASE("the history omits attempts that did not acquire the lock") {
   CHECK(outcomes(quorum, "job").empty());
   quorum[1].del(kJobKey);
   quorum[2].del(kJobKey);
-  CHECK_ENDING(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(0));
-  CHECK_ENDING(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--once-per", "1h", "job", "true"}).run(), exit_with(75));
   CHECK(outcomes(quorum, "job") == StringList{"success"});
 }
 
 TEST_CASE("runs recorded on a majority are still listed when one server is down") {
   Quorum quorum(3);
-  CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(0));
   REQUIRE(
       wait_until([&] { return quorum[0].exists(kJobHistory) && quorum[1].exists(kJobHistory); }));
   quorum[0].stop();
-  CHECK_ENDING(redlock(quorum, {"job", "sh", "-c", "exit 3"}).run(), exit_with(3));
+  CHECK_EXIT(redlock(quorum, {"job", "sh", "-c", "exit 3"}).run(), exit_with(3));
   quorum[0].restart();
   quorum[1].stop();
   CHECK(outcomes(quorum, "job") == StringList{"failure", "success"});
   quorum[2].stop();
-  const Ending ending = redlock(quorum, {"--history", "job"}).run();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, quorum[1].name() + ": connection refused"));
+  const ProcessResult result = redlock(quorum, {"--history", "job"}).run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, quorum[1].name() + ": connection refused"));
 }
 
 TEST_CASE("--history merges all slots without needing --slots, and omits nested runs") {
@@ -176,11 +176,11 @@ TEST_CASE("--history merges all slots without needing --slots, and omits nested 
   CHECK(slots == std::set<int>{1, 2});
   CHECK(outcomes(server, "job#1") == StringList{"running"});
   touch(dir.file("go"));
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(outcomes(server, "job") == StringList{"success", "success"});
 
   const std::string inner = binary() + " -r " + server.url() + " outer true";
-  CHECK_ENDING(redlock(server, {"outer", "sh", "-c", inner + " && " + inner}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"outer", "sh", "-c", inner + " && " + inner}).run(), exit_with(0));
   CHECK(outcomes(server, "outer") == StringList{"success"});
 }
 
@@ -190,12 +190,12 @@ TEST_CASE("a wrong host clock affects neither the order and times of runs nor --
   Launch({binary(), "-r", server.url(), "job", "true"})
       .under({"env", std::string("LD_PRELOAD=") + RR_CLOCK_AHEAD, "RR_AHEAD=-90000"})
       .run();
-  CHECK_ENDING(redlock(server, {"job", "false"}).run(), exit_with(1));
+  CHECK_EXIT(redlock(server, {"job", "false"}).run(), exit_with(1));
   CHECK(outcomes(server, "job") == StringList{"failure", "success"});
   const Json runs = history(server, "job")["runs"];
   CHECK(runs[0]["started"].get<std::string>().substr(0, 10) ==
         runs[1]["started"].get<std::string>().substr(0, 10));
-  CHECK_ENDING(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 }
 
 TEST_CASE("a history is limited to 20 runs and 2 KiB, and expires after 90 days") {
@@ -227,9 +227,9 @@ TEST_CASE("a server that is out of memory records a run's outcome but creates no
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(outcomes(server, "job") == StringList{"success"});
-  CHECK_ENDING(redlock(server, {"other", "true"}).run(), exit_with(69));
+  CHECK_EXIT(redlock(server, {"other", "true"}).run(), exit_with(69));
   CHECK(!server.exists("{lock:other}:history{}:fence"));
 }
 
@@ -239,12 +239,12 @@ TEST_CASE("a corrupt history, or a history key of the wrong type, does not preve
   for (int i = 0; i < 100'000; ++i) many += "x\n";
   for (const std::string& text : {std::string("garbage"), many}) {
     server.set_px(kJobHistory, text, 60'000);
-    CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
     CHECK(outcomes(server, "job") == StringList{"success"});
   }
   server.del(kJobHistory);
   server.command({"RPUSH", kJobHistory, "x"});
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
   CHECK(server.command({"LLEN", kJobHistory}).integer == 1);
 }
 
@@ -253,7 +253,7 @@ TEST_CASE("retaking a lost key does not change the recorded start time") {
   const Run run =
       probe_job(server, {"--ttl", "1s", "--on-lost", "retake"}, {"await", "/never"}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobHistory); }));
-  pace(milliseconds(300));
+  sleep_for(milliseconds(300));
   server.del(kJobKey);
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   CHECK(contains(*server.get(kJobHistory), " 1 - running "));
@@ -262,14 +262,14 @@ TEST_CASE("retaking a lost key does not change the recorded start time") {
 TEST_CASE("--history lists the last run of every job, or of the jobs that match a glob") {
   Quorum quorum(3);
   for (const char* name : {"dump", "{tag}dump", "a\x1b[2J\"b", "tidy"}) {
-    CHECK_ENDING(redlock(quorum, {name, "true"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(quorum, {name, "true"}).run(), exit_with(0));
   }
   const TempDir dir;
   const Run run =
       redlock(quorum, {"tidy", probe(), "touch", dir.file("in"), "await", "/never"}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-  const Ending all = redlock(quorum, {"--history"}).run();
-  CHECK_ENDING(all, exit_with(0));
+  const ProcessResult all = redlock(quorum, {"--history"}).run();
+  CHECK_EXIT(all, exit_with(0));
   CHECK(all.out.starts_with("NAME "));
   CHECK(contains(all.out, "\na\\x1b[2J\"b "));
   CHECK(contains(all.out, "\n{tag}dump "));
@@ -277,14 +277,14 @@ TEST_CASE("--history lists the last run of every job, or of the jobs that match 
   CHECK(std::count(all.out.begin(), all.out.end(), '\n') == 5);
   CHECK(history(quorum, "*dump").size() == 2);
   // A job whose name resembles a slot of another job is listed separately.
-  CHECK_ENDING(redlock(quorum, {"dump#2", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"dump#2", "true"}).run(), exit_with(0));
   CHECK(history(quorum, "dump*").size() == 2);
   quorum[2].stop();
-  const Ending none = redlock(quorum, {"-q", "--history", "*dump", "--within", "1h"}).run();
-  CHECK_ENDING(none, exit_with(0));
+  const ProcessResult none = redlock(quorum, {"-q", "--history", "*dump", "--within", "1h"}).run();
+  CHECK_EXIT(none, exit_with(0));
   CHECK(none.out + none.err == "");
-  const Ending nothing = redlock(quorum, {"-q", "--history", "no*", "--within", "1h"}).run();
-  CHECK_ENDING(nothing, exit_with(1));
+  const ProcessResult nothing = redlock(quorum, {"-q", "--history", "no*", "--within", "1h"}).run();
+  CHECK_EXIT(nothing, exit_with(1));
   CHECK(contains(nothing.err, "no runs recorded for jobs matching 'no*'"));
 }
 
@@ -295,9 +295,9 @@ TEST_CASE("--history lists 100 jobs with full histories quickly") {
   for (int i = 0; i < 100; ++i) {
     server.set_px("{lock:job" + std::to_string(i) + "}:history{}:fence", text, 7'776'000'000);
   }
-  const Ending ending = redlock(server, {"--history"}).run();
-  CHECK(std::count(ending.out.begin(), ending.out.end(), '\n') == 101);
-  CHECK(ending.elapsed < milliseconds(5'000));
+  const ProcessResult result = redlock(server, {"--history"}).run();
+  CHECK(std::count(result.out.begin(), result.out.end(), '\n') == 101);
+  CHECK(result.elapsed < milliseconds(5'000));
 }
 
 TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the server is down") {
@@ -307,29 +307,29 @@ TEST_CASE("--within exits 0 after a recent success, 1 without one, and 69 if the
     args.insert(args.end(), more.begin(), more.end());
     return redlock(server, args).run();
   };
-  const Ending never = query({"job"});
-  CHECK_ENDING(never, exit_with(1));
+  const ProcessResult never = query({"job"});
+  CHECK_EXIT(never, exit_with(1));
   CHECK(never.out == "job: no success recorded\n");
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
-  const Ending recent = query({"job"});
-  CHECK_ENDING(recent, exit_with(0));
+  const ProcessResult recent = query({"job"});
+  CHECK_EXIT(recent, exit_with(0));
   CHECK(contains(recent.out, "job: succeeded "));
   CHECK(query({"job", "-q"}).out.empty());
   redlock(server, {"other", "false"}).run();
-  const Ending one = query({"-q", "*"});
-  CHECK_ENDING(one, exit_with(1));
+  const ProcessResult one = query({"-q", "*"});
+  CHECK_EXIT(one, exit_with(1));
   CHECK(contains(one.out, "other: no success recorded; last run 20"));
   CHECK(!contains(one.out, "job"));
-  pace(milliseconds(100));
-  const Ending late = redlock(server, {"--history", "job", "--within", "50ms"}).run();
-  CHECK_ENDING(late, exit_with(1));
+  sleep_for(milliseconds(100));
+  const ProcessResult late = redlock(server, {"--history", "job", "--within", "50ms"}).run();
+  CHECK_EXIT(late, exit_with(1));
   CHECK(contains(late.out, "job: no success in the last 50ms (last success "));
-  CHECK_ENDING(redlock(server, {"--history", "job", "--within", "inf"}).run(), exit_with(0));
-  CHECK_ENDING(redlock(server, {"--history", "other", "--within", "inf"}).run(), exit_with(1));
+  CHECK_EXIT(redlock(server, {"--history", "job", "--within", "inf"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--history", "other", "--within", "inf"}).run(), exit_with(1));
   server.stop();
-  const Ending unreachable = query({"job"});
-  CHECK_ENDING(unreachable, exit_with(69));
+  const ProcessResult unreachable = query({"job"});
+  CHECK_EXIT(unreachable, exit_with(69));
   CHECK(unreachable.out.empty());
 }
 
@@ -342,27 +342,28 @@ TEST_CASE("the minimum ACL permissions for locking suffice to record and read th
     args.insert(args.begin(), user.begin(), user.end());
     return redlock(args).run();
   };
-  CHECK_ENDING(run({"job", "true"}), exit_with(0));
+  CHECK_EXIT(run({"job", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));
-  const Ending all = run({"--history"});
-  CHECK_ENDING(all, exit_with(77));
+  const ProcessResult all = run({"--history"});
+  CHECK_EXIT(all, exit_with(77));
   CHECK(contains(all.err, "--history needs +scan"));
   // The narrowest key patterns that work with the released version.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:*", "~{lock:*}:fence"});
-  CHECK_ENDING(run({"job", "true"}), exit_with(0));
+  CHECK_EXIT(run({"job", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "job"}).out, "  ok\n"));
   // The outcome is recorded even without access to the wait queue.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:one", "~{lock:one}:fence",
                   "~{lock:one}:history{}:fence"});
-  CHECK_ENDING(run({"one", "true"}), exit_with(0));
+  CHECK_EXIT(run({"one", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "one"}).out, "  ok\n"));
+  CHECK_EXIT(run({"--status", "one"}), exit_with(77));
   // Without access to the history key, the run is not recorded and needs no further permission.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:other", "~{lock:other}:fence"});
-  CHECK_ENDING(run({"other", "true"}), exit_with(0));
+  CHECK_EXIT(run({"other", "true"}), exit_with(0));
   CHECK(!server.exists("{lock:other}:history{}:fence"));
   CHECK(!server.exists("lock:other"));
-  const Ending refused = run({"--history", "other"});
-  CHECK_ENDING(refused, exit_with(77));
+  const ProcessResult refused = run({"--history", "other"});
+  CHECK_EXIT(refused, exit_with(77));
   CHECK_MESSAGE(contains(refused.err, server.name()), refused.err);
 }
 
@@ -372,13 +373,13 @@ TEST_CASE("--history covers all nodes of a cluster") {
     args.insert(args.begin(), {"-r", cluster.url()});
     return redlock(args).run();
   };
-  for (const char* name : {"a", "b", "c", "d"}) CHECK_ENDING(run({name, "true"}), exit_with(0));
-  CHECK_ENDING(run({"--slots", "2", "e", "true"}), exit_with(0));
-  const Ending all = run({"--history"});
-  CHECK_ENDING(all, exit_with(0));
+  for (const char* name : {"a", "b", "c", "d"}) CHECK_EXIT(run({name, "true"}), exit_with(0));
+  CHECK_EXIT(run({"--slots", "2", "e", "true"}), exit_with(0));
+  const ProcessResult all = run({"--history"});
+  CHECK_EXIT(all, exit_with(0));
   CHECK_MESSAGE(std::count(all.out.begin(), all.out.end(), '\n') == 6, all.out);
   CHECK(contains(run({"--history", "c"}).out, "  ok\n"));
-  CHECK_ENDING(run({"--history", "e", "--within", "1h"}), exit_with(0));
+  CHECK_EXIT(run({"--history", "e", "--within", "1h"}), exit_with(0));
 }
 
 }  // namespace

@@ -86,8 +86,8 @@ TEST_CASE("the addresses of a host name are tried until one connects") {
   RedisServer server;
   HostsFile names;
   names.set_entries("127.0.0.7 locks.test\n127.0.0.8 locks.test\n127.0.0.1 locks.test\n");
-  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
+             exit_with(0));
 }
 
 TEST_CASE("a server is reachable over IPv6, by address and by name") {
@@ -97,11 +97,11 @@ TEST_CASE("a server is reachable over IPv6, by address and by name") {
   }
   RedisServer server({.addresses = {"127.0.0.1", "::1"}});
   const std::string port = std::to_string(server.port());
-  CHECK_ENDING(redlock({"-r", "redis://[::1]:" + port, "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock({"-r", "redis://[::1]:" + port, "job", "true"}).run(), exit_with(0));
   HostsFile names;
   names.set_entries("::1 locks.test\n");
-  CHECK_ENDING(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock({"-r", url(server), "job", "true"}).under(names.wrapper()).run(),
+             exit_with(0));
 }
 
 TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
@@ -124,7 +124,7 @@ TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
   second.reset_counters();
   REQUIRE(wait_until([&] { return second.script_calls() > 1; }));
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(3));
+  CHECK_EXIT(run.wait(), exit_with(3));
   CHECK(!second.exists(kJobKey));
 }
 
@@ -133,9 +133,9 @@ TEST_CASE("an unresponsive name server times out at startup but does not affect 
   RedisServer server;
   HostsFile names;
   for (const char* limit : {"--connect-timeout", "-w"}) {
-    const Ending start =
+    const ProcessResult start =
         redlock({"-r", url(server), limit, "1s", "job", "true"}).under(names.wrapper()).run();
-    CHECK_ENDING(start, exit_with(69));
+    CHECK_EXIT(start, exit_with(69));
     CHECK_MESSAGE(contains(start.err, "'locks.test': the DNS lookup timed out"), start.err);
     CHECK(start.elapsed < milliseconds(4'000));
   }
@@ -148,11 +148,11 @@ TEST_CASE("an unresponsive name server times out at startup but does not affect 
                 .start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   names.set_entries("");
-  server.cut_clients();
+  server.disconnect_clients();
   // Wait longer than the TTL: renewals continue at the last working address.
   CHECK(holds_for(milliseconds(3'500), [&] { return server.exists(kJobKey) && !run.ended(); }));
   touch(go);
-  CHECK_ENDING(run.wait(), exit_with(3));
+  CHECK_EXIT(run.wait(), exit_with(3));
 }
 
 TEST_CASE("the job runs with any TTL when the first of two name servers is down") {
@@ -176,7 +176,7 @@ TEST_CASE("the job runs with any TTL when the first of two name servers is down"
       second.reply();
       return run.ended();
     }));
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
   }
 }
 

@@ -44,7 +44,7 @@ Reports compare(const RedisServer& server, const std::function<void(Launch&)>& p
   for (Launch* launch : {&direct, &locked}) {
     launch->descriptor(1, sink.get()).descriptor(2, sink.get());
     prepare(*launch);
-    CHECK_ENDING(launch->run(), exit_with(0));
+    CHECK_EXIT(launch->run(), exit_with(0));
   }
   const Reports reports{comparable(read_file(dir.file("direct"))),
                         comparable(read_file(dir.file("locked")))};
@@ -80,10 +80,10 @@ TEST_CASE("with descriptors 0 to 2 closed, messages are not written to another d
   const auto closed = [&sink](Launch launch) {
     return launch.closed(0).closed(1).closed(2).descriptor(7, sink.get());
   };
-  CHECK_ENDING(closed(redlock(server, {"-v", "-v", "job", "sh", "-c", "exit 11"})).run(),
-               exit_with(11));
+  CHECK_EXIT(closed(redlock(server, {"-v", "-v", "job", "sh", "-c", "exit 11"})).run(),
+             exit_with(11));
   server.set_px(kJobKey, "x", 60'000);
-  CHECK_ENDING(closed(redlock(server, {"job", "true"})).run(), exit_with(75));
+  CHECK_EXIT(closed(redlock(server, {"job", "true"})).run(), exit_with(75));
   CHECK(read_file(dir.file("sink")) == "");
   CHECK(server.get(kJobKey) == "x");
 }
@@ -116,8 +116,8 @@ TEST_CASE("COMMAND inherits an ignored SIGCHLD, and its exit status is still pro
   RedisServer server;
   const Reports reports = compare(server, [](Launch& launch) { launch.ignoring(SIGCHLD); });
   CHECK(reports.locked == reports.direct);
-  CHECK_ENDING(redlock(server, {"job", "sh", "-c", "exit 11"}).ignoring(SIGCHLD).run(),
-               exit_with(11));
+  CHECK_EXIT(redlock(server, {"job", "sh", "-c", "exit 11"}).ignoring(SIGCHLD).run(),
+             exit_with(11));
 }
 
 TEST_CASE("COMMAND inherits the working directory, umask and nice value") {
@@ -136,12 +136,12 @@ TEST_CASE("COMMAND inherits scheduling policy, CPU affinity, limits, timer slack
   const std::vector<std::string> odd{
       "choom", "-n",      "345", "--",      "taskset",        "1",
       "chrt",  "--batch", "0",   "prlimit", "--nofile=77:99", "--memlock=0:0"};
-  const Ending direct = Launch({"sh", "-c", script}).under(odd).run();
-  CHECK_ENDING(direct, exit_with(0));
+  const ProcessResult direct = Launch({"sh", "-c", script}).under(odd).run();
+  CHECK_EXIT(direct, exit_with(0));
   CHECK(contains(direct.out, "345\n"));
   CHECK(contains(direct.out, "SCHED_BATCH"));
-  const Ending locked = redlock(server, {"job", "sh", "-c", script}).under(odd).run();
-  CHECK_ENDING(locked, exit_with(0));
+  const ProcessResult locked = redlock(server, {"job", "sh", "-c", script}).under(odd).run();
+  CHECK_EXIT(locked, exit_with(0));
   CHECK(locked.out == direct.out);
 }
 
@@ -155,7 +155,7 @@ TEST_CASE("stdin passes through byte for byte") {
   const Run feed = feeder.descriptor(1, pipe.writer.get()).start();
   Run run = probe_job(server, {}, {"copy", "exit", "11"}).descriptor(0, pipe.reader.get()).start();
   pipe.writer.reset();  // the feeder now has the only write end
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   CHECK(run.out() == bytes);
 }
 
@@ -164,10 +164,10 @@ TEST_CASE("input that COMMAND does not consume remains available to the caller")
   const TempDir dir;
   const std::string both = "\"$1\" -r \"$2\" job head -c 4; cat";
   const UniqueFd input(::open(dir.write("input", "abcdefgh").c_str(), O_RDONLY | O_CLOEXEC));
-  const Ending ending =
+  const ProcessResult result =
       Launch({"sh", "-c", both, "sh", binary(), server.url()}).descriptor(0, input.get()).run();
   // head may read ahead, but it restores the offset of a seekable file.
-  CHECK(ending.out == "abcdefgh");
+  CHECK(result.out == "abcdefgh");
 }
 
 /// COMMAND closes descriptor `number`, a pipe end; the peer must see EOF or EPIPE during the run.
@@ -194,7 +194,7 @@ void check_not_pinned(int number) {
   CHECK(!run.ended());
   REQUIRE(wait_until([&dir] { return exists(dir.file("closed")); }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("neither runner nor guard keeps the caller's pipes open") {
@@ -213,7 +213,7 @@ TEST_CASE("neither runner nor guard keeps the caller's working directory busy") 
     CHECK(wait_until([ours] { return proc_link(ours, "cwd") == "/"; }));
   }
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 /// COMMAND may immediately unmount, lock or rewrite what runner and guard inherited.
@@ -221,10 +221,10 @@ TEST_CASE("runner and guard release inherited resources as soon as COMMAND start
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("strace");
-  CHECK_ENDING(under_strace(redlock(server, {"job", "sleep", "0.2"}), log, {}).run(), exit_with(0));
+  CHECK_EXIT(under_strace(redlock(server, {"job", "sleep", "0.2"}), log, {}).run(), exit_with(0));
   std::map<pid_t, bool> waited;
   std::size_t moved = 0;
-  for (const Traced& call : read_strace(log)) {
+  for (const TracedCall& call : read_strace(log)) {
     // COMMAND's start is marked by vfork in the guard, and by the read after wait4 in the runner.
     if (call.name == "vfork" || call.name == "wait4") waited[call.pid] = false;
     if (contains(call.name, "poll")) waited[call.pid] = true;
@@ -251,7 +251,7 @@ TEST_CASE("the guard has none of the caller's descriptors and no controlling ter
   }));
   CHECK(process_stat(guard)->session == guard);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("without a terminal COMMAND has a process group of its own in the caller's session") {
@@ -264,7 +264,7 @@ TEST_CASE("without a terminal COMMAND has a process group of its own in the call
   CHECK(stat->group != stat->pid);  // a group leader could not call setsid()
   CHECK(stat->session == run.pid());
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 }  // namespace

@@ -76,11 +76,11 @@ std::vector<Step> steps_to_command() {
   REQUIRE(wait_until([&start] { return exists(start.ran); }));
   REQUIRE(wait_until([&run] { return proc_link(run.pid(), "cwd") == "/"; }));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   std::vector<Step> steps;
   std::map<std::string, int> counts;
   bool has_signalfd = false;
-  for (const Traced& call : read_strace(start.log)) {
+  for (const TracedCall& call : read_strace(start.log)) {
     if (call.pid != run.pid() || call.name.empty()) continue;
     const int occurrence = ++counts[call.name];
     if (has_signalfd) steps.push_back({call.name, occurrence});
@@ -134,7 +134,7 @@ TEST_CASE("TERM at any startup system call terminates runner and COMMAND and rel
       REQUIRE(wait_until([&] { return run.ended() || exists(ran); }));
       // The number of requests for random bytes varies, so this step may never have occurred.
       if (!wait_until([&] { return run.ended(); }, milliseconds(3'000))) run.signal(SIGTERM);
-      CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+      CHECK_EXIT(run.wait(), killed_by(SIGTERM));
       if (came_before_reply(dir.file("log" + number))) CHECK(!exists(ran));
     }
   }
@@ -155,16 +155,16 @@ TEST_CASE("KILL at any startup system call leaves no process, and an unfinished 
       if (!wait_until([&] { return runs[i].ended(); }, milliseconds(1'000))) {
         runs[i].signal(SIGKILL);
       }
-      CHECK_ENDING(runs[i].wait(), killed_by(SIGKILL));
+      CHECK_EXIT(runs[i].wait(), killed_by(SIGKILL));
       const std::string mark = "RR_STEP=" + dir.path() + std::to_string(first + i);
-      CHECK(wait_until([&mark] { return processes_marked(mark).empty(); }));
+      CHECK(wait_until([&mark] { return processes_with_env(mark).empty(); }));
     }
   }
   for (std::size_t i = 0; i < steps.size(); ++i) {
     if (!exists(dir.file(std::to_string(i)))) continue;
     CAPTURE(steps[i].name);
     // The lease may not have expired yet.
-    const Ending listing = redlock(server, {"--history", "job" + std::to_string(i)}).run();
+    const ProcessResult listing = redlock(server, {"--history", "job" + std::to_string(i)}).run();
     const bool unfinished =
         contains(listing.out, "no end recorded") || contains(listing.out, "running");
     CHECK_MESSAGE(unfinished, listing.out);
@@ -179,12 +179,12 @@ TEST_CASE("a runner stopped at any startup system call runs COMMAND after it res
   touch(dir.file("go"));
   for (std::size_t first = 0; first < steps.size(); first += kBatchSize) {
     std::vector<Run> runs = signalled_at(steps, first, kBatchSize, "SIGSTOP", "3s", server, dir);
-    pace(milliseconds(200));
+    sleep_for(milliseconds(200));
     for (std::size_t i = 0; i < runs.size(); ++i) {
       CAPTURE(steps[first + i].name);
       CAPTURE(steps[first + i].occurrence);
       runs[i].signal(SIGCONT);
-      CHECK_ENDING(runs[i].wait(), exit_with(0));
+      CHECK_EXIT(runs[i].wait(), exit_with(0));
       CHECK(exists(dir.file(std::to_string(first + i))));
     }
   }
@@ -209,7 +209,7 @@ TEST_CASE("Ctrl-C just before the fork terminates COMMAND even if the runner han
     return !children.empty() && contains(proc_link(children[0], "exe"), "sleep");
   }));
   run.signal(SIGCONT);
-  CHECK_ENDING(run.wait(), killed_by(SIGINT));
+  CHECK_EXIT(run.wait(), killed_by(SIGINT));
   CHECK(only_records_left(server));
 }
 
@@ -221,9 +221,9 @@ TEST_CASE("TERM between the guard's fork and COMMAND's exec prevents the start")
   // Once dequeued, the signal is handled in the same iteration of the event loop.
   REQUIRE(wait_until(
       [&run] { return !contains(proc_file(run.pid(), "status"), "ShdPnd:\t0000000000004000"); }));
-  pace(milliseconds(50));
+  sleep_for(milliseconds(50));
   ::kill(command, SIGCONT);
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   start.check_not_started();
 }
 
@@ -238,7 +238,7 @@ TEST_CASE("COMMAND does not start if the guard dies before PR_SET_PDEATHSIG") {
     return !stat || stat->parent == run.pid();
   }));
   ::kill(command, SIGCONT);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(!is_running(command));
   start.check_not_started();
 }
@@ -262,11 +262,11 @@ TEST_CASE("COMMAND does not start if guard and runner both die before PR_SET_PDE
 TEST_CASE("COMMAND joins its process group even if the runner creates the group late") {
   RedisServer server;
   const TempDir dir;
-  const Ending ending = under_strace(redlock(server, {"job", "true"}), dir.file("strace"),
-                                     {"-e", "inject=?vfork:delay_enter=30000", "-e",
-                                      "inject=setpgid:delay_enter=60000"})
-                            .run();
-  CHECK_ENDING(ending, exit_with(0));
+  const ProcessResult result = under_strace(redlock(server, {"job", "true"}), dir.file("strace"),
+                                            {"-e", "inject=?vfork:delay_enter=30000", "-e",
+                                             "inject=setpgid:delay_enter=60000"})
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
 }
 
 TEST_CASE("a COMMAND that immediately signals its process group affects neither runner nor guard") {
@@ -278,7 +278,7 @@ TEST_CASE("a COMMAND that immediately signals its process group affects neither 
         .start();
   };
   Run killed = run("kill -KILL 0");
-  CHECK_ENDING(killed.wait(), killed_by(SIGKILL));
+  CHECK_EXIT(killed.wait(), killed_by(SIGKILL));
   CHECK(killed.err() == "");
   Run stopped = run("kill -STOP 0; exit 3");
   const pid_t command = stopped.command();
@@ -287,7 +287,7 @@ TEST_CASE("a COMMAND that immediately signals its process group affects neither 
     ::kill(command, SIGCONT);
     return stopped.ended();
   }));
-  CHECK_ENDING(stopped.wait(), exit_with(3));
+  CHECK_EXIT(stopped.wait(), exit_with(3));
   CHECK(only_records_left(server));
 }
 
@@ -296,10 +296,10 @@ TEST_CASE("failure to fork the guard or COMMAND exits 71 with one error line and
   for (const std::string calls : {"clone,clone3,?fork", "?vfork"}) {
     CAPTURE(calls);
     TracedStartup start;
-    const Ending ending = start.launch({"-e", "inject=" + calls + ":error=EAGAIN"}).run();
-    CHECK_ENDING(ending, exit_with(71));
-    CHECK(contains(ending.err, "Resource temporarily unavailable"));
-    CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
+    const ProcessResult result = start.launch({"-e", "inject=" + calls + ":error=EAGAIN"}).run();
+    CHECK_EXIT(result, exit_with(71));
+    CHECK(contains(result.err, "Resource temporarily unavailable"));
+    CHECK(std::count(result.err.begin(), result.err.end(), '\n') == 1);
     start.check_not_started();
   }
 }

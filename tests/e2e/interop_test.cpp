@@ -67,7 +67,7 @@ class InteropHolder {
   }
   void release() {
     touch(dir_.file("go"));
-    CHECK_ENDING(run_.wait(), exit_with(0));
+    CHECK_EXIT(run_.wait(), exit_with(0));
   }
 
  private:
@@ -86,9 +86,9 @@ void check_excluded_by_clients(std::size_t servers) {
     InteropHolder holder = held_by(client, quorum);
     const auto before = quorum.values(kInteropKey);
     // Use a longer TTL than the other client, so that an accidental renewal is detected.
-    const Ending ending = ours(quorum, {"-n", "--ttl", "90s"}, {"exit", "11"}).run();
-    CHECK_ENDING(ending, exit_with(75));
-    CHECK(contains(ending.err, "redlock-run: job: held by another program"));
+    const ProcessResult result = ours(quorum, {"-n", "--ttl", "90s"}, {"exit", "11"}).run();
+    CHECK_EXIT(result, exit_with(75));
+    CHECK(contains(result.err, "redlock-run: job: held by another program"));
     CHECK(quorum.count(kInteropKey) == servers);
     CHECK(quorum.values(kInteropKey) == before);
     quorum.each(0, servers, [](RedisServer& server) {
@@ -111,16 +111,16 @@ TEST_CASE("-n exits 75 and modifies nothing while another client holds the lock 
 void check_excludes_clients(std::size_t servers) {
   Quorum quorum(servers);
   InteropHolder holder([&](const StringList& actions) { return ours(quorum, {}, actions); });
-  const std::string token = quorum.agreed(kInteropKey);
+  const std::string token = quorum.majority_value(kInteropKey);
   for (const InteropClient& client : clients(servers)) {
     CAPTURE(client.name);
-    CHECK_ENDING(theirs(client, quorum, {"exit", "11"}).run(), exit_with(75));
+    CHECK_EXIT(theirs(client, quorum, {"exit", "11"}).run(), exit_with(75));
     CHECK(quorum.count(kInteropKey, token) == servers);
   }
   holder.release();
   for (const InteropClient& client : clients(servers)) {
     CAPTURE(client.name);
-    CHECK_ENDING(theirs(client, quorum, {"exit", "11"}).run(), exit_with(11));
+    CHECK_EXIT(theirs(client, quorum, {"exit", "11"}).run(), exit_with(11));
   }
 }
 
@@ -142,7 +142,7 @@ void check_waiter(std::size_t servers) {
     REQUIRE(wait_until([&quorum] { return quorum[0].script_calls() > 0; }));
     holder.release();
     const Stopwatch released;
-    CHECK_ENDING(waiter.wait(), exit_with(11));
+    CHECK_EXIT(waiter.wait(), exit_with(11));
     // Long before the other client's lease would have expired.
     CHECK(released.elapsed() < milliseconds(5'000));
   }
@@ -174,9 +174,9 @@ TEST_CASE("a foreign key on 5 servers counts as held, is reported as such and is
       server.command(key.command);
       before.push_back(server.command({"DUMP", kInteropKey}).text);
     });
-    const Ending ending = ours(quorum, {"-w", "300ms"}, {"exit", "11"}).run();
-    CHECK_ENDING(ending, exit_with(75));
-    CHECK_MESSAGE(contains(ending.err, key.message), ending.err);
+    const ProcessResult result = ours(quorum, {"-w", "300ms"}, {"exit", "11"}).run();
+    CHECK_EXIT(result, exit_with(75));
+    CHECK_MESSAGE(contains(result.err, key.message), result.err);
     std::size_t at = 0;
     quorum.each(0, 5, [&](RedisServer& server) {
       CHECK(server.command({"DUMP", kInteropKey}).text == before[at++]);
@@ -195,7 +195,7 @@ struct AcquisitionCounts {
 
   explicit AcquisitionCounts(const std::string& file) : log(read_log(file)) {
     std::string last;
-    for (const Stamp& stamp : log) {
+    for (const JobRecord& stamp : log) {
       if (stamp.what != "enter") continue;
       const std::string who = stamp.run.substr(0, stamp.run.find('.'));
       ++(who == "ours" ? ours : theirs);
@@ -217,13 +217,14 @@ AcquisitionCounts compete(const InteropClient& client, Quorum& quorum,
   }
   Run run = contender.env("UNTIL", dir.file("stop")).start();
   for (const Stopwatch watch; !enough(AcquisitionCounts(log));) {
-    REQUIRE_MESSAGE((!run.ended() && watch.elapsed() < kPatience), run.err());
-    const Ending ending = ours(quorum, {"-n", "-q"}, {"turn", log, "ours"}).run();
-    REQUIRE_MESSAGE((ending.how == exit_with(0) || ending.how == exit_with(75)), ending.err);
+    REQUIRE_MESSAGE((!run.ended() && watch.elapsed() < kWaitTimeout), run.err());
+    const ProcessResult result = ours(quorum, {"-n", "-q"}, {"turn", log, "ours"}).run();
+    REQUIRE_MESSAGE((result.termination == exit_with(0) || result.termination == exit_with(75)),
+                    result.err);
   }
   touch(dir.file("stop"));
   // Its last attempt may have found the lock held.
-  if (run.wait().how != exit_with(75)) CHECK_ENDING(run.wait(), exit_with(0));
+  if (run.wait().termination != exit_with(75)) CHECK_EXIT(run.wait(), exit_with(0));
   return AcquisitionCounts(log);
 }
 

@@ -36,11 +36,11 @@ struct HeartbeatJob {
     return static_cast<std::size_t>(std::count_if(pids.begin(), pids.end(), is_running));
   }
 
-  void check_unharmed(Run& run) {
+  void check_completes(Run& run) {
     CHECK(alive() == 2);
     for (const pid_t pid : children_of(run.command())) ::kill(pid, SIGKILL);
     touch(go);
-    CHECK_ENDING(run.wait(), exit_with(11));
+    CHECK_EXIT(run.wait(), exit_with(11));
     CHECK(only_records_left(server));
   }
 };
@@ -50,9 +50,9 @@ TEST_CASE("if the server hangs, the job is killed before the lease expires and t
   Run run = job.start({"--ttl", "2s"});
   job.server.pause();
   const std::int64_t paused = boottime_ns();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   // No renewal can have succeeded after the pause, which bounds the lease.
-  CHECK(last_sign_of_life(read_log(job.log), "job") < paused + 2'000'000'000);
+  CHECK(last_activity_time(read_log(job.log), "job") < paused + 2'000'000'000);
   CHECK(job.alive() == 0);
   CHECK(run.err().find("redlock-run: ") == 0);
   CHECK(contains(run.err(), "127.0.0.1:" + std::to_string(job.server.port())));
@@ -64,8 +64,8 @@ TEST_CASE("if the server crashes, the job is killed before lease expiry and the 
   Run run = job.start({"--ttl", "2s"});
   job.server.kill9();
   const std::int64_t died = boottime_ns();
-  CHECK_ENDING(run.wait(), exit_with(122));
-  CHECK(last_sign_of_life(read_log(job.log), "job") < died + 2'000'000'000);
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK(last_activity_time(read_log(job.log), "job") < died + 2'000'000'000);
   CHECK(job.alive() == 0);
 }
 
@@ -74,11 +74,11 @@ TEST_CASE("a server that recovers before the stop deadline does not affect the j
   Run run = job.start({"--ttl", "4s"});
   for (int round = 0; round < 3; ++round) {
     job.server.pause();
-    pace(milliseconds(800));  // the stop deadline is always at least 1.4 s away
+    sleep_for(milliseconds(800));  // the stop deadline is always at least 1.4 s away
     job.server.resume();
     CHECK(wait_until([&job] { return job.server.pttl(kJobKey) > 3'300; }));
   }
-  job.check_unharmed(run);
+  job.check_completes(run);
 }
 
 TEST_CASE("connections closed by the server are re-established without affecting the job") {
@@ -90,7 +90,7 @@ TEST_CASE("connections closed by the server are re-established without affecting
     CHECK(wait_until([&job] { return job.server.script_calls() > 0; }));
     CHECK(wait_until([&job] { return job.server.pttl(kJobKey) > 1'500; }));
   }
-  job.check_unharmed(run);
+  job.check_completes(run);
 }
 
 TEST_CASE("SCRIPT FLUSH between renewals does not affect the job") {
@@ -101,7 +101,7 @@ TEST_CASE("SCRIPT FLUSH between renewals does not affect the job") {
     CHECK(wait_until([&job] { return job.server.pttl(kJobKey) > 1'800; }));
     CHECK(wait_until([&job] { return job.server.pttl(kJobKey) < 1'700; }));
   }
-  job.check_unharmed(run);
+  job.check_completes(run);
 }
 
 TEST_CASE("a held lock can be renewed and released on a server that is out of memory") {
@@ -110,7 +110,7 @@ TEST_CASE("a held lock can be renewed and released on a server that is out of me
   job.server.command({"CONFIG", "SET", "maxmemory", "1"});
   REQUIRE(job.server.command({"SET", "x", "y"}).text.find("OOM") == 0);
   CHECK(holds_for(milliseconds(4'000), [&job] { return job.server.pttl(kJobKey) > 0; }));
-  job.check_unharmed(run);
+  job.check_completes(run);
 }
 
 /// `interfere` removes the lock of a running job (TTL 3 s); the next renewal must detect the loss.
@@ -119,7 +119,7 @@ void check_lost(const std::function<void(RedisServer&)>& interfere) {
   Run run = job.start({"--ttl", "3s"});
   interfere(job.server);
   const Stopwatch watch;
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   // A renewal interval of 1 s, a grace period of 0.75 s, and a margin for a loaded machine.
   CHECK(watch.elapsed() < milliseconds(3'000));
   CHECK(job.alive() == 0);
@@ -145,7 +145,7 @@ TEST_CASE("a key overwritten by another client stops the job with status 122 and
   HeartbeatJob job;
   Run run = job.start({"--ttl", "3s"});
   job.server.set_px(kJobKey, "somebody-else", 60'000);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(job.server.get(kJobKey) == "somebody-else");
   CHECK(job.server.pttl(kJobKey) > 30'000);
   CHECK(job.alive() == 0);
@@ -156,7 +156,7 @@ TEST_CASE("a key replaced by another data type stops the job with status 122 and
   Run run = job.start({"--ttl", "3s"});
   job.server.del(kJobKey);
   job.server.command({"RPUSH", kJobKey, "x"});
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(job.server.command({"TYPE", kJobKey}).text == "list");
 }
 
@@ -164,9 +164,9 @@ TEST_CASE("a lost lock detected after COMMAND has exited causes a warning, not s
   RedisServer server;
   const std::string steal =
       "redis-cli -p " + std::to_string(server.port()) + " set lock:job thief >/dev/null; exit 11";
-  const Ending ending = redlock(server, {"job", "sh", "-c", steal}).run();
-  CHECK_ENDING(ending, exit_with(11));
-  CHECK(ending.err.find("redlock-run: job: ") == 0);
+  const ProcessResult result = redlock(server, {"job", "sh", "-c", steal}).run();
+  CHECK_EXIT(result, exit_with(11));
+  CHECK(result.err.find("redlock-run: job: ") == 0);
   CHECK(server.get(kJobKey) == "thief");
 }
 
@@ -179,7 +179,7 @@ TEST_CASE("status 122 overrides the status of a COMMAND that exits during the gr
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   server.del(kJobKey);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(read_file(dir.file("signals")) == "15\n");
 }
 
@@ -194,7 +194,7 @@ TEST_CASE("a lost lease sends --signal first, or only KILL with -k 0") {
             .start();
     REQUIRE(wait_until([&signals] { return exists(signals); }));
     server.del(kJobKey);
-    CHECK_ENDING(run.wait(), exit_with(122));
+    CHECK_EXIT(run.wait(), exit_with(122));
     CHECK(read_file(signals) == std::string(kill_at_once ? "" : "2\n"));
   }
 }

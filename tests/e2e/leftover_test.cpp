@@ -26,7 +26,7 @@ struct JobWithLeftovers {
     }
     actions.insert(actions.end(), {"await", dir.file("go"), "exit", "11"});
     Run run = probe_job(server, options, actions).start();
-    run.reach([&] { return pids().size() == shapes.size(); });
+    run.run_until([&] { return pids().size() == shapes.size(); });
     touch(dir.file("go"));
     return run;
   }
@@ -48,7 +48,7 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));
     job.kill_all();
-    CHECK_ENDING(run.wait(), exit_with(11));
+    CHECK_EXIT(run.wait(), exit_with(11));
     CHECK(only_records_left(job.server));
   }
 }
@@ -56,9 +56,9 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
 TEST_CASE("kill: leftovers receive TERM, then KILL after the grace period, before the release") {
   JobWithLeftovers job;
   Run run = job.start({"--leftover", "kill", "-k", "500ms"}, {"orphan", "deaf", "stopped"});
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(11));
-  CHECK(contains(ending.err, "stopping them (--leftover kill)"));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(11));
+  CHECK(contains(result.err, "stopping them (--leftover kill)"));
   for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
   CHECK(only_records_left(job.server));
 }
@@ -66,16 +66,16 @@ TEST_CASE("kill: leftovers receive TERM, then KILL after the grace period, befor
 TEST_CASE("kill: the grace period ends early if all leftovers exit on TERM") {
   JobWithLeftovers job;
   Run run = job.start({"--leftover", "kill", "--ttl", "3m", "-k", "30s"}, {"orphan", "child"});
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(11));
-  CHECK(ending.elapsed < milliseconds(15'000));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(11));
+  CHECK(result.elapsed < milliseconds(15'000));
   for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
 }
 
 TEST_CASE("kill: a daemon that has left the session is not killed") {
   JobWithLeftovers job;
   Run run = job.start({"--leftover", "kill", "-k", "0"}, {"deaf", "daemon"});
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   std::size_t alive = 0;
   for (const pid_t pid : job.pids()) alive += is_running(pid) ? 1U : 0U;
   CHECK(alive == 1);
@@ -90,8 +90,8 @@ TEST_CASE("kill: leftovers in other process groups are also killed") {
   const std::string script = "set -m; for i in 1 2 3; do sh -c 'echo $$ >> " + pids +
                              "; exec sleep 100' & done; until [ $(wc -l < " + pids +
                              ") = 3 ]; do sleep 0.02; done; exit 11";
-  CHECK_ENDING(redlock(server, {"--leftover", "kill", "job", "bash", "-c", script}).run(),
-               exit_with(11));
+  CHECK_EXIT(redlock(server, {"--leftover", "kill", "job", "bash", "-c", script}).run(),
+             exit_with(11));
   std::istringstream lines(read_file(pids));
   int seen = 0;
   for (pid_t pid = 0; lines >> pid; ++seen) CHECK(!is_running(pid));
@@ -103,7 +103,7 @@ TEST_CASE("with -k, TERM during the wait for leftovers kills them but not daemon
   Run run = job.start({"-k", "500ms"}, {"deaf", "daemon"});
   CHECK(wait_until([&run] { return contains(run.err(), "still run"); }));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   std::size_t alive = 0;
   for (const pid_t pid : job.pids()) alive += is_running(pid) ? 1U : 0U;
   CHECK(alive == 1);
@@ -121,7 +121,7 @@ TEST_CASE("after TERM, the lock stays held for a child in another session, as wi
   CHECK(wait_until([&run] { return contains(run.err(), "holding the lock until they exit"); }));
   CHECK(server.exists(kJobKey));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   CHECK(only_records_left(server));
 }
 
@@ -135,28 +135,28 @@ TEST_CASE("the lock is released when the session's last process exits, regardles
     const std::string script = "sh -c 'echo $$ > " + pid +
                                "; sleep 1 & exec setsid sleep 30' & until [ -s " + pid +
                                " ]; do sleep 0.02; done; exit 11";
-    const Ending ending = redlock(server, {"--ttl", ttl, "job", "sh", "-c", script}).run();
-    CHECK_ENDING(ending, exit_with(11));
-    CHECK(ending.elapsed < milliseconds(15'000));
+    const ProcessResult result = redlock(server, {"--ttl", ttl, "job", "sh", "-c", script}).run();
+    CHECK_EXIT(result, exit_with(11));
+    CHECK(result.elapsed < milliseconds(15'000));
     ::kill(std::atoi(read_file(pid).c_str()), SIGKILL);
   }
 }
 
 TEST_CASE("the message about leftovers lists only processes that are still running") {
   RedisServer server;
-  const Ending ending =
+  const ProcessResult result =
       redlock(server, {"job", "sh", "-c", "sleep 0.3 & sleep 2.5 & exit 3"}).run();
-  CHECK_ENDING(ending, exit_with(3));
-  CHECK(contains(ending.err, "(sleep)"));
-  CHECK(ending.err.find("pid ") == ending.err.rfind("pid "));
+  CHECK_EXIT(result, exit_with(3));
+  CHECK(contains(result.err, "(sleep)"));
+  CHECK(result.err.find("pid ") == result.err.rfind("pid "));
 }
 
 TEST_CASE("release: the lock is released immediately with a message, and leftovers keep running") {
   JobWithLeftovers job;
   Run run = job.start({"--leftover", "release"}, {"orphan"});
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(11));
-  CHECK(contains(ending.err, "releasing the lock anyway"));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(11));
+  CHECK(contains(result.err, "releasing the lock anyway"));
   REQUIRE(job.pids().size() == 1);
   CHECK(is_running(job.pids().front()));
   CHECK(only_records_left(job.server));
@@ -165,9 +165,9 @@ TEST_CASE("release: the lock is released immediately with a message, and leftove
 
 TEST_CASE("processes that exit just after COMMAND are not reported as leftovers") {
   RedisServer server;
-  const Ending ending = probe_job(server, {}, {"orphans", "5"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.err == "");
+  const ProcessResult result = probe_job(server, {}, {"orphans", "5"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
 }
 
 TEST_CASE("a lease lost during the wait for leftovers kills the whole tree and exits 122") {
@@ -177,13 +177,13 @@ TEST_CASE("a lease lost during the wait for leftovers kills the whole tree and e
   job.server.pause();
   for (const pid_t pid : job.pids()) CHECK(wait_until([pid] { return !is_running(pid); }));
   job.server.resume();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("--max-run expiring during the wait for leftovers kills them and exits 124") {
   JobWithLeftovers job;
   Run run = job.start({"--max-run", "1500ms", "-k", "200ms"}, {"deaf"});
-  CHECK_ENDING(run.wait(), exit_with(124));
+  CHECK_EXIT(run.wait(), exit_with(124));
   for (const pid_t pid : job.pids()) CHECK(!is_running(pid));
   CHECK(only_records_left(job.server));
 }

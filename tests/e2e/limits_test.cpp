@@ -18,10 +18,10 @@ TEST_CASE("a run succeeds with low limits on descriptors, pending signals, file 
   RedisServer server;
   for (const std::string limit : {"-i 0", "-f 0", "-n 16", "-s 128"}) {
     CAPTURE(limit);
-    const Ending ending = Launch({"bash", "-c", "ulimit " + limit + "; exec \"$@\"", "sh", binary(),
-                                  "-r", server.url(), "job", "sh", "-c", "exit 7"})
-                              .run();
-    CHECK_ENDING(ending, exit_with(7));
+    const ProcessResult result = Launch({"bash", "-c", "ulimit " + limit + "; exec \"$@\"", "sh",
+                                         binary(), "-r", server.url(), "job", "sh", "-c", "exit 7"})
+                                     .run();
+    CHECK_EXIT(result, exit_with(7));
   }
   CHECK(only_records_left(server));
 }
@@ -34,18 +34,18 @@ TEST_CASE("descriptor exhaustion is reported, does not start COMMAND and leaves 
   for (int files = 4; files < 20; ++files) {
     CAPTURE(files);
     const std::string ran = dir.file("ran" + std::to_string(files));
-    const Ending ending =
+    const ProcessResult result =
         Launch({"bash", "-c", "ulimit -n " + std::to_string(files) + "; exec \"$@\"", "sh",
                 binary(), "-r", server.url(), "job", "sh", "-c", "touch " + ran + "; exit 7"})
             .run();
     CHECK(only_records_left(server));
-    if (ending.how == exit_with(7)) {
+    if (result.termination == exit_with(7)) {
       ++enough;
       continue;
     }
-    CAPTURE(ending.err);
-    CHECK((ending.how == exit_with(71) || ending.how == exit_with(69)));
-    CHECK((contains(ending.err, "oo many open files")));
+    CAPTURE(result.err);
+    CHECK((result.termination == exit_with(71) || result.termination == exit_with(69)));
+    CHECK((contains(result.err, "oo many open files")));
     CHECK(!exists(ran));
     CHECK(enough == 0);
   }
@@ -59,15 +59,15 @@ TEST_CASE("an endless or oversized configuration file, or a FIFO without a write
   for (const auto& [file, reason] : {std::pair{std::string("/dev/zero"), "more than 1024 KiB"},
                                      std::pair{dir.file("large"), "more than 1024 KiB"},
                                      std::pair{dir.file("pipe"), "timed out waiting for data"}}) {
-    const Ending ending = redlock({"--config", file, "job", "true"}).run();
-    CHECK_ENDING(ending, exit_with(78));
-    CHECK_MESSAGE(contains(ending.err, file + ": "), ending.err);
-    CHECK_MESSAGE(contains(ending.err, reason), ending.err);
+    const ProcessResult result = redlock({"--config", file, "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(78));
+    CHECK_MESSAGE(contains(result.err, file + ": "), result.err);
+    CHECK_MESSAGE(contains(result.err, reason), result.err);
   }
 }
 
 TEST_CASE("a job of 1000 processes that ignore TERM is killed before its lease expires") {
-  const WholeMachine exclusive;
+  const ExclusiveMachineLock exclusive;
   RedisServer server;
   const TempDir dir;
   const std::string script =
@@ -83,19 +83,18 @@ TEST_CASE("a job of 1000 processes that ignore TERM is killed before its lease e
   // The guard exits once the job is killed; the runner keeps trying to release the lock.
   REQUIRE(wait_until([guard] { return !is_running(guard); }));
   CHECK(watch.elapsed() < left);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("arguments up to the kernel's length limit are passed to COMMAND") {
   RedisServer server;
   const TempDir dir;
   const std::string longest(100'000, 'x');
-  CHECK_ENDING(redlock(server, {"job", "sh", "-c", "test ${#1} = 100000", "sh", longest}).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "sh", "-c", "test ${#1} = 100000", "sh", longest}).run(),
+             exit_with(0));
   const std::string script = "exec \"$@\" \"$(head -c 131000 /dev/zero | tr '\\0' x)\"";
-  CHECK_ENDING(
-      Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job", "true"}).run(),
-      exit_with(0));
+  CHECK_EXIT(Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job", "true"}).run(),
+             exit_with(0));
   CHECK(only_records_left(server));
 }
 

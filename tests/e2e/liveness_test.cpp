@@ -11,7 +11,7 @@
 #include "support/lock_run.h"
 #include "support/proxy.h"
 #include "support/quorum.h"
-#include "support/whole.h"
+#include "support/test_size.h"
 
 TEST_SUITE_BEGIN("liveness");
 
@@ -26,7 +26,7 @@ class Fleet {
     runs_.push_back(launch.start());
   }
   void check_ran_once() {
-    for (Run& run : runs_) CHECK_ENDING(run.wait(), exit_with(0));
+    for (Run& run : runs_) CHECK_EXIT(run.wait(), exit_with(0));
     CHECK(read_log(log_).size() == 1);
   }
 
@@ -46,7 +46,7 @@ TEST_CASE("exactly one of three hosts runs the job after a server stall, with an
       Fleet& fleet = fleets.emplace_back();
       for (int host = 0; host < 3; ++host) fleet.start(redlock(server, {"--ttl", ttl}));
     }
-    pace(milliseconds(stall));
+    sleep_for(milliseconds(stall));
     server.resume();
     for (Fleet& fleet : fleets) fleet.check_ran_once();
   }
@@ -57,30 +57,30 @@ TEST_CASE("each explicit timeout ends the wait for a stalled server, which is na
   server.pause();
   for (const char* option : {"--connect-timeout", "--node-timeout", "-w"}) {
     CAPTURE(option);
-    const Ending ending = redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
-    CHECK_ENDING(ending, exit_with(69));
-    CHECK_MESSAGE(contains(ending.err, server.name() + ": no reply"), ending.err);
-    CHECK(contains(ending.err, "may have left a lock"));
-    CHECK(ending.elapsed < milliseconds(10'000));
+    const ProcessResult result =
+        redlock(server, {"-q", "-E", "0", option, "500ms", "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(69));
+    CHECK_MESSAGE(contains(result.err, server.name() + ": no reply"), result.err);
+    CHECK(contains(result.err, "may have left a lock"));
+    CHECK(result.elapsed < milliseconds(10'000));
   }
-  CHECK_ENDING(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
+  CHECK_EXIT(redlock(server, {"--connect-timeout", "0", "job", "true"}).run(), exit_with(64));
 }
 
 TEST_CASE("--status does not wait the full connect timeout for an unresponsive minority") {
   Quorum quorum(3);
   quorum[0].pause();
-  CHECK_ENDING(
-      redlock(quorum, {"--ttl", "3s", "--connect-timeout", "inf", "--status", "job"}).run(),
-      exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--ttl", "3s", "--connect-timeout", "inf", "--status", "job"}).run(),
+             exit_with(0));
 }
 
 TEST_CASE("a refused connection is retried") {
   RedisServer server;
   server.stop();
   Run run = redlock(server, {"-vv", "job", "true"}).start();
-  run.reach([&] { return contains(run.err(), "connection refused"); });
+  run.run_until([&] { return contains(run.err(), "connection refused"); });
   server.restart();
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("after a lost reply the job runs, and leaves neither a lock nor an open record") {
@@ -88,11 +88,11 @@ TEST_CASE("after a lost reply the job runs, and leaves neither a lock nor an ope
   Proxy proxy(server.port());
   proxy.drop_replies();
   Run run = redlock({"-r", proxy.url(), "job", "true"}).start();
-  run.reach([&] { return server.exists(kJobKey); });
+  run.run_until([&] { return server.exists(kJobKey); });
   proxy.refuse();
-  pace(milliseconds(2'000));
+  sleep_for(milliseconds(2'000));
   proxy.pass();
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(only_records_left(server));
   CHECK(!contains(server.get(kJobHistory).value_or("running"), "running"));
 }
@@ -101,15 +101,15 @@ TEST_CASE("a server that is loading is waited for, also with --wait-replicas") {
   RedisServer server;
   std::atomic<bool> loading = true;
   const Gateway gateway(server.port(), [&](const Gateway::Command& command, bool) {
-    if (loading) return Gateway::refusal("LOADING Redis is loading the dataset in memory");
+    if (loading) return Gateway::failing_command("LOADING Redis is loading the dataset in memory");
     return command.front() == "WAIT" ? Gateway::Command{"EVAL", "return 1", "0"} : command;
   });
   Run plain = redlock({"-r", gateway.url(), "one", "true"}).start();
   Run replicated = redlock({"-r", gateway.url(), "--wait-replicas", "1", "two", "true"}).start();
-  pace(milliseconds(2'000));
+  sleep_for(milliseconds(2'000));
   loading = false;
-  CHECK_ENDING(plain.wait(), exit_with(0));
-  CHECK_ENDING(replicated.wait(), exit_with(0));
+  CHECK_EXIT(plain.wait(), exit_with(0));
+  CHECK_EXIT(replicated.wait(), exit_with(0));
 }
 
 TEST_CASE("a replica that is about to be promoted is waited for") {
@@ -117,9 +117,9 @@ TEST_CASE("a replica that is about to be promoted is waited for") {
   RedisServer server;
   server.command({"REPLICAOF", "127.0.0.1", std::to_string(dead_master.number())});
   Run run = redlock(server, {"job", "true"}).start();
-  pace(milliseconds(2'000));
+  sleep_for(milliseconds(2'000));
   server.command({"REPLICAOF", "NO", "ONE"});
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("three distant sites, each with a host and a server, miss no run") {
@@ -129,7 +129,7 @@ TEST_CASE("three distant sites, each with a host and a server, miss no run") {
   for (const int round_trip : {80, 200, 400}) {
     CAPTURE(round_trip);
     for (Proxy& proxy : remote) proxy.delay(milliseconds(round_trip / 2));
-    std::deque<Fleet> fleets(whole_or(50U, 10U));
+    std::deque<Fleet> fleets(full_or_quick(50U, 10U));
     for (Fleet& fleet : fleets) {
       for (std::size_t site = 0; site < servers.size(); ++site) {
         for (std::size_t i = 0; i < servers.size(); ++i) {
@@ -137,7 +137,7 @@ TEST_CASE("three distant sites, each with a host and a server, miss no run") {
         }
         fleet.start(redlock(servers, {}));
       }
-      pace(milliseconds(30));
+      sleep_for(milliseconds(30));
     }
     for (Fleet& fleet : fleets) fleet.check_ran_once();
   }

@@ -28,7 +28,7 @@ void check_key(RedisServer& server, const std::vector<std::string>& options,
   CHECK(server.pttl(key) > 0);
   CHECK(server.pttl(fence) == -1);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(server.keys() == std::vector<std::string>{fence, history});
 }
 
@@ -58,9 +58,9 @@ TEST_CASE("a name of 1024 bytes is accepted; a longer or empty one is a usage er
   const std::string longest(1'024, 'x');
   check_key(server, {}, longest, "lock:" + longest, "{lock:" + longest + "}:fence");
   for (const std::string& name : {longest + "x", std::string()}) {
-    const Ending ending = redlock(server, {name, "true"}).run();
-    CHECK_ENDING(ending, exit_with(64));
-    CHECK(contains(ending.err, "NAME"));
+    const ProcessResult result = redlock(server, {name, "true"}).run();
+    CHECK_EXIT(result, exit_with(64));
+    CHECK(contains(result.err, "NAME"));
   }
 }
 
@@ -68,10 +68,10 @@ TEST_CASE("a name whose key could collide with an auxiliary key is a usage error
   RedisServer server;
   for (const std::string name : {"{x}:fence", "{x}:waiters", "a{x}b:fence"}) {
     CAPTURE(name);
-    CHECK_ENDING(redlock(server, {name, "true"}).run(), exit_with(64));
+    CHECK_EXIT(redlock(server, {name, "true"}).run(), exit_with(64));
   }
   CHECK(server.keys().empty());
-  CHECK_ENDING(redlock(server, {"x:fence", "true"}).run(), exit_with(0));  // no hash tag
+  CHECK_EXIT(redlock(server, {"x:fence", "true"}).run(), exit_with(0));  // no hash tag
 }
 
 }  // namespace

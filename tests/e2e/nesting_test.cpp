@@ -22,22 +22,22 @@ TEST_CASE("a nested run shares the outer lease and does not release it") {
     Quorum quorum(servers);
     const std::string inner =
         binary() + " -w 60s job -- sh -c 'echo $REDLOCK_TOKEN $REDLOCK_FENCE'";
-    const Ending ending = redlock(quorum, {"job", "sh", "-c",
-                                           "echo $REDLOCK_TOKEN $REDLOCK_FENCE; " + inner + " && " +
-                                               inner + " && exit 9"})
-                              .env("REDLOCK_RUN_REDIS",
-                                   [&quorum] {
-                                     std::string urls;
-                                     for (std::size_t i = 0; i < quorum.size(); ++i)
-                                       urls += quorum[i].url() + " ";
-                                     return urls;
-                                   }())
-                              .run();
-    CHECK_ENDING(ending, exit_with(9));
-    const std::string first = ending.out.substr(0, ending.out.find('\n') + 1);
+    const ProcessResult result = redlock(quorum, {"job", "sh", "-c",
+                                                  "echo $REDLOCK_TOKEN $REDLOCK_FENCE; " + inner +
+                                                      " && " + inner + " && exit 9"})
+                                     .env("REDLOCK_RUN_REDIS",
+                                          [&quorum] {
+                                            std::string urls;
+                                            for (std::size_t i = 0; i < quorum.size(); ++i)
+                                              urls += quorum[i].url() + " ";
+                                            return urls;
+                                          }())
+                                     .run();
+    CHECK_EXIT(result, exit_with(9));
+    const std::string first = result.out.substr(0, result.out.find('\n') + 1);
     CHECK(first.size() > 40);
-    CHECK(ending.out == first + first + first);
-    CHECK(ending.err.empty());
+    CHECK(result.out == first + first + first);
+    CHECK(result.err.empty());
     CHECK(quorum.only_records_left());
   }
 }
@@ -55,19 +55,20 @@ TEST_CASE("COMMAND receives TERM exactly once through nested runs") {
   CHECK(wait_until([&signals] { return !read_file(signals).empty(); }));
   CHECK(holds_for(milliseconds(200), [&signals] { return read_file(signals) == "15\n"; }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("a nested run joins the outer lease across intermediate runs with other locks") {
   RedisServer server;
   const std::string run = binary() + " -n ";
-  const Ending ending = redlock(server, {"a", "sh", "-c",
-                                         run + "b -- " + run + "c -- " + run + "a -- " + run +
-                                             "b -- sh -c 'echo $REDLOCK_NAME; exit 9'"})
-                            .env("REDLOCK_RUN_REDIS", server.url())
-                            .run();
-  CHECK_ENDING(ending, exit_with(9));
-  CHECK(ending.out == "b\n");
+  const ProcessResult result =
+      redlock(server, {"a", "sh", "-c",
+                       run + "b -- " + run + "c -- " + run + "a -- " + run +
+                           "b -- sh -c 'echo $REDLOCK_NAME; exit 9'"})
+          .env("REDLOCK_RUN_REDIS", server.url())
+          .run();
+  CHECK_EXIT(result, exit_with(9));
+  CHECK(result.out == "b\n");
   CHECK(only_records_left(server));
 }
 
@@ -75,13 +76,13 @@ TEST_CASE("a nested run joins the outer lease across a same-named lock on other 
   RedisServer one;
   RedisServer two;
   const std::string run = binary() + " -n -r ";
-  const Ending ending =
+  const ProcessResult result =
       redlock(one, {"a", "sh", "-c",
                     run + two.url() + " a -- " + run + one.url() + " a -- " + run + two.url() +
                         " a -- sh -c 'echo $REDLOCK_NAME; exit 9'"})
           .run();
-  CHECK_ENDING(ending, exit_with(9));
-  CHECK(ending.out == "a\n");
+  CHECK_EXIT(result, exit_with(9));
+  CHECK(result.out == "a\n");
   CHECK(only_records_left(one));
   CHECK(only_records_left(two));
 }
@@ -97,9 +98,9 @@ TEST_CASE("the outer lease is held until a nested run that has left the session 
                 .start();
   REQUIRE(wait_until([&] { return contains(run.err(), "COMMAND has ended, but processes"); }));
   CHECK(contains(run.err(), "redlock-joined"));
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(only_records_left(server));
 }
 
@@ -107,17 +108,17 @@ TEST_CASE("a stale inherited token is detected and the lock is acquired normally
   RedisServer server;
   const TempDir dir;
   const std::string save_env = "env | grep ^REDLOCK_ > " + dir.file("env");
-  CHECK_ENDING(redlock(server, {"job", "sh", "-c", save_env}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "sh", "-c", save_env}).run(), exit_with(0));
   const std::string again = "set -a; . " + dir.file("env") + "; exec " + binary() + " -r " +
                             server.url() + " job sh -c '" + kPrintTokens + "'";
-  const Ending ending = Launch({"sh", "-c", again}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.out, ".1@"));
-  CHECK(ending.err.empty());
+  const ProcessResult result = Launch({"sh", "-c", again}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, ".1@"));
+  CHECK(result.err.empty());
 
   server.set_px(kJobKey, "somebody", 60'000);
-  const Ending held = Launch({"sh", "-c", again}).run();
-  CHECK_ENDING(held, exit_with(75));
+  const ProcessResult held = Launch({"sh", "-c", again}).run();
+  CHECK_EXIT(held, exit_with(75));
   CHECK(server.get(kJobKey) == "somebody");
 }
 
@@ -131,9 +132,9 @@ TEST_CASE("a run outside the job cannot join the lease by copying the job's envi
   REQUIRE(wait_until([&] { return exists(dir.file("env")); }));
   const std::string again =
       "set -a; . " + dir.file("env") + "; exec " + binary() + " -r " + server.url() + " job true";
-  CHECK_ENDING(Launch({"sh", "-c", again}).run(), exit_with(75));
+  CHECK_EXIT(Launch({"sh", "-c", again}).run(), exit_with(75));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("losing the lease also kills the nested job") {
@@ -147,7 +148,7 @@ TEST_CASE("losing the lease also kills the nested job") {
           .start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(server.get(kJobKey) == "somebody");
 }
 

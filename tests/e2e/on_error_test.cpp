@@ -22,31 +22,31 @@ TEST_CASE("skip: exits as if the lock were held and prints the cause to stderr")
     options.insert(options.end(), job.begin(), job.end());
     return redlock(options).run();
   };
-  const Ending skipped = run({"--on-error", "skip", "-E", "0"});
-  CHECK_ENDING(skipped, exit_with(0));
+  const ProcessResult skipped = run({"--on-error", "skip", "-E", "0"});
+  CHECK_EXIT(skipped, exit_with(0));
   CHECK(contains(skipped.err, "connection refused"));
-  CHECK_ENDING(run({"--on-error", "skip"}), exit_with(75));
-  CHECK_ENDING(run({"--on-error", "fail", "-E", "0"}), exit_with(69));
+  CHECK_EXIT(run({"--on-error", "skip"}), exit_with(75));
+  CHECK_EXIT(run({"--on-error", "fail", "-E", "0"}), exit_with(69));
   CHECK(!exists(dir.file("ran")));
 }
 
 TEST_CASE("run: COMMAND runs without a lock or tokens and is still supervised") {
   RedisServer server({.password = "secret"});
-  const Ending ending =
+  const ProcessResult result =
       redlock(server, {"--on-error", "run", "job", "sh", "-c",
                        "echo ${REDLOCK_FENCE-none} ${REDLOCK_TOKEN-none}; exit 7"})
           .env("REDLOCK_FENCE", "5")
           .run();
-  CHECK_ENDING(ending, exit_with(7));
-  CHECK(ending.out == "none none\n");
-  CHECK(contains(ending.err, "NOAUTH"));
-  CHECK(contains(ending.err, "other hosts may run it at the same time"));
+  CHECK_EXIT(result, exit_with(7));
+  CHECK(result.out == "none none\n");
+  CHECK(contains(result.err, "NOAUTH"));
+  CHECK(contains(result.err, "other hosts may run it at the same time"));
 
-  const Ending limited =
+  const ProcessResult limited =
       probe_job(server, {"--on-error", "run", "--max-run", "500ms", "-k", "200ms"},
                 {"beat-forever", "/dev/null", "job"})
           .run();
-  CHECK_ENDING(limited, exit_with(124));
+  CHECK_EXIT(limited, exit_with(124));
 
   Run orphaned =
       probe_job(server, {"--on-error", "run", "-k", "200ms"}, {"await", "/never"}).start();
@@ -59,8 +59,8 @@ TEST_CASE("run: COMMAND does not run if another client holds the lock") {
   RedisServer server;
   server.set_px(kJobKey, "somebody", 60'000);
   const TempDir dir;
-  CHECK_ENDING(probe_job(server, {"--on-error", "run"}, {"touch", dir.file("ran")}).run(),
-               exit_with(75));
+  CHECK_EXIT(probe_job(server, {"--on-error", "run"}, {"touch", dir.file("ran")}).run(),
+             exit_with(75));
   CHECK(!exists(dir.file("ran")));
 }
 

@@ -28,7 +28,7 @@ struct BlockingJob {
   }
   void end(Run& run) {
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(11));
+    CHECK_EXIT(run.wait(), exit_with(11));
   }
 };
 
@@ -54,7 +54,7 @@ TEST_CASE("retake: the key is restored after an empty restart of all of 1 or 3 s
     Quorum quorum(servers);
     BlockingJob job;
     Run run = job.start(quorum, {"--ttl", "5s", "--on-lost", "retake"});
-    const std::string token = quorum.agreed(kJobKey);
+    const std::string token = quorum.majority_value(kJobKey);
     quorum.each(0, servers, [](RedisServer& server) { server.kill9(); });
     quorum.each(0, servers, [](RedisServer& server) { server.restart_empty(); });
     CHECK(wait_until([&] { return quorum.count(kJobKey, token) == servers; }));
@@ -68,7 +68,7 @@ TEST_CASE("retake: if another client now holds the lock, it keeps it and COMMAND
   BlockingJob job;
   Run run = job.start(server, {"--ttl", "1s", "--on-lost", "retake"});
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(server.get(kJobKey) == "somebody");
 }
 
@@ -77,8 +77,8 @@ TEST_CASE("retake: COMMAND is stopped if another run held the lock in the meanti
   BlockingJob job;
   Run run = job.start(server, {"--ttl", "6s", "--on-lost", "retake"});
   server.del(kJobKey);
-  CHECK_ENDING(probe_job(server, {}, {}).run(), exit_with(0));
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(probe_job(server, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(only_records_left(server));
 }
 
@@ -87,7 +87,7 @@ TEST_CASE("retake: COMMAND is still stopped if the server remains unresponsive")
   BlockingJob job;
   Run run = job.start(server, {"--ttl", "2s", "--on-lost", "retake"});
   server.pause();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   server.resume();
 }
 
@@ -118,10 +118,10 @@ TEST_CASE("warn: COMMAND continues after one warning, and its exit status is pro
 
 TEST_CASE("warn: --max-run and a killed runner still terminate the job") {
   RedisServer server;
-  CHECK_ENDING(probe_job(server, {"--on-lost", "warn", "--max-run", "300ms", "-k", "200ms"},
-                         {"await", "/never"})
-                   .run(),
-               exit_with(124));
+  CHECK_EXIT(probe_job(server, {"--on-lost", "warn", "--max-run", "300ms", "-k", "200ms"},
+                       {"await", "/never"})
+                 .run(),
+             exit_with(124));
   BlockingJob job;
   Run run = job.start(server, {"--ttl", "1s", "--on-lost", "warn"});
   const pid_t command = run.command();

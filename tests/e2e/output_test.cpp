@@ -30,39 +30,39 @@ std::size_t line_count(const std::string& text) {
 
 TEST_CASE("a run that succeeds writes nothing") {
   RedisServer server;
-  const Ending ending = redlock(server, {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.out == "");
-  CHECK(ending.err == "");
+  const ProcessResult result = redlock(server, {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out == "");
+  CHECK(result.err == "");
 }
 
 TEST_CASE("stdout and stderr contain only COMMAND's output") {
   RedisServer server;
-  const Ending ending =
+  const ProcessResult result =
       redlock(server, {"job", "sh", "-c", "echo out; echo err >&2; exit 7"}).run();
-  CHECK_ENDING(ending, exit_with(7));
-  CHECK(ending.out == "out\n");
-  CHECK(ending.err == "err\n");
+  CHECK_EXIT(result, exit_with(7));
+  CHECK(result.out == "out\n");
+  CHECK(result.err == "err\n");
 }
 
 TEST_CASE("a held lock is reported in one line, which -q suppresses") {
   RedisServer server;
   server.set_px(kJobKey, "0123456789abcdef0123456789abcdef.1@web-07:4242:1700000000", 60'000);
-  const Ending normal = redlock(server, {"job", "true"}).run();
-  CHECK_ENDING(normal, exit_with(75));
+  const ProcessResult normal = redlock(server, {"job", "true"}).run();
+  CHECK_EXIT(normal, exit_with(75));
   CHECK(line_count(normal.err) == 1);
   check_lines(normal.err);
-  const Ending quiet = redlock(server, {"-q", "job", "true"}).run();
-  CHECK_ENDING(quiet, exit_with(75));
+  const ProcessResult quiet = redlock(server, {"-q", "job", "true"}).run();
+  CHECK_EXIT(quiet, exit_with(75));
   CHECK(quiet.err == "");
 }
 
 TEST_CASE("errors and lost leases are reported even with -q") {
   const ReservedPort port;
-  const Ending unreachable =
+  const ProcessResult unreachable =
       redlock({"-q", "-r", "redis://127.0.0.1:" + std::to_string(port.number()), "job", "true"})
           .run();
-  CHECK_ENDING(unreachable, exit_with(69));
+  CHECK_EXIT(unreachable, exit_with(69));
   CHECK(unreachable.err != "");
 
   RedisServer server;
@@ -71,35 +71,35 @@ TEST_CASE("errors and lost leases are reported even with -q") {
   REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
   REQUIRE(run.command() > 0);
   server.del(kJobKey);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(run.err() != "");
 }
 
 TEST_CASE("-v logs state changes to stderr, each line prefixed with the program name") {
   RedisServer server;
-  const Ending ending = redlock(server, {"-v", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.out == "");
-  CHECK(line_count(ending.err) >= 2);
-  check_lines(ending.err);
+  const ProcessResult result = redlock(server, {"-v", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out == "");
+  CHECK(line_count(result.err) >= 2);
+  check_lines(result.err);
 }
 
 TEST_CASE("-vv never shows a password") {
   RedisServer server({{}, "s3cret", 0});
-  const Ending ending = redlock({"-vv", "-r", server.url(":s3cret"), "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.err != "");
-  CHECK(ending.err.find("s3cret") == std::string::npos);
+  const ProcessResult result = redlock({"-vv", "-r", server.url(":s3cret"), "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err != "");
+  CHECK(result.err.find("s3cret") == std::string::npos);
 }
 
 TEST_CASE("control characters of a name or holder do not reach the terminal") {
   RedisServer server;
   const std::string name = "a\033[31mb";
   server.set_px("lock:" + name, "holder\033[31m\nredlock-run: forged", 60'000);
-  const Ending ending = redlock(server, {name, "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(line_count(ending.err) == 1);
-  CHECK(ending.err.find('\033') == std::string::npos);
+  const ProcessResult result = redlock(server, {name, "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(line_count(result.err) == 1);
+  CHECK(result.err.find('\033') == std::string::npos);
 }
 
 /// Runs a job that floods stderr (`err`) and logs heartbeats, then pauses the server.
@@ -115,8 +115,8 @@ void check_fenced_with_stderr(int err) {
   CHECK(holds_for(milliseconds(2'500), [&run] { return !run.ended(); }));
   server.pause();
   const std::int64_t paused = boottime_ns();
-  CHECK_ENDING(run.wait(), exit_with(122));
-  CHECK(last_sign_of_life(read_log(log), "a") < paused + 3'000'000'000);
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK(last_activity_time(read_log(log), "a") < paused + 3'000'000'000);
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
@@ -136,10 +136,10 @@ TEST_CASE("an unwritable stderr does not change the exit status") {
   broken.reader.reset();
   const UniqueFd full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
   for (const int err : {broken.writer.get(), full.get()}) {
-    CHECK_ENDING(redlock(server, {"-v", "job", "sh", "-c", "exit 7"}).descriptor(2, err).run(),
-                 exit_with(7));
+    CHECK_EXIT(redlock(server, {"-v", "job", "sh", "-c", "exit 7"}).descriptor(2, err).run(),
+               exit_with(7));
     server.set_px(kJobKey, "x", 60'000);
-    CHECK_ENDING(redlock(server, {"job", "true"}).descriptor(2, err).run(), exit_with(75));
+    CHECK_EXIT(redlock(server, {"job", "true"}).descriptor(2, err).run(), exit_with(75));
     server.del(kJobKey);
   }
 }
@@ -147,18 +147,18 @@ TEST_CASE("an unwritable stderr does not change the exit status") {
 TEST_CASE("exceeding the file size limit on stderr does not affect the job") {
   RedisServer server;
   const TempDir dir;
-  const Ending ending =
+  const ProcessResult result =
       redlock(server, {"-v", "job", "true"})
           .under({"sh", "-c", "ulimit -f 0; exec \"$@\" 2>> " + dir.file("log"), "sh"})
           .run();
-  CHECK_ENDING(ending, exit_with(0));
+  CHECK_EXIT(result, exit_with(0));
 }
 
 TEST_CASE("an inherited stderr is not switched to non-blocking") {
   RedisServer server;
   const Pipe pipe;
-  CHECK_ENDING(redlock(server, {"-v", "job", "true"}).descriptor(2, pipe.writer.get()).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock(server, {"-v", "job", "true"}).descriptor(2, pipe.writer.get()).run(),
+             exit_with(0));
   CHECK((::fcntl(pipe.writer.get(), F_GETFL) & O_NONBLOCK) == 0);
 }
 
@@ -166,8 +166,8 @@ TEST_CASE("a COMMAND that delegates its work, like ssh, causes one warning unles
   RedisServer server;
   const TempDir dir;
   const std::string client = dir.write("ssh", "#!/bin/sh\nexit 3\n", 0755);
-  const Ending warned = redlock(server, {"job", client, "db", "dump"}).run();
-  CHECK_ENDING(warned, exit_with(3));
+  const ProcessResult warned = redlock(server, {"job", client, "db", "dump"}).run();
+  CHECK_EXIT(warned, exit_with(3));
   CHECK(contains(warned.err, "'ssh' starts work outside this process tree"));
   CHECK(std::count(warned.err.begin(), warned.err.end(), '\n') == 1);
   CHECK(redlock(server, {"-q", "job", client, "db", "dump"}).run().err == "");

@@ -17,7 +17,7 @@ struct Partition {
   Network network;
   QuorumJob job{Quorum(Network::kServers, [this](std::size_t i) {
     return Quorum::Options{
-        .port = 6379, .addresses = {Network::address(i)}, .under = network.among_servers()};
+        .port = 6379, .addresses = {Network::address(i)}, .under = network.on_server_host()};
   })};
 
   Run start_holder() { return job.start({"--ttl", "2s"}, network.on_host(0)); }
@@ -31,13 +31,13 @@ struct Partition {
   }
 
   void cut(std::size_t host, std::size_t from, std::size_t to,
-           Network::Cut how = Network::Cut::both_ways) {
-    for (std::size_t i = from; i < to; ++i) network.cut(host, i, how);
+           Network::Cut direction = Network::Cut::both_ways) {
+    for (std::size_t i = from; i < to; ++i) network.cut(host, i, direction);
   }
 
   void check_order() {
     CHECK(overlap(read_log(job.log)) == "");
-    CHECK(fence_disorder(read_log(job.log)) == "");
+    CHECK(fencing_violation(read_log(job.log)) == "");
   }
 };
 
@@ -48,7 +48,7 @@ TEST_CASE("a holder partitioned from a majority kills its job before a contender
   partition.cut(0, 0, 3);
   // No renewal sent after this point reaches a majority.
   partition.job.check_lost(holder, boottime_ns() + 2'000'000'000);
-  CHECK_ENDING(contender.wait(), exit_with(0));
+  CHECK_EXIT(contender.wait(), exit_with(0));
   partition.check_order();
   partition.network.heal();
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
@@ -60,7 +60,7 @@ TEST_CASE("a holder partitioned from all servers kills its job before a contende
   Run contender = partition.start_contender();
   partition.cut(0, 0, 5);
   partition.job.check_lost(holder, boottime_ns() + 2'000'000'000);
-  CHECK_ENDING(contender.wait(), exit_with(0));
+  CHECK_EXIT(contender.wait(), exit_with(0));
   partition.check_order();
 }
 
@@ -77,12 +77,12 @@ TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warn
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 3, 5);
-  partition.job.see_renewals(0, 3, 4);
-  const Ending contender = redlock(partition.job.quorum, {"-n", "job", "true"})
-                               .under(partition.network.on_host(1))
-                               .run();
-  CHECK_ENDING(contender, exit_with(75));
-  partition.job.check_unharmed(holder);
+  partition.job.wait_for_renewal_rounds(0, 3, 4);
+  const ProcessResult contender = redlock(partition.job.quorum, {"-n", "job", "true"})
+                                      .under(partition.network.on_host(1))
+                                      .run();
+  CHECK_EXIT(contender, exit_with(75));
+  partition.job.check_completes(holder);
   CHECK(lines_of(holder.wait().err).size() == 1);
   CHECK(contains(holder.wait().err, Network::address(3)));
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
@@ -95,10 +95,10 @@ TEST_CASE("two hosts that share only one reachable server do not both acquire th
   Run holder = partition.start_holder();
   const Launch contender =
       redlock(partition.job.quorum, {"-n", "job", "true"}).under(partition.network.on_host(1));
-  const Ending ending = contender.run();
-  CHECK(ending.how != exit_with(0));
-  partition.job.check_unharmed(holder);
-  CHECK_ENDING(contender.run(), exit_with(0));
+  const ProcessResult result = contender.run();
+  CHECK(result.termination != exit_with(0));
+  partition.job.check_completes(holder);
+  CHECK_EXIT(contender.run(), exit_with(0));
 }
 
 TEST_CASE("the key is set on a partitioned minority once it is reachable again") {
@@ -108,8 +108,8 @@ TEST_CASE("the key is set on a partitioned minority once it is reachable again")
   const std::string token = partition.job.token();
   CHECK(partition.job.quorum.count(kJobKey, token) == 3);
   partition.network.heal();
-  CHECK(partition.job.all_carry(token));
-  partition.job.check_unharmed(holder);
+  CHECK(partition.job.wait_for_token_on_all(token));
+  partition.job.check_completes(holder);
   CHECK(wait_until([&partition] { return partition.job.quorum.only_records_left(); }));
 }
 

@@ -19,10 +19,10 @@ TEST_CASE("a password command may take longer than the TTL, and runs once for al
   const TempDir dir;
   const std::string command = "echo >> " + dir.file("calls") + "; sleep 6; echo pw";
   Run status = redlock(quorum, {"--password-command", "sleep 6; echo pw", "--status", "x"}).start();
-  CHECK_ENDING(redlock(quorum, {"--ttl", "3s", "--password-command", command, "job", "true"}).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--ttl", "3s", "--password-command", command, "job", "true"}).run(),
+             exit_with(0));
   CHECK(read_file(dir.file("calls")) == "\n");
-  CHECK_ENDING(status.wait(), exit_with(0));
+  CHECK_EXIT(status.wait(), exit_with(0));
 }
 
 TEST_CASE("the lease survives a slow password command during a reconnect") {
@@ -32,7 +32,7 @@ TEST_CASE("the lease survives a slow password command during a reconnect") {
   Run run = probe_job(server, {"--ttl", "9s", "--password-command", "sh " + dir.file("fetch")},
                       {"touch", dir.file("in"), "await", dir.file("go")})
                 .start();
-  run.reach([&] { return exists(dir.file("in")); });
+  run.run_until([&] { return exists(dir.file("in")); });
   SUBCASE("the command hangs and the previous password is still valid") {
     dir.write("fetch", "sleep 60");
   }
@@ -40,11 +40,11 @@ TEST_CASE("the lease survives a slow password command during a reconnect") {
     dir.write("fetch", "sleep 2; echo new");
     server.command({"CONFIG", "SET", "requirepass", "new"});
   }
-  server.cut_clients();
+  server.disconnect_clients();
   server.reset_counters();
-  run.reach([&] { return server.script_calls() > 0; });
+  run.run_until([&] { return server.script_calls() > 0; });
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(only_records_left(server));
 }
 
@@ -56,22 +56,24 @@ TEST_CASE("NOAUTH on an open connection triggers authentication with a new token
   std::atomic<int> presented = 0;
   const Gateway gateway(server.port(), [&](const Gateway::Command& command, bool) {
     if (command.front() != "AUTH") {
-      return presented == valid ? command : Gateway::refusal("NOAUTH Authentication required.");
+      return presented == valid ? command
+                                : Gateway::failing_command("NOAUTH Authentication required.");
     }
     presented = std::stoi(command.back());
-    return presented == valid ? Gateway::Command{"PING"} : Gateway::refusal("WRONGPASS expired");
+    return presented == valid ? Gateway::Command{"PING"}
+                              : Gateway::failing_command("WRONGPASS expired");
   });
   Run run = redlock({"-r", gateway.url(), "--ttl", "6s", "--password-command",
                      "cat " + dir.file("token"), "job", probe(), "await", dir.file("go")})
                 .start();
   // The first token expires before a renewal, the second before the release.
   for (int token = 2; token <= 3; ++token) {
-    run.reach([&] { return presented == valid && server.pttl(kJobKey) > 4'500; });
+    run.run_until([&] { return presented == valid && server.pttl(kJobKey) > 4'500; });
     dir.write("token", std::to_string(token));
     valid = token;
   }
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(only_records_left(server));
 }
 
@@ -80,10 +82,10 @@ TEST_CASE("Sentinels that require a password get it from the password command") 
   const auto with = [&](const char* command) {
     return redlock({"-r", group.url(), "--password-command", command});
   };
-  CHECK_ENDING(with("echo pw").args({"job", "true"}).run(), exit_with(0));
-  CHECK_ENDING(with("echo wrong").args({"job", "true"}).run(), exit_with(77));
-  const Ending check = with("echo pw").args({"--check"}).run();
-  CHECK_ENDING(check, exit_with(0));
+  CHECK_EXIT(with("echo pw").args({"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(with("echo wrong").args({"job", "true"}).run(), exit_with(77));
+  const ProcessResult check = with("echo pw").args({"--check"}).run();
+  CHECK_EXIT(check, exit_with(0));
   CHECK(!contains(check.out, "NOAUTH"));
 }
 

@@ -20,19 +20,19 @@
 #include <map>
 #include <string>
 
-#include "support/beat.h"
-#include "support/escapees.h"
+#include "support/escaping_processes.h"
+#include "support/heartbeat.h"
 #include "support/job_log.h"
 #include "support/wait.h"
 
 namespace {
 
-using redlock::test::append_stamp;
-using redlock::test::beat_while;
-using redlock::test::handle;
-using redlock::test::kLifetimeMs;
-using redlock::test::nap;
+using redlock::test::append_job_record;
+using redlock::test::heartbeat_while;
+using redlock::test::kMaxLifetimeMs;
 using redlock::test::now_ms;
+using redlock::test::set_signal_handler;
+using redlock::test::sleep_one_interval;
 
 [[noreturn]] void fail(const std::string& what) {
   std::fprintf(stderr, "probe: %s\n", what.c_str());
@@ -71,7 +71,7 @@ void log_signal(int number) {
 void for_each_signal(const char* list, void (*handler)(int)) {
   for (const char* at = list; *at != '\0';) {
     char* end = nullptr;
-    handle(static_cast<int>(std::strtol(at, &end, 10)), handler);
+    set_signal_handler(static_cast<int>(std::strtol(at, &end, 10)), handler);
     at = *end == ',' ? end + 1 : end;
   }
 }
@@ -98,27 +98,27 @@ void signal_runner(Arguments& args) {
 // Heartbeats ---------------------------------------------------------------------------------
 
 /// How long a spawned process logs heartbeats unless it is killed.
-long child_life_ms = kLifetimeMs;
+long child_life_ms = kMaxLifetimeMs;
 
 void beat_forever(Arguments& args) {
   const char* log = args.take();
   const char* run = args.take();
   const long end = now_ms() + child_life_ms;
-  beat_while(log, run, [end] { return now_ms() < end; });
+  heartbeat_while(log, run, [end] { return now_ms() < end; });
 }
 
 void beat_for(Arguments& args) {
   const char* log = args.take();
   const char* run = args.take();
   const long end = now_ms() + args.number();
-  beat_while(log, run, [end] { return now_ms() < end; });
+  heartbeat_while(log, run, [end] { return now_ms() < end; });
 }
 
 void beat_until(Arguments& args) {
   const char* log = args.take();
   const char* run = args.take();
   const char* file = args.take();
-  beat_while(log, run, [file] { return ::access(file, F_OK) != 0; });
+  heartbeat_while(log, run, [file] { return ::access(file, F_OK) != 0; });
 }
 
 /// Logs a short run under a unique name that starts with WHO, for contenders that repeat the same
@@ -126,9 +126,9 @@ void beat_until(Arguments& args) {
 void log_short_run(Arguments& args) {
   const char* log = args.take();
   const std::string run = args.take() + ("." + std::to_string(redlock::test::boottime_ns()));
-  append_stamp(log, "enter", run.c_str());
-  redlock::test::pace(redlock::test::milliseconds(2));
-  append_stamp(log, "leave", run.c_str());
+  append_job_record(log, "enter", run.c_str());
+  redlock::test::sleep_for(redlock::test::milliseconds(2));
+  append_job_record(log, "leave", run.c_str());
 }
 
 /// For the setuid copy: sets all three UIDs, so that the invoking user cannot signal this process.
@@ -138,8 +138,8 @@ void become_root(Arguments&) {
 
 void await(Arguments& args) {
   const char* file = args.take();
-  const long end = now_ms() + kLifetimeMs;
-  while (::access(file, F_OK) != 0 && now_ms() < end) nap();
+  const long end = now_ms() + kMaxLifetimeMs;
+  while (::access(file, F_OK) != 0 && now_ms() < end) sleep_one_interval();
 }
 
 void touch(Arguments& args) {
@@ -156,10 +156,10 @@ std::array<int, 2> exit_pipe{-1, -1};
 void spawn(Arguments& args) {
   if (exit_pipe[0] < 0 && ::pipe2(exit_pipe.data(), O_CLOEXEC) != 0) fail("pipe2 failed");
   const std::string shape = args.take();
-  if (!redlock::test::is_shape(shape)) fail("no such shape");
+  if (!redlock::test::is_process_kind(shape)) fail("no such shape");
   const char* log = args.take();
   const char* run = args.take();
-  if (::fork() == 0) redlock::test::live_as(shape, {log, run, child_life_ms});
+  if (::fork() == 0) redlock::test::run_process_kind(shape, {log, run, child_life_ms});
 }
 
 /// Waits for all spawned processes to exit, including daemonized and orphaned ones.
@@ -175,7 +175,7 @@ void wait_for_spawned(Arguments&) {
 /// A child that writes to stderr as fast as it can.
 void flood_stderr(Arguments&) {
   if (::fork() != 0) return;
-  const long end = now_ms() + kLifetimeMs;
+  const long end = now_ms() + kMaxLifetimeMs;
   while (now_ms() < end && ::write(2, "chatter\n", 8) > 0) continue;
   ::_exit(0);
 }
@@ -184,8 +184,8 @@ void flood_stderr(Arguments&) {
 void spawn_busy_loops(Arguments& args) {
   for (long left = args.number(); left > 0; --left) {
     if (::fork() != 0) continue;
-    handle(SIGTERM, SIG_IGN);
-    for (const long end = now_ms() + kLifetimeMs; now_ms() < end;) continue;
+    set_signal_handler(SIGTERM, SIG_IGN);
+    for (const long end = now_ms() + kMaxLifetimeMs; now_ms() < end;) continue;
     ::_exit(0);
   }
 }
@@ -203,7 +203,7 @@ void allocate_memory(Arguments& args) {
 void many_orphans(Arguments& args) {
   for (long left = args.number(); left > 0; --left) {
     if (::fork() == 0) {
-      if (::fork() == 0) nap();
+      if (::fork() == 0) sleep_one_interval();
       ::_exit(static_cast<int>(left % 7));
     }
   }
@@ -295,12 +295,12 @@ const std::map<std::string, std::function<void(Arguments&)>> kActions{
     {"enter",
      [](Arguments& args) {  // LOG RUN
        const char* log = args.take();
-       append_stamp(log, "enter", args.take());
+       append_job_record(log, "enter", args.take());
      }},
     {"leave",
      [](Arguments& args) {  // LOG RUN
        const char* log = args.take();
-       append_stamp(log, "leave", args.take());
+       append_job_record(log, "leave", args.take());
      }},
     {"turn", log_short_run},         // LOG WHO
     {"beat", beat_for},              // LOG RUN MILLISECONDS

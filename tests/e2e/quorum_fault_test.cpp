@@ -19,8 +19,8 @@ namespace {
 /// least one of the other servers.
 void check_one_warning(QuorumJob& job, Run& run, std::size_t to) {
   CHECK(wait_until([&run] { return !run.err().empty(); }));
-  job.see_renewals(0, to);
-  job.check_unharmed(run);
+  job.wait_for_renewal_rounds(0, to);
+  job.check_completes(run);
   const std::string err = run.wait().err;
   INFO("stderr: ", err);
   CHECK(lines_of(err).size() == 1);
@@ -66,11 +66,11 @@ TEST_CASE("CLIENT PAUSE on a minority for longer than the TTL does not affect th
 TEST_CASE("CLIENT PAUSE on all servers for less than the TTL does not affect the job") {
   QuorumJob job(5);
   Run run = job.start({"--ttl", "4s"});
-  job.see_renewals(0, 5, 1);
+  job.wait_for_renewal_rounds(0, 5, 1);
   // The next renewal is due in 1.3 s and will be late; the stop deadline is 2.7 s away.
   job.quorum.each(0, 5, [](RedisServer& server) { server.pause_clients(milliseconds(1'800)); });
-  job.see_renewals(0, 5, 1);
-  job.check_unharmed(run);
+  job.wait_for_renewal_rounds(0, 5, 1);
+  job.check_completes(run);
   CHECK(job.quorum.only_records_left());
 }
 
@@ -80,12 +80,12 @@ TEST_CASE("the lease survives all servers closing their connections ten times pe
   const std::string token = job.token();
   const Stopwatch watch;
   while (watch.elapsed() < milliseconds(3'000)) {
-    job.quorum.each(0, 5, [](RedisServer& server) { server.cut_clients(); });
+    job.quorum.each(0, 5, [](RedisServer& server) { server.disconnect_clients(); });
     CHECK(job.quorum.count(kJobKey, token) >= 3);
-    pace(milliseconds(100));
+    sleep_for(milliseconds(100));
   }
-  CHECK(job.all_carry(token));
-  job.check_unharmed(run);
+  CHECK(job.wait_for_token_on_all(token));
+  job.check_completes(run);
   CHECK(wait_until([&job] { return job.quorum.only_records_left(); }));
 }
 
@@ -115,11 +115,11 @@ TEST_CASE("a contender acquires the lock after a majority recovers, without an o
   job.quorum.each(0, 2, [](RedisServer& server) { server.pause(); });
   Run contender =
       probe_job(job.quorum, {"--ttl", "10s", "-w", "60s"}, {"enter", job.log, "rival"}).start();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   job.quorum.each(0, 2, [](RedisServer& server) { server.resume(); });
-  CHECK_ENDING(contender.wait(), exit_with(0));
+  CHECK_EXIT(contender.wait(), exit_with(0));
   CHECK(overlap(read_log(job.log)) == "");
-  CHECK(fence_disorder(read_log(job.log)) == "");
+  CHECK(fencing_violation(read_log(job.log)) == "");
 }
 
 /// A job on five servers, each behind a proxy.
@@ -142,13 +142,13 @@ struct ProxiedJob {
 TEST_CASE("no kind of network fault on a minority affects the job") {
   ProxiedJob proxied;
   Run run = proxied.job.start({"--ttl", "2s"});
-  for (const auto mode : {&Proxy::freeze, &Proxy::swallow, &Proxy::drop_replies, &Proxy::refuse}) {
+  for (const auto mode : {&Proxy::freeze, &Proxy::drop_all, &Proxy::drop_replies, &Proxy::refuse}) {
     proxied.on_minority(mode);
-    proxied.job.see_renewals(0, 3);
+    proxied.job.wait_for_renewal_rounds(0, 3);
     proxied.on_minority(&Proxy::pass);
   }
-  proxied.job.see_renewals(3, 5);
-  proxied.job.check_unharmed(run);
+  proxied.job.wait_for_renewal_rounds(3, 5);
+  proxied.job.check_completes(run);
   CHECK(lines_of(run.wait().err).size() == 1);
   CHECK(wait_until([&proxied] { return proxied.job.quorum.only_records_left(); }));
 }
@@ -180,8 +180,8 @@ void check_late_set_is_undone(const std::vector<std::string>& options) {
   proxy.delay(milliseconds(600));
   std::vector<std::string> all{"--ttl", "3s", "--node-timeout", "100ms"};
   all.insert(all.end(), options.begin(), options.end());
-  const Ending ending = probe_job(quorum, all, {"exit", "11"}).run();
-  CHECK(ending.how != exit_with(11));
+  const ProcessResult result = probe_job(quorum, all, {"exit", "11"}).run();
+  CHECK(result.termination != exit_with(11));
   CHECK(wait_until([&quorum] { return quorum[0].exists(kJobFence); }));  // the SET has arrived
   CHECK(wait_until([&quorum] { return quorum[0].other_clients() == 0; }));
   CHECK(!quorum[0].exists(kJobKey));

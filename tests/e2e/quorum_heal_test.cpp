@@ -21,11 +21,11 @@ TEST_CASE("the lease survives a rolling restart of 5 servers without persistence
   for (std::size_t i = 0; i < 5; ++i) {
     job.quorum[i].kill9();
     job.quorum[i].restart();
-    CHECK(job.carries(i, token));
+    CHECK(job.wait_for_token(i, token));
     CHECK(job.quorum[i].pttl(kJobKey) > 0);
   }
   CHECK(job.quorum.count(kJobKey, token) == 5);
-  job.check_unharmed(run);
+  job.check_completes(run);
   CHECK(lines_of(run.wait().err).size() <= 1);
   CHECK(job.quorum.only_records_left());
 }
@@ -37,9 +37,9 @@ TEST_CASE("the lease survives a rolling restart of 3 servers without persistence
   for (std::size_t i = 0; i < 3; ++i) {
     job.quorum[i].kill9();
     job.quorum[i].restart();
-    CHECK(job.carries(i, token));
+    CHECK(job.wait_for_token(i, token));
   }
-  job.check_unharmed(run);
+  job.check_completes(run);
   CHECK(job.quorum.only_records_left());
 }
 
@@ -50,25 +50,25 @@ TEST_CASE("the fencing token survives a rolling restart of all servers without p
   for (std::size_t i = 0; i < 3; ++i) {
     job.quorum[i].kill9();
     job.quorum[i].restart();
-    CHECK(job.carries(i, token));
+    CHECK(job.wait_for_token(i, token));
   }
   const std::string fence = std::to_string(read_log(job.log).front().fence);
   CHECK(wait_until([&] { return job.quorum.count(kJobFence, fence) == 3; }));
-  job.check_unharmed(run);
-  CHECK_ENDING(probe_job(job.quorum, {}, {"enter", job.log, "next"}).run(), exit_with(0));
-  CHECK(fence_disorder(read_log(job.log)) == "");
+  job.check_completes(run);
+  CHECK_EXIT(probe_job(job.quorum, {}, {"enter", job.log, "next"}).run(), exit_with(0));
+  CHECK(fencing_violation(read_log(job.log)) == "");
 }
 
 TEST_CASE("the lease survives a simultaneous restart of all servers with persistence") {
-  QuorumJob job(Quorum(3, [](std::size_t) { return Quorum::Options{.keeps_data = true}; }));
+  QuorumJob job(Quorum(3, [](std::size_t) { return Quorum::Options{.persistent = true}; }));
   Run run = job.start({"--ttl", "4s"});
   const std::string token = job.token();
-  job.see_renewals(0, 3, 1);
+  job.wait_for_renewal_rounds(0, 3, 1);
   job.quorum.each(0, 3, [](RedisServer& server) { server.kill9(); });
   job.quorum.each(0, 3, [](RedisServer& server) { server.restart(); });
   CHECK(job.quorum.count(kJobKey, token) == 3);
-  job.see_renewals(0, 3, 1);
-  job.check_unharmed(run);
+  job.wait_for_renewal_rounds(0, 3, 1);
+  job.check_completes(run);
   CHECK(job.quorum.only_records_left());
 }
 
@@ -78,8 +78,8 @@ void check_key_restored(const std::function<void(Quorum&)>& fault) {
   Run run = job.start({"--ttl", "3s"});
   const std::string token = job.token();
   fault(job.quorum);
-  CHECK(job.all_carry(token));
-  job.check_unharmed(run);
+  CHECK(job.wait_for_token_on_all(token));
+  job.check_completes(run);
   CHECK(run.wait().err == "");
   CHECK(job.quorum.only_records_left());
 }
@@ -127,10 +127,10 @@ TEST_CASE("another client's key on a minority is preserved, whether set before o
   job.quorum[0].set(kJobKey, "earlier");
   Run run = job.start({"--ttl", "2s"});
   job.quorum[1].set(kJobKey, "later");
-  job.see_renewals(1, 5);
+  job.wait_for_renewal_rounds(1, 5);
   CHECK(job.quorum[0].get(kJobKey) == "earlier");
   CHECK(job.quorum[1].get(kJobKey) == "later");
-  job.check_unharmed(run);
+  job.check_completes(run);
   CHECK(job.quorum[0].get(kJobKey) == "earlier");
   CHECK(job.quorum[1].get(kJobKey) == "later");
   CHECK(job.quorum[0].pttl(kJobKey) == -1);
@@ -144,11 +144,11 @@ TEST_CASE("servers that had a stale key at acquisition receive the lock when tha
   const std::string token = job.token();
   REQUIRE(token != "");
   CHECK(token != "stale");
-  CHECK(job.all_carry(token));
+  CHECK(job.wait_for_token_on_all(token));
   // The quorum no longer depends on all of the first three servers.
   job.quorum[0].set(kJobKey, "other");
-  job.see_renewals(1, 5);
-  job.check_unharmed(run);
+  job.wait_for_renewal_rounds(1, 5);
+  job.check_completes(run);
 }
 
 TEST_CASE("servers that were down or hung at acquisition receive the key when they recover") {
@@ -160,8 +160,8 @@ TEST_CASE("servers that were down or hung at acquisition receive the key when th
   job.quorum[1].resume();
   const std::string token = job.token();
   REQUIRE(token != "");
-  CHECK(job.all_carry(token));
-  job.check_unharmed(run);
+  CHECK(job.wait_for_token_on_all(token));
+  job.check_completes(run);
   CHECK(job.quorum.only_records_left());
 }
 

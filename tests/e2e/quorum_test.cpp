@@ -15,14 +15,14 @@ namespace redlock::test {
 namespace {
 
 /// Checks that a run exits with `code` and a one-line message without starting COMMAND.
-Ending refused(const Quorum& quorum, const std::vector<std::string>& options, int code) {
+ProcessResult refused(const Quorum& quorum, const std::vector<std::string>& options, int code) {
   const TempDir dir;
-  const Ending ending = probe_job(quorum, options, {"touch", dir.file("ran")}).run();
-  CHECK_ENDING(ending, exit_with(code));
+  const ProcessResult result = probe_job(quorum, options, {"touch", dir.file("ran")}).run();
+  CHECK_EXIT(result, exit_with(code));
   CHECK(!exists(dir.file("ran")));
-  CHECK(ending.err.find("redlock-run: ") == 0);
-  CHECK(lines_of(ending.err).size() == 1);
-  return ending;
+  CHECK(result.err.find("redlock-run: ") == 0);
+  CHECK(lines_of(result.err).size() == 1);
+  return result;
 }
 
 void check_acquire_and_release(std::size_t servers) {
@@ -30,16 +30,16 @@ void check_acquire_and_release(std::size_t servers) {
   Run holder = job.start({});
   const std::string token = job.token();
   REQUIRE(token != "");
-  CHECK(job.all_carry(token));
+  CHECK(job.wait_for_token_on_all(token));
   const std::string fence = std::to_string(read_log(job.log).front().fence);
   CHECK(job.quorum.count(kJobFence, fence) == servers);
   refused(job.quorum, {}, 75);
   CHECK(job.quorum.count(kJobKey, token) == servers);
-  job.check_unharmed(holder);
+  job.check_completes(holder);
   CHECK(holder.wait().err == "");
   CHECK(job.quorum.only_records_left());
   CHECK(job.quorum.count(kJobFence) == servers);
-  CHECK_ENDING(redlock(job.quorum, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(job.quorum, {"job", "true"}).run(), exit_with(0));
 }
 
 TEST_CASE("a lock on 3 servers has the same tokens on each, is exclusive and is released") {
@@ -61,10 +61,10 @@ TEST_CASE("12 waiters on 3 servers all run without overlap, with increasing fenc
                              {"enter", log, name, "beat", log, name, "20", "leave", log, name})
                        .start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(milliseconds(60'000)), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(milliseconds(60'000)), exit_with(0));
   CHECK(count(read_log(log), "leave") == 12);
   CHECK(overlap(read_log(log)) == "");
-  CHECK(fence_disorder(read_log(log)) == "");
+  CHECK(fencing_violation(read_log(log)) == "");
   CHECK(quorum.only_records_left());
 }
 
@@ -72,11 +72,11 @@ TEST_CASE("if a majority is down, the run exits 69 in bounded time and lists eac
   Quorum quorum(5);
   quorum.each(0, 2, [](RedisServer& server) { server.kill9(); });
   quorum[2].pause();
-  const Ending ending = refused(quorum, {"--ttl", "3s", "--connect-timeout", "1s"}, 69);
-  CHECK(ending.elapsed < milliseconds(6'000));
-  for (std::size_t i = 0; i < 3; ++i) CHECK(contains(ending.err, quorum[i].name()));
-  CHECK(contains(ending.err, "refused"));
-  CHECK(contains(ending.err, "no reply"));
+  const ProcessResult result = refused(quorum, {"--ttl", "3s", "--connect-timeout", "1s"}, 69);
+  CHECK(result.elapsed < milliseconds(6'000));
+  for (std::size_t i = 0; i < 3; ++i) CHECK(contains(result.err, quorum[i].name()));
+  CHECK(contains(result.err, "refused"));
+  CHECK(contains(result.err, "no reply"));
   quorum[2].resume();
   CHECK(wait_until([&quorum] { return quorum[2].other_clients() == 0; }));
   quorum.each(2, 5, [](RedisServer& server) { CHECK(only_records_left(server)); });
@@ -100,15 +100,15 @@ TEST_CASE("a waiter retries while a majority is down and acquires the lock after
   Run waiter = redlock(quorum, {"-w", "60s", "job", "true"}).start();
   REQUIRE(wait_until([&quorum] { return quorum[2].script_calls() > 1; }));
   quorum.each(0, 2, [](RedisServer& server) { server.restart(); });
-  CHECK_ENDING(waiter.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(quorum.only_records_left());
 }
 
 TEST_CASE("if another client holds a majority, the run exits 75 and preserves its keys") {
   Quorum quorum(5);
   quorum.each(0, 3, [](RedisServer& server) { server.set_px(kJobKey, "other", 60'000); });
-  const Ending ending = refused(quorum, {}, 75);
-  CHECK(contains(ending.err, "held"));
+  const ProcessResult result = refused(quorum, {}, 75);
+  CHECK(contains(result.err, "held"));
   CHECK(quorum.count(kJobKey, "other") == 3);
   CHECK(quorum.count(kJobKey) == 3);
 }
@@ -118,8 +118,9 @@ TEST_CASE("a split vote is an error even with -q -E 0, and other clients' keys a
   quorum[0].set_px(kJobKey, "one", 60'000);
   quorum[1].set_px(kJobKey, "two", 60'000);
   for (const char* limit : {"--connect-timeout", "-w"}) {
-    const Ending ending = refused(quorum, {"-q", "-E", "0", "--on-error", "run", limit, "1s"}, 69);
-    CHECK(contains(ending.err, "split vote"));
+    const ProcessResult result =
+        refused(quorum, {"-q", "-E", "0", "--on-error", "run", limit, "1s"}, 69);
+    CHECK(contains(result.err, "split vote"));
   }
   CHECK(quorum[0].get(kJobKey) == "one");
   CHECK(quorum[1].get(kJobKey) == "two");
@@ -129,18 +130,18 @@ TEST_CASE("a split vote is an error even with -q -E 0, and other clients' keys a
 TEST_CASE("the lock is acquired with one warning if a minority is down") {
   Quorum quorum(5);
   quorum.each(1, 3, [](RedisServer& server) { server.kill9(); });
-  const Ending ending = redlock(quorum, {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(lines_of(ending.err).size() == 1);
-  CHECK(contains(ending.err, quorum[1].name()));
-  CHECK(contains(ending.err, quorum[2].name()));
+  const ProcessResult result = redlock(quorum, {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(lines_of(result.err).size() == 1);
+  CHECK(contains(result.err, quorum[1].name()));
+  CHECK(contains(result.err, quorum[2].name()));
 }
 
 /// The duration of a successful run of `true` under the lock.
 milliseconds time_of(const Quorum& quorum) {
-  const Ending ending = redlock(quorum, {"--ttl", "20s", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  return ending.elapsed;
+  const ProcessResult result = redlock(quorum, {"--ttl", "20s", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  return result.elapsed;
 }
 
 /// Neither acquire nor release may wait for unresponsive servers: the median run takes at most
@@ -180,7 +181,7 @@ TEST_CASE("a black-holed minority delays neither acquisition nor release") {
   Proxy last(degraded[4].port());
   degraded.set_url(0, first.url());
   degraded.set_url(4, last.url());
-  first.swallow();
+  first.drop_all();
   last.freeze();
   check_no_added_latency(healthy, degraded);
   last.pass();

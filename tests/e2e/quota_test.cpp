@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "support/cgroups.h"
-#include "support/escapees.h"
+#include "support/escaping_processes.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -27,7 +27,7 @@ class Workload {
   void start(bool as_root, const std::vector<std::string>& options, int burners,
              const std::vector<std::string>& under) {
     std::vector<std::string> actions{"enter", log_, name_};
-    for (const std::string& shape : kSixShapes) {
+    for (const std::string& shape : kCommonProcessKinds) {
       actions.insert(actions.end(), {"spawn", shape, log_, name_});
     }
     actions.insert(actions.end(), {"beat-until", log_, name_, go_, "burn", std::to_string(burners),
@@ -40,7 +40,7 @@ class Workload {
     run_.emplace(launch.under(under).start());
   }
   void await_all() {
-    REQUIRE_MESSAGE(wait_until([this] { return pids().size() == kSixShapes.size() + 1; }),
+    REQUIRE_MESSAGE(wait_until([this] { return pids().size() == kCommonProcessKinds.size() + 1; }),
                     run_->err());
   }
   void burn() {
@@ -57,9 +57,9 @@ class Workload {
   void check_dead_in_time() {
     for (const pid_t pid : pids()) CHECK(wait_until([pid] { return !is_running(pid); }));
     CHECK(boottime_ns() < expires_);
-    CHECK(last_sign_of_life(read_log(log_), name_) < expires_);
+    CHECK(last_activity_time(read_log(log_), name_) < expires_);
     server_.resume();
-    CHECK_ENDING(run_->wait(), exit_with(122));
+    CHECK_EXIT(run_->wait(), exit_with(122));
   }
 
  private:
@@ -104,7 +104,8 @@ std::optional<TestCgroup> cgroup_with_quota(int percent) {
 TEST_CASE("with a 20% CPU quota and 64 busy loops, the job is killed before the lease expires") {
   const std::optional<TestCgroup> group = cgroup_with_quota(20);
   if (!group) return;
-  check_fenced_in_time({"--ttl", "12s", "-k", "500ms", "--kill-margin", "4s"}, group->inside());
+  check_fenced_in_time({"--ttl", "12s", "-k", "500ms", "--kill-margin", "4s"},
+                       group->command_prefix());
 }
 
 TEST_CASE("a CPU quota of 20% causes one warning that names the options to increase") {
@@ -113,14 +114,15 @@ TEST_CASE("a CPU quota of 20% causes one warning that names the options to incre
   RedisServer server;
   const TempDir dir;
   const std::string go = dir.file("go");
-  Run run = probe_job(server, {"--ttl", "6s"}, {"await", go}).under(group->inside()).start();
+  Run run =
+      probe_job(server, {"--ttl", "6s"}, {"await", go}).under(group->command_prefix()).start();
   CHECK(wait_until([&run] { return contains(run.err(), "--kill-margin (300ms) to 2.0s"); }));
   touch(go);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.err, "the CPU quota is 20 % of one CPU"));
-  CHECK(contains(ending.err, "and --ttl accordingly\n"));
-  CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.err, "the CPU quota is 20 % of one CPU"));
+  CHECK(contains(result.err, "and --ttl accordingly\n"));
+  CHECK(std::count(result.err.begin(), result.err.end(), '\n') == 1);
 }
 
 TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin, or with -q") {
@@ -134,15 +136,15 @@ TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin,
   const auto start = [&](const TestCgroup& group, const std::vector<std::string>& options) {
     std::vector<std::string> all = options;
     all.insert(all.end(), {"--prefix", std::to_string(runs.size()) + ":"});
-    runs.push_back(probe_job(server, all, job).under(group.inside()).start());
+    runs.push_back(probe_job(server, all, job).under(group.command_prefix()).start());
   };
   start(*enough, {});
   start(*low, {"--kill-margin", "2s"});
   start(*low, {"-q"});
   for (Run& run : runs) {
-    const Ending& ending = run.wait();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(ending.err == "");
+    const ProcessResult& result = run.wait();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.err == "");
   }
 }
 
@@ -161,9 +163,9 @@ TEST_CASE("without privileges or lockable memory, the job runs and is killed in 
   server.reset_counters();
   CHECK(wait_until([&server] { return server.script_calls() > 2; }));
   touch(go);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(11));
-  CHECK(ending.err == "");
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(11));
+  CHECK(result.err == "");
 
   Workload holder(user, "job");
   holder.start(false, {"--ttl", "4s", "--kill-margin", "1s"}, 0, kNoLockedMemory);

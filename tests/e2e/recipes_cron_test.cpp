@@ -34,7 +34,7 @@ Run start_cron(const Sandbox& sandbox, const std::string& crontab, long minute) 
   if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
   return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", crontab,
                  std::to_string(minute - 30), library})
-      .under(sandbox.inside())
+      .under(sandbox.command_prefix())
       .start();
 }
 
@@ -49,7 +49,7 @@ void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
 
 TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent") {
   Sandbox sandbox;
-  sandbox.stand_in("/usr/local/bin/fetch-orders");
+  sandbox.install_stub("/usr/local/bin/fetch-orders");
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
   const std::string crontab = recipe("A crontab").at(0);
 
@@ -73,7 +73,7 @@ TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent"
 
 TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
   Sandbox sandbox;
-  sandbox.stand_in("/usr/local/bin/report");
+  sandbox.install_stub("/usr/local/bin/report");
   const std::vector<std::string> examples = man_examples();
   const auto crontab = std::find_if(examples.begin(), examples.end(), [](const std::string& text) {
     return contains(text, " * * * ");
@@ -90,7 +90,7 @@ TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
 
 TEST_CASE("the README's setup with a password runs the job once on each of two days") {
   Sandbox sandbox;
-  sandbox.stand_in("/srv/report");
+  sandbox.install_stub("/srv/report");
   const std::string line = readme_block("requirepass ");
   const std::string password = line.substr(line.find("requirepass ") + 12);
   sandbox.server().command(

@@ -20,13 +20,13 @@ void write_files(const Sandbox& sandbox, const std::string& block) {
 
 /// The output of systemd-analyze verify; empty if the unit is valid.
 std::string unit_diagnostics(const SystemdHost& host, const std::string& unit) {
-  const Ending ending = host.shell("systemd-analyze verify --man=no " + unit).run();
-  return ending.out + ending.err + (ending.how == exit_with(0) ? "" : ending.how);
+  const ProcessResult result = host.shell("systemd-analyze verify --man=no " + unit).run();
+  return result.out + result.err + (result.termination == exit_with(0) ? "" : result.termination);
 }
 
 TEST_CASE("systemd timer: the job runs on one of two hosts, and the unit succeeds on both") {
   Sandbox sandbox;
-  sandbox.stand_in("/etc/redlock-run/report");
+  sandbox.install_stub("/etc/redlock-run/report");
   const auto blocks = recipe("A systemd timer");
   REQUIRE(blocks.size() == 2);
   write_files(sandbox, blocks[0]);
@@ -35,7 +35,7 @@ TEST_CASE("systemd timer: the job runs on one of two hosts, and the unit succeed
   CHECK(unit_diagnostics(first, "redlock-run@report.service") == "");
   CHECK(unit_diagnostics(first, "redlock-run@report.timer") == "");
   for (const SystemdHost* host : {&first, &second}) {
-    CHECK_ENDING(host->shell(blocks[1]).run(), exit_with(0));
+    CHECK_EXIT(host->shell(blocks[1]).run(), exit_with(0));
     CHECK(contains(host->property("redlock-run@report.timer", "NextElapseUSecRealtime"),
                    " 02:30:00 "));
   }
@@ -51,7 +51,7 @@ TEST_CASE("systemd timer: the job runs on one of two hosts, and the unit succeed
   }
   for (const SystemdHost* host : {&first, &second}) {
     CHECK(wait_until([&] { return !host->property(service, "ExecMainExitTimestamp").empty(); }));
-    host->waits_for(service, "ActiveState", "inactive");
+    host->wait_for(service, "ActiveState", "inactive");
     CHECK(host->property(service, "Result") == "success");
     CHECK(host->property(service, "ExecMainStatus") == "0");
   }
@@ -64,23 +64,23 @@ TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is do
   sandbox.write("/etc/redlock-run/report", "#!/bin/sh\nexit 75\n", 0755);
   const SystemdHost host(sandbox);
   const std::string unit = "redlock-run@report.service";
-  CHECK(host.shell("systemctl start " + unit).run().how == exit_with(1));
+  CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
   CHECK(host.property(unit, "ExecMainStatus") == "75");
   sandbox.server().stop();
-  CHECK(host.shell("systemctl start " + unit).run().how == exit_with(1));
+  CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
   CHECK(host.property(unit, "ExecMainStatus") == "69");
 }
 
 TEST_CASE("systemd timer: the job does not run if the server setting is malformed or missing") {
   Sandbox sandbox;
-  sandbox.stand_in("/etc/redlock-run/report");
+  sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost host(sandbox);
   const std::string unit = "redlock-run@report.service";
   for (const char* setting :
        {"export REDLOCK_RUN_REDIS=redis://lock-server", "redis = redis://x", ""}) {
     CAPTURE(std::string(setting));
     sandbox.write("/etc/default/redlock-run", std::string(setting) + "\n");
-    CHECK(host.shell("systemctl start " + unit).run().how == exit_with(1));
+    CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
     CHECK(host.property(unit, "ExecMainStatus") == "64");
   }
   CHECK(sandbox.ran() == "");
@@ -88,7 +88,7 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
 
 TEST_CASE("ExecCondition: a third-party unit runs on one host and is skipped on the other") {
   Sandbox sandbox;
-  sandbox.stand_in("/usr/local/bin/cleanup");
+  sandbox.install_stub("/usr/local/bin/cleanup");
   sandbox.write("/usr/local/lib/systemd/system/app-cleanup.service",
                 "[Service]\nType=oneshot\nExecStart=/usr/local/bin/cleanup\n");
   write_files(sandbox, recipe("A systemd timer")[0]);
@@ -118,20 +118,20 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   CHECK(unit_diagnostics(first, "scheduler.service") == "");
   // Neither call waits for the lock.
   first.systemctl("enable --now scheduler");
-  first.waits_for("scheduler", "StatusText", "holding the lock scheduler");
+  first.wait_for("scheduler", "StatusText", "holding the lock scheduler");
   second.systemctl("start scheduler");
-  second.waits_for("scheduler", "StatusText", "waiting for the lock scheduler");
+  second.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");
   CHECK(second.property("scheduler", "ActiveState") == "active");
   CHECK(sandbox.ran() == "scheduler\n");
 
   first.systemctl("kill --kill-who=main scheduler");
-  second.waits_for("scheduler", "StatusText", "holding the lock scheduler");
+  second.wait_for("scheduler", "StatusText", "holding the lock scheduler");
   CHECK(wait_until([&] { return sandbox.ran() == "scheduler\nscheduler\n"; }));
-  first.waits_for("scheduler", "NRestarts", "1");
-  first.waits_for("scheduler", "StatusText", "waiting for the lock scheduler");
+  first.wait_for("scheduler", "NRestarts", "1");
+  first.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");
   second.systemctl("stop scheduler");
   CHECK(second.property("scheduler", "Result") == "success");
-  first.waits_for("scheduler", "StatusText", "holding the lock scheduler");
+  first.wait_for("scheduler", "StatusText", "holding the lock scheduler");
 }
 
 }  // namespace

@@ -43,23 +43,23 @@ TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") 
                             .env("REDLOCK_RUN_REDIS", after(job, "REDLOCK_RUN_REDIS: "));
   Run first = runner.start();
   Run second = runner.start();
-  CHECK_ENDING(first.wait(), exit_with(0));
-  CHECK_ENDING(second.wait(), exit_with(0));
+  CHECK_EXIT(first.wait(), exit_with(0));
+  CHECK_EXIT(second.wait(), exit_with(0));
   CHECK(sandbox.ran() == "begin production\nend\nbegin production\nend\n");
 }
 
 TEST_CASE("a self-locking script locks and keeps its arguments when run by path, PATH or sh") {
   Sandbox sandbox;
-  sandbox.stand_in("/usr/local/bin/import-orders");
+  sandbox.install_stub("/usr/local/bin/import-orders");
   sandbox.write("/srv/nightly-import", recipe("A script that takes its own lock").at(0), 0755);
   sandbox.write("/usr/local/bin/import-now", sandbox.read("/srv/nightly-import"), 0755);
   std::string expected;
   for (const char* call : {"./nightly-import", "import-now", "sh nightly-import"}) {
     CAPTURE(call);
-    CHECK_ENDING(sandbox.shell(std::string(call) + " --since 'last week' ''")
-                     .env("REDLOCK_RUN_REDIS", "redis://lock-server")
-                     .run(),
-                 exit_with(0));
+    CHECK_EXIT(sandbox.shell(std::string(call) + " --since 'last week' ''")
+                   .env("REDLOCK_RUN_REDIS", "redis://lock-server")
+                   .run(),
+               exit_with(0));
     expected += "import: import-orders [--since] [last week] []\n";
     CHECK(sandbox.ran() == expected);
   }
@@ -89,7 +89,7 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
           .args(strings_of(after(file, "CMD ")))
           .env(setting.substr(0, equals), setting.substr(equals + 1))
           .under({"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"})
-          .under(sandbox.inside());
+          .under(sandbox.command_prefix());
   Run first = container.start();
   REQUIRE(wait_until([&] { return sandbox.ran() == "consumer: 2: new orders\n"; }));
   Run second = container.start();
@@ -97,7 +97,7 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   const std::vector<pid_t> init = children_of(first.pid());
   REQUIRE(init.size() == 1);
   ::kill(init[0], SIGTERM);
-  CHECK_ENDING(first.wait(), exit_with(143));
+  CHECK_EXIT(first.wait(), exit_with(143));
   CHECK(wait_until(
       [&] { return sandbox.ran() == "consumer: 2: new orders\nconsumer: 2: new orders\n"; }));
 }
@@ -117,7 +117,7 @@ class WrapperLockHolder {
   }
   void release() {
     sandbox_.write(go_, "");
-    CHECK_ENDING(run_->wait(), exit_with(0));
+    CHECK_EXIT(run_->wait(), exit_with(0));
   }
 
  private:
@@ -126,9 +126,9 @@ class WrapperLockHolder {
   std::unique_ptr<Run> run_;
 };
 
-void check_same_status_and_output(const Ending& before, const Ending& now) {
+void check_same_status_and_output(const ProcessResult& before, const ProcessResult& now) {
   INFO("stderr: ", now.err);
-  CHECK(now.how == before.how);
+  CHECK(now.termination == before.termination);
   CHECK(now.out == before.out);
 }
 
@@ -142,8 +142,8 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
     ++compared;
     const Launch before = sandbox.shell(original);
     const Launch now = sandbox.shell(equivalent).env("REDLOCK_RUN_REDIS", "redis://lock-server");
-    const Ending free = before.run();
-    CHECK(free.how == exit_with(3));
+    const ProcessResult free = before.run();
+    CHECK(free.termination == exit_with(3));
     check_same_status_and_output(free, now.run());
 
     const std::string number = std::to_string(compared);
@@ -166,18 +166,18 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
 
 TEST_CASE("cronlock and consul equivalents run, and keep the lock for the documented time") {
   Sandbox sandbox;
-  sandbox.stand_in("/usr/local/bin/report");
+  sandbox.install_stub("/usr/local/bin/report");
   std::string expected;
   for (const auto& [original, equivalent] : replacements()) {
     if (original.starts_with("flock ")) continue;
     CAPTURE(equivalent);
     const Launch line = sandbox.shell(equivalent).env("REDLOCK_RUN_REDIS", "redis://lock-server");
-    CHECK_ENDING(line.run(), exit_with(0));
+    CHECK_EXIT(line.run(), exit_with(0));
     CHECK(sandbox.ran() == (expected += "report: report\n"));
     if (!contains(original, "cronlock")) continue;
     CHECK(sandbox.server().pttl("lock:report") > 30'000);
-    const Ending held = line.run();
-    CHECK(held.how == exit_with(200));
+    const ProcessResult held = line.run();
+    CHECK(held.termination == exit_with(200));
     CHECK(held.err == "");
     sandbox.server().del("lock:report");
   }
@@ -196,14 +196,14 @@ TEST_CASE("the monitoring recipe reports a job without a recent success to cron 
 
   run("redlock-run dump false");
   CHECK(contains(run(check).out, "dump: no success recorded; last run 20"));
-  CHECK_ENDING(run(script), exit_with(0));
+  CHECK_EXIT(run(script), exit_with(0));
   const std::string series = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} ";
   CHECK(sandbox.read("/srv/jobs.prom") == series + "0\n");
   run("redlock-run dump true");
-  const Ending healthy = run(check);
-  CHECK_ENDING(healthy, exit_with(0));
+  const ProcessResult healthy = run(check);
+  CHECK_EXIT(healthy, exit_with(0));
   CHECK(healthy.out + healthy.err == "");
-  CHECK_ENDING(run(script), exit_with(0));
+  CHECK_EXIT(run(script), exit_with(0));
   CHECK(sandbox.read("/srv/jobs.prom").starts_with(series + "1"));
 }
 
@@ -234,7 +234,7 @@ TEST_CASE("the man page's examples work as documented") {
   RedisServer three(sandbox.server_at("127.0.0.4"));
   for (const char* program :
        {"/usr/local/bin/report", "/srv/deploy.sh", "/srv/backup.sh", "/srv/import.sh"}) {
-    sandbox.stand_in(program);
+    sandbox.install_stub(program);
   }
   sandbox.write("/srv/spool/old.tmp", "");
   sandbox.write("/srv/spool/new", "");
@@ -245,11 +245,11 @@ TEST_CASE("the man page's examples work as documented") {
       ++elsewhere;
       continue;
     }
-    CHECK_ENDING(sandbox.shell(example)
-                     .env("REDLOCK_RUN_REDIS", "redis://lock-server")
-                     .env("REDLOCK_RUN_MIN_UPTIME", "0")
-                     .run(),
-                 exit_with(0));
+    CHECK_EXIT(sandbox.shell(example)
+                   .env("REDLOCK_RUN_REDIS", "redis://lock-server")
+                   .env("REDLOCK_RUN_MIN_UPTIME", "0")
+                   .run(),
+               exit_with(0));
   }
   CHECK(elsewhere == 3);
   CHECK(sandbox.ran() ==

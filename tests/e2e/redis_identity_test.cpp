@@ -11,13 +11,13 @@ TEST_SUITE_BEGIN("redis.identity");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestKind;
 
 NodeDriver::Options multi_server_options() {
   NodeDriver::Options options;
-  options.several = true;
+  options.multiple_servers = true;
   return options;
 }
 
@@ -37,9 +37,9 @@ TEST_CASE("granted and held replies include the server's run_id, which a restart
   NodeDriver late(one.url(), contender);
   const Outcome granted = first.outcome(first.acquire());
   const Outcome held = late.outcome(late.acquire());
-  CHECK(granted.answer == Answer::granted);
+  CHECK(granted.reply_code == ReplyCode::granted);
   CHECK(granted.server == one.info("server", "run_id"));
-  CHECK(held.answer == Answer::held);
+  CHECK(held.reply_code == ReplyCode::held);
   CHECK(held.server == granted.server);
   CHECK(second.outcome(second.acquire()).server == two.info("server", "run_id"));
   one.kill9();
@@ -62,7 +62,7 @@ TEST_CASE("a server below the minimum uptime does not grant the lock or write an
   RedisServer server;
   NodeDriver driver(server.url(), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::young);
+  CHECK(outcome.reply_code == ReplyCode::below_min_uptime);
   CHECK(outcome.reason.find("--min-uptime") != std::string::npos);
   CHECK(server.keys().empty());
 }
@@ -75,8 +75,8 @@ TEST_CASE("a server grants the lock once it has certainly reached the minimum up
   const Stopwatch watch;
   do {
     outcome = driver.outcome(driver.acquire());
-  } while (outcome.answer == Answer::young && watch.elapsed() < kPatience);
-  CHECK(outcome.answer == Answer::granted);
+  } while (outcome.reply_code == ReplyCode::below_min_uptime && watch.elapsed() < kWaitTimeout);
+  CHECK(outcome.reply_code == ReplyCode::granted);
   CHECK(std::stoll(server.info("server", "uptime_in_seconds")) >= 2);
 }
 
@@ -87,11 +87,11 @@ TEST_CASE("a server below the minimum uptime accepts a heal and then reports the
   NodeDriver holder(server.url(), min_uptime_options(Duration::seconds(3600)));
   NodeDriver late(server.url(), contender);
   const Outcome healed = holder.outcome(holder.send(RequestKind::heal, 1, 5'000));
-  CHECK(healed.answer == Answer::granted);
+  CHECK(healed.reply_code == ReplyCode::granted);
   CHECK(healed.fence == FencingToken(5'000));
   CHECK(server.get(kJobKey) == token_text(1));
   CHECK(server.get(kJobFence) == "5000");
-  CHECK(late.outcome(late.acquire()).answer == Answer::held);
+  CHECK(late.outcome(late.acquire()).reply_code == ReplyCode::held);
 }
 
 TEST_CASE("a heal never overwrites another client's key or lowers the fencing counter") {
@@ -99,7 +99,7 @@ TEST_CASE("a heal never overwrites another client's key or lowers the fencing co
   server.set_px(kJobKey, "other", 60'000);
   NodeDriver driver(server.url(), multi_server_options());
   const Outcome held = driver.outcome(driver.send(RequestKind::heal, 1, 5'000));
-  CHECK(held.answer == Answer::held);
+  CHECK(held.reply_code == ReplyCode::held);
   CHECK(held.holder == "other");
   CHECK(server.get(kJobKey) == "other");
   server.del(kJobKey);
@@ -113,7 +113,7 @@ TEST_CASE("a server that denies INFO grants the lock, and its uptime is reported
                   "+set", "+pttl", "+pexpire", "+del", "+role"});
   NodeDriver driver(server.url("app:pw"), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::granted);
+  CHECK(outcome.reply_code == ReplyCode::granted);
   CHECK(outcome.server.empty());
   CHECK(outcome.uptime_hidden);
 }
@@ -126,7 +126,7 @@ TEST_CASE("every request kind reports NOAUTH if the server requires a password")
        {RequestKind::acquire, RequestKind::heal, RequestKind::renew, RequestKind::release}) {
     NodeDriver driver(server.url(), multi_server_options());
     const Outcome outcome = driver.outcome(driver.send(kind));
-    CHECK(outcome.answer == Answer::refused);
+    CHECK(outcome.reply_code == ReplyCode::refused);
     CHECK(outcome.reason.starts_with("NOAUTH"));
   }
 }

@@ -24,7 +24,7 @@ TEST_SUITE_BEGIN("e2e.redis_model");
 namespace redlock::test::redis_model {
 namespace {
 
-using core::Answer;
+using core::ReplyCode;
 using core::RequestKind;
 
 constexpr std::uint64_t kSequences = 40;
@@ -73,10 +73,10 @@ std::string run_id_of(std::uint64_t run) {
 
 /// The value that a real server stores for `key`.
 std::string stored_value(const sim::Key& key) {
-  if (key.run == sim::kStranger) return "another client";
+  if (key.run == sim::kForeignClient) return "another client";
   if (key.attempt == core::Attempt()) return run_id_of(key.run) + ".0";
   return redis::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
-         (key.over ? "+" : "");
+         (key.finished ? "+" : "");
 }
 
 /// Reduces a holder or holder ID from either side to RUNID[.ATTEMPT].
@@ -92,9 +92,9 @@ std::string format_outcome(const core::Outcome& o) {
   std::string text = fmt::format(
       "result={} fence={} raised={} ttl={} holder={} id={} notifies={} running={} finished={} "
       "score={} ahead={} subscribed={} identified={} slots=",
-      static_cast<int>(o.answer), o.fence.get(), o.raised, o.remaining.ms(), normalize(o.holder),
-      normalize(o.holder_id), o.calls_next, o.runs, o.finished, o.standing.place, o.standing.ahead,
-      o.standing.listening, !o.server.empty());
+      static_cast<int>(o.reply_code), o.fence.get(), o.raised, o.remaining.ms(),
+      normalize(o.holder), normalize(o.holder_id), o.notifies_next, o.runs, o.finished,
+      o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server.empty());
   for (const std::string& holder : o.slots) text += normalize(holder) + ",";
   return text;
 }
@@ -148,7 +148,7 @@ class Sequence {
     identity_.slots = redis::slot_keys(identity_.key, world_.plan.slots, pick(2) == 0);
     identity_.ttl = world_.plan.timing.ttl;
     identity_.min_uptime = world_.plan.min_uptime;
-    identity_.several = world_.plan.nodes > 1;
+    identity_.multiple_servers = world_.plan.nodes > 1;
   }
 
   void step() {
@@ -176,7 +176,7 @@ class Sequence {
 
   /// The steps so far, for failure messages.
   std::string transcript;
-  std::set<std::pair<RequestKind, Answer>> covered;
+  std::set<std::pair<RequestKind, ReplyCode>> covered;
 
  private:
   /// A number in [0, count).
@@ -185,7 +185,7 @@ class Sequence {
   sim::Plan random_plan() {
     sim::Plan plan;
     plan.hosts = 0;
-    plan.ppm_most = 0;
+    plan.max_drift_ppm = 0;
     plan.nodes = 1 + pick(2);
     plan.slots = basic_ ? 1 : 1 + pick(3);
     plan.min_uptime = Duration::seconds(pick(2));
@@ -201,7 +201,7 @@ class Sequence {
     // Favor the current holder, which uniform choices would rarely match.
     const std::uint32_t slot = core::slot_of(request.attempt, world_.plan.slots);
     const sim::Key* const key = node_.key(slot);
-    if (key != nullptr && key->run != sim::kStranger &&
+    if (key != nullptr && key->run != sim::kForeignClient &&
         pick(kind == RequestKind::queue ? 8 : 2) == 0) {
       message.run = key->run;
       if (key->attempt != core::Attempt() && pick(4) != 0) request.attempt = key->attempt;
@@ -217,7 +217,7 @@ class Sequence {
     if (basic_) return message;
     // Lua's default number format loses digits above 10^14.
     if (pick(50) == 0) message.floor = 1'700'000'000'000'001;
-    if (pick(3) == 0) request.place = near_counter();
+    if (pick(3) == 0) request.ticket = near_counter();
     request.hand_over = kind == RequestKind::release && pick(3) != 0;
     if (pick(4) == 0) request.keep = Duration::milliseconds(100) * (1 + pick(20));
     if (kind == RequestKind::release && pick(10) == 0) request.keep = Duration::infinite();
@@ -229,9 +229,9 @@ class Sequence {
     transcript +=
         fmt::format("kind={} run={} attempt={} fence={} min_fence={} score={} notify={} keep={}\n",
                     static_cast<int>(r.kind), message.run, r.attempt.get(), r.fence.get(),
-                    message.floor, r.place, r.hand_over, r.keep.ms());
+                    message.floor, r.ticket, r.hand_over, r.keep.ms());
     const core::Outcome real = execute_script(message);
-    covered.emplace(r.kind, real.answer);
+    covered.emplace(r.kind, real.reply_code);
     REQUIRE(format_outcome(node_.execute(message)) == format_outcome(real));
     if (basic_) compare_model_checker(message, real);
     if (r.kind == RequestKind::queue) subscribe(message.run);
@@ -248,7 +248,7 @@ class Sequence {
     redis::Command command = redis::Commands(identity).script({message.request, history});
     command[1].insert(0, kVirtualClock);
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
-    return redis::judge(message.request.kind, convert(server_.command(command))).outcome;
+    return redis::parse_reply(message.request.kind, convert(server_.command(command))).outcome;
   }
 
   void compare_model_checker(const sim::Message& message, const core::Outcome& real) {
@@ -257,16 +257,17 @@ class Sequence {
     rules.timed = true;
     rules.lease.timing = world_.plan.timing;
     // The model checker tracks uptime outside serve().
-    checker_.young = identity_.min_uptime > Duration() && node_.uptime_seconds() < 2 ? 1 : 0;
-    model::Message modeled{.kind = static_cast<model::Ask>(message.request.kind),
+    checker_.until_min_uptime =
+        identity_.min_uptime > Duration() && node_.uptime_seconds() < 2 ? 1 : 0;
+    model::Message modeled{.kind = static_cast<model::Operation>(message.request.kind),
                            .attempt = byte(message.request.attempt.get()),
                            .fence = byte(message.request.fence.get())};
     model::serve(checker_, {byte(message.run % 2), byte(message.run), byte(message.floor)}, modeled,
                  rules);
-    REQUIRE(static_cast<Answer>(modeled.answer) == real.answer);
+    REQUIRE(static_cast<ReplyCode>(modeled.reply_code) == real.reply_code);
     REQUIRE(modeled.number == real.fence.get());
     if (modeled.fence != 0) REQUIRE((modeled.raised != 0) == real.raised);
-    if (real.answer == Answer::held) REQUIRE(modeled.remaining == real.remaining.ns());
+    if (real.reply_code == ReplyCode::held) REQUIRE(modeled.remaining == real.remaining.ns());
     // compare_state() then checks the simulator's state against the real server.
     const sim::Key* const key = node_.key();
     REQUIRE(checker_.counter == node_.fencing_counter(0));
@@ -328,13 +329,13 @@ class Sequence {
 
   void set_foreign_key() {
     transcript += "set a foreign key\n";
-    node_.take_for_stranger(Duration::milliseconds(500));
+    node_.set_foreign_key(Duration::milliseconds(500));
     server_.set(identity_.slots[0].get(), stored_value(*node_.key()));
     server_.command({"HSET", "ttl", identity_.slots[0].get(), "500"});
   }
 
   std::string channel(std::uint64_t run) const {
-    return redis::wake_channel(identity_.key) + run_id_of(run);
+    return redis::notification_channel(identity_.key) + run_id_of(run);
   }
 
   void subscribe(std::uint64_t run) {
@@ -371,7 +372,7 @@ TEST_CASE("the server models match the Lua scripts on random request sequences")
   const std::uint64_t first = single != nullptr ? std::stoull(single) : 1;
   const std::uint64_t last = single != nullptr ? first : kSequences;
   RedisServer server;
-  std::set<std::pair<RequestKind, Answer>> covered;
+  std::set<std::pair<RequestKind, ReplyCode>> covered;
   for (std::uint64_t seed = first; seed <= last; ++seed) {
     Sequence sequence(server, seed);
     INFO(sequence.transcript, "RR_REDIS_MODEL_SEED=", seed);

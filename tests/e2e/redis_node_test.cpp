@@ -12,8 +12,8 @@ TEST_SUITE_BEGIN("redis.node");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestId;
 
 NodeDriver::Options other_run() {
@@ -28,7 +28,7 @@ TEST_CASE("acquire sets the key, renew extends it and release deletes it") {
   RedisServer server;
   NodeDriver driver(server.url());
   const Outcome acquired = driver.outcome(driver.acquire());
-  CHECK(acquired.answer == Answer::granted);
+  CHECK(acquired.reply_code == ReplyCode::granted);
   CHECK(acquired.fence == FencingToken(1'000));  // the driver's fake wall clock
   CHECK(server.get(kJobKey) == token_text(1));
   CHECK(server.pttl(kJobKey) > 29'000);
@@ -38,14 +38,14 @@ TEST_CASE("acquire sets the key, renew extends it and release deletes it") {
 
   server.command({"PEXPIRE", kJobKey, "5000"});
   const Outcome renewed = driver.outcome(driver.renew(1, 1'000));
-  CHECK(renewed.answer == Answer::granted);
+  CHECK(renewed.reply_code == ReplyCode::granted);
   CHECK(renewed.raised);
   CHECK(server.pttl(kJobKey) > 29'000);
 
-  CHECK(driver.outcome(driver.release()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
   CHECK(only_records_left(server));
-  CHECK(driver.outcome(driver.release()).answer == Answer::gone);
-  CHECK(driver.outcome(driver.renew()).answer == Answer::gone);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::gone);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::gone);
   CHECK(only_records_left(server));
 }
 
@@ -75,7 +75,7 @@ TEST_CASE("the fencing counter grows with each acquisition and never falls below
   CHECK(other.outcome(other.acquire()).fence == FencingToken(1'700'000'000'123));
   CHECK(server.get(kJobFence) == "1700000000123");
   // A failed acquisition does not change the counter.
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::held);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::held);
   CHECK(server.get(kJobFence) == "1700000000123");
 }
 
@@ -116,13 +116,13 @@ TEST_CASE("an invalid fencing counter prevents acquisition but not renewal") {
   server.del(kJobFence);
   server.command(corrupt);
   const Outcome renewed = driver.outcome(driver.renew(1, 1'000));
-  CHECK(renewed.answer == Answer::granted);
+  CHECK(renewed.reply_code == ReplyCode::granted);
   CHECK(renewed.raised == can_raise);
   server.del(kJobKey);
   server.del(kJobFence);
   server.command(corrupt);
   const Outcome acquired = driver.outcome(driver.acquire());
-  CHECK(acquired.answer == Answer::misconfigured);
+  CHECK(acquired.reply_code == ReplyCode::misconfigured);
   CHECK(contains(acquired.reason, ":fence"));
   CHECK(!server.exists(kJobKey));
 }
@@ -133,12 +133,12 @@ TEST_CASE("a lock held by another run is reported with its holder and remaining 
   NodeDriver driver(server.url());
   holder.outcome(holder.acquire());
   const Outcome held = driver.outcome(driver.acquire());
-  CHECK(held.answer == Answer::held);
+  CHECK(held.reply_code == ReplyCode::held);
   CHECK(held.holder == token_text(1, kOtherRun));
   CHECK(held.remaining > Duration::seconds(29));
   CHECK(held.remaining <= Duration::seconds(30));
-  CHECK(driver.outcome(driver.renew()).answer == Answer::foreign);
-  CHECK(driver.outcome(driver.release()).answer == Answer::foreign);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::foreign);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::foreign);
   CHECK(server.get(kJobKey) == token_text(1, kOtherRun));
 }
 
@@ -169,12 +169,12 @@ TEST_CASE("a foreign key of any type, size or TTL counts as held and is not modi
   }
   const std::string before = server.command({"DUMP", kJobKey}).text;
   const Outcome held = driver.outcome(driver.acquire());
-  CHECK(held.answer == Answer::held);
+  CHECK(held.reply_code == ReplyCode::held);
   CHECK(held.holder == holder);
   CHECK(held.remaining.is_infinite() == !has_ttl);
   if (has_ttl) CHECK(held.remaining > Duration::seconds(50));
-  CHECK(driver.outcome(driver.renew()).answer == Answer::foreign);
-  CHECK(driver.outcome(driver.release()).answer == Answer::foreign);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::foreign);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::foreign);
   CHECK(server.command({"DUMP", kJobKey}).text == before);
   CHECK(server.keys() == std::vector<std::string>{kJobKey});
 }
@@ -183,13 +183,13 @@ TEST_CASE("within a run, a newer attempt replaces the key and an older one has n
   RedisServer server;
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire(9));
-  CHECK(driver.outcome(driver.acquire(9)).answer == Answer::granted);
-  CHECK(driver.outcome(driver.acquire(10)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire(9)).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.acquire(10)).reply_code == ReplyCode::granted);
   CHECK(server.get(kJobKey) == token_text(10));
   server.command({"PEXPIRE", kJobKey, "5000"});
-  CHECK(driver.outcome(driver.acquire(9)).answer == Answer::failed);
-  CHECK(driver.outcome(driver.release(9)).answer == Answer::foreign);
-  CHECK(driver.outcome(driver.renew(9)).answer == Answer::foreign);
+  CHECK(driver.outcome(driver.acquire(9)).reply_code == ReplyCode::failed);
+  CHECK(driver.outcome(driver.release(9)).reply_code == ReplyCode::foreign);
+  CHECK(driver.outcome(driver.renew(9)).reply_code == ReplyCode::foreign);
   CHECK(server.get(kJobKey) == token_text(10));
   CHECK(server.pttl(kJobKey) <= 5'000);
 }
@@ -200,7 +200,7 @@ TEST_CASE("a delayed request does not reacquire a lock that is kept after the ru
   driver.outcome(driver.acquire(3));
   server.set_px(kJobKey, token_text(3) + "+", 60'000);
   for (const std::uint32_t attempt : {2U, 3U, 4U}) {
-    CHECK(driver.outcome(driver.acquire(attempt)).answer == Answer::failed);
+    CHECK(driver.outcome(driver.acquire(attempt)).reply_code == ReplyCode::failed);
   }
   CHECK(server.get(kJobKey) == token_text(3) + "+");
   CHECK(server.pttl(kJobKey) > 30'000);
@@ -215,10 +215,10 @@ TEST_CASE("lock keys are binary-safe") {
     NodeDriver::Options options;
     options.key = key;
     NodeDriver driver(server.url(), options);
-    CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+    CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
     CHECK(server.get(key) == token_text(1));
     CHECK(server.keys().size() == 3);
-    CHECK(driver.outcome(driver.release()).answer == Answer::granted);
+    CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
     CHECK(only_records_left(server));
   }
 }
@@ -233,11 +233,11 @@ TEST_CASE("a release pipelined after a delayed acquire deletes the key, even if 
   server.pause();
   const RequestId late = driver.acquire(2);
   const RequestId release = driver.release(2);
-  driver.turn();
+  driver.poll_once();
   SUBCASE("awaited") {
     server.resume();
-    CHECK(driver.outcome(late).answer == Answer::granted);
-    CHECK(driver.outcome(release).answer == Answer::granted);
+    CHECK(driver.outcome(late).reply_code == ReplyCode::granted);
+    CHECK(driver.outcome(release).reply_code == ReplyCode::granted);
   }
   SUBCASE("not awaited") {
     driver.destroy_node();
@@ -256,9 +256,9 @@ TEST_CASE("a delayed acquire of an old attempt does not overwrite a newer attemp
     driver->outcome(driver->acquire());
     driver->outcome(driver->release());
   }
-  CHECK(new_connection.outcome(new_connection.acquire(3)).answer == Answer::granted);
+  CHECK(new_connection.outcome(new_connection.acquire(3)).reply_code == ReplyCode::granted);
   const RequestId late = old_connection.acquire(2);
-  CHECK(old_connection.outcome(late).answer == Answer::failed);
+  CHECK(old_connection.outcome(late).reply_code == ReplyCode::failed);
   CHECK(server.get(kJobKey) == token_text(3));
 }
 
@@ -270,10 +270,10 @@ TEST_CASE("a request to a paused server times out, and requests succeed after it
   driver.outcome(driver.acquire());
   server.pause();
   const RequestId renew = driver.renew();
-  CHECK(driver.outcome(renew).answer == Answer::unknown);
+  CHECK(driver.outcome(renew).reply_code == ReplyCode::unknown);
   CHECK(driver.outcome(renew).reason == "no reply for 300ms");
   server.resume();
-  CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("requests to a killed server complete as unknown, and succeed after a restart") {
@@ -282,14 +282,14 @@ TEST_CASE("requests to a killed server complete as unknown, and succeed after a 
   driver.outcome(driver.acquire());
   server.pause();
   const RequestId renew = driver.renew();
-  driver.turn();
+  driver.poll_once();
   server.kill9();
-  CHECK(driver.outcome(renew).answer == Answer::unknown);
+  CHECK(driver.outcome(renew).reply_code == ReplyCode::unknown);
   CHECK(!driver.outcome(renew).reason.empty());
   CHECK(driver.outcome(driver.renew()).reason == "connection refused");
   server.restart();
-  CHECK(driver.outcome(driver.renew()).answer == Answer::gone);
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::gone);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("an idle connection closed by the server is reopened transparently") {
@@ -297,19 +297,19 @@ TEST_CASE("an idle connection closed by the server is reopened transparently") {
   NodeDriver driver(server.url());
   driver.outcome(driver.acquire());
   server.command({"CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"});
-  for (int i = 0; i < 5; ++i) driver.turn();
-  CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
+  for (int i = 0; i < 5; ++i) driver.poll_once();
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("a node connects to a server that starts after the first attempt") {
   ReservedPort port;
   NodeDriver driver("redis://127.0.0.1:" + std::to_string(port.number()));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::unknown);
   RedisServer::Options options;
   options.port = port.number();
   port.release();
   const RedisServer server(options);
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ struct RunningJob {
   explicit RunningJob(Launch launch)
       : run(launch.args({"job", probe(), "touch", dir.file("in"), "await", dir.file("go")})
                 .start()) {
-    run.reach([this] { return exists(dir.file("in")); });
+    run.run_until([this] { return exists(dir.file("in")); });
   }
   void finish() const { touch(dir.file("go")); }
 
@@ -27,25 +27,25 @@ struct RunningJob {
 };
 
 void check_success_is_recorded(const RedisServer& server) {
-  CHECK_ENDING(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 }
 
 TEST_CASE("the release is retried across a server restart, until a second signal") {
-  RedisServer server({.keeps_data = true});
+  RedisServer server({.persistent = true});
   RunningJob job(redlock(server, {"--ttl", "5m"}));
   server.stop();
   job.finish();
-  job.run.reach([&] { return contains(job.run.err(), "retrying the release"); });
+  job.run.run_until([&] { return contains(job.run.err(), "retrying the release"); });
   job.run.signal(SIGTERM);
   SUBCASE("the server restarts") {
     server.restart();
-    CHECK_ENDING(job.run.wait(), exit_with(0));
+    CHECK_EXIT(job.run.wait(), exit_with(0));
     CHECK(only_records_left(server));
     check_success_is_recorded(server);
   }
   SUBCASE("a second signal") {
     job.run.signal(SIGINT);
-    CHECK_ENDING(job.run.wait(), exit_with(0));
+    CHECK_EXIT(job.run.wait(), exit_with(0));
     CHECK(contains(job.run.err(), "not released"));
   }
 }
@@ -55,10 +55,10 @@ TEST_CASE("a lock that cannot be kept after a restart without data is reported, 
   RunningJob job(redlock(server, {"-q", "--once-per", "1d"}));
   server.command({"CLIENT", "PAUSE", "60000", "WRITE"});
   job.finish();
-  job.run.reach([&] { return server.info("clients", "blocked_clients") == "1"; });
+  job.run.run_until([&] { return server.info("clients", "blocked_clients") == "1"; });
   server.kill9();
   server.restart_empty();
-  CHECK_ENDING(job.run.wait(), exit_with(0));
+  CHECK_EXIT(job.run.wait(), exit_with(0));
   CHECK(contains(job.run.err(), "is not retained"));
 }
 
@@ -73,10 +73,10 @@ TEST_CASE("the release reaches the new master of a manual failover") {
   REQUIRE(wait_until([&] { return promoted.info("replication", "role") == "master"; }));
   SUBCASE("before the Sentinels report the new master") {}
   SUBCASE("after the Sentinels report the new master") {
-    group.agree_on(promoted);
+    group.wait_for_agreement(promoted);
   }
   job.finish();
-  CHECK_ENDING(job.run.wait(), exit_with(0));
+  CHECK_EXIT(job.run.wait(), exit_with(0));
   CHECK(!contains(job.run.err(), "is not retained"));
   CHECK(promoted.pttl(kJobKey) > 3'600'000);
   check_success_is_recorded(promoted);
@@ -100,25 +100,25 @@ TEST_CASE("--min-hold outlives a killed holder") {
         }
         return kept >= quorum.majority();
       }));
-      CHECK_ENDING(redlock(quorum, {"job", "true"}).run(), exit_with(75));
+      CHECK_EXIT(redlock(quorum, {"job", "true"}).run(), exit_with(75));
     }
   }
 }
 
 TEST_CASE("--min-hold costs no extra request on one server") {
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"--min-hold", "10m", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--min-hold", "10m", "job", "true"}).run(), exit_with(0));
   CHECK(server.script_calls() == 2);
 }
 
 TEST_CASE("a nested run warns that it cannot keep the lock, even with -q") {
   RedisServer server;
   for (const std::string option : {"--once-per", "--min-hold"}) {
-    const Ending ending =
+    const ProcessResult result =
         redlock(server, {"job", binary(), "-r", server.url(), "-q", option, "1d", "job", "true"})
             .run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(contains(ending.err, option + " has no effect in a nested run"));
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(contains(result.err, option + " has no effect in a nested run"));
   }
 }
 

@@ -72,11 +72,11 @@ TEST_CASE("different versions exclude each other and identify the holder") {
       Run holder =
           job(version, quorum, {}, {"touch", dir.file("in"), "await", dir.file("go")}).start();
       REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
-      const Ending refused = job(pair.second, quorum, {"-n"}, {}).run();
-      CHECK_ENDING(refused, exit_with(75));
+      const ProcessResult refused = job(pair.second, quorum, {"-n"}, {}).run();
+      CHECK_EXIT(refused, exit_with(75));
       CHECK(contains(refused.err, "(pid " + std::to_string(holder.pid()) + ")"));
       touch(dir.file("go"));
-      CHECK_ENDING(holder.wait(), exit_with(0));
+      CHECK_EXIT(holder.wait(), exit_with(0));
       CHECK(quorum.only_records_left());
     }
   }
@@ -101,12 +101,12 @@ TEST_CASE("waiters of different versions share one wait queue and run in arrival
           [&] { return quorum[0].command({"ZCARD", "{lock:job}:waiters"}).integer == i + 1; }));
     }
     touch(dir.file("go"));
-    CHECK_ENDING(holder.wait(), exit_with(0));
-    for (Run& waiter : waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
+    CHECK_EXIT(holder.wait(), exit_with(0));
+    for (Run& waiter : waiters) CHECK_EXIT(waiter.wait(), exit_with(0));
     std::string order;
-    for (const Stamp& stamp : read_log(log)) order += stamp.run;
+    for (const JobRecord& stamp : read_log(log)) order += stamp.run;
     CHECK(order == "012345");
-    CHECK(fence_disorder(read_log(log)).empty());
+    CHECK(fencing_violation(read_log(log)).empty());
   }
 }
 
@@ -126,24 +126,25 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
     }
     std::size_t ran = 0;
     for (Run& host : hosts) {
-      const Ending ending = host.wait();
-      if (ending.how == exit_with(0)) {
+      const ProcessResult result = host.wait();
+      if (result.termination == exit_with(0)) {
         ++ran;
       } else {
-        CHECK_ENDING(ending, exit_with(75));
+        CHECK_EXIT(result, exit_with(75));
       }
     }
     CHECK(ran == 1);
     // --history must show the latest run, whichever version performed it.
     const std::string last = read_log(log).back().run;
-    const Ending history = redlock(quorum, {"--history", "job", "--within", "1s", "--json"}).run();
+    const ProcessResult history =
+        redlock(quorum, {"--history", "job", "--within", "1s", "--json"}).run();
     const bool known = contains(history.out, last == "current" ? "\"success\"" : "\"unrecorded\"");
     CHECK_MESSAGE(known, history.out);
     quorum[0].del(kJobKey);  // simulates the end of the period
   }
   const JobLog runs = read_log(log);
   CHECK(runs.size() == 60);
-  CHECK(fence_disorder(runs).empty());
+  CHECK(fencing_violation(runs).empty());
   CHECK(count(runs, "enter", "released") > 0);
   CHECK(count(runs, "enter", "current") > 0);
 }
@@ -151,20 +152,20 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
 TEST_CASE("a format 1 run is listed as not recorded, and --within raises no false alarm") {
   if (!has_released()) return;
   Quorum quorum(1);
-  CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_ENDING(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
-  const Ending shown = redlock(quorum, {"--history", "job"}).run();
+  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
+  const ProcessResult shown = redlock(quorum, {"--history", "job"}).run();
   CHECK_MESSAGE(contains(shown.out, "  not recorded\n"), shown.out);
   CHECK(contains(shown.out, "  exit status 3\n"));
-  CHECK_ENDING(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(69));
-  CHECK_ENDING(job(Version::current, quorum, {}, {}).run(), exit_with(0));
-  CHECK_ENDING(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(69));
+  CHECK_EXIT(job(Version::current, quorum, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
 
   Quorum other(3);
-  CHECK_ENDING(job(Version::current, other, {"--slots", "2"}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_ENDING(job(Version::format1, other, {"--slots", "2"}, {}).run(), exit_with(0));
-  CHECK_ENDING(redlock(other, {"--slots", "2", "--history", "job", "--within", "1h"}).run(),
-               exit_with(69));
+  CHECK_EXIT(job(Version::current, other, {"--slots", "2"}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job(Version::format1, other, {"--slots", "2"}, {}).run(), exit_with(0));
+  CHECK_EXIT(redlock(other, {"--slots", "2", "--history", "job", "--within", "1h"}).run(),
+             exit_with(69));
 }
 
 TEST_CASE("versions share one history, which stays readable after the database is sharded") {
@@ -173,14 +174,14 @@ TEST_CASE("versions share one history, which stays readable after the database i
   const auto history = [&](Version version) {
     return Launch({program_of(version), "--history", "job"}).args(quorum.arguments()).run().out;
   };
-  CHECK_ENDING(job(Version::format2, quorum, {}, {"exit", "3"}).run(), exit_with(3));
-  CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "4"}).run(), exit_with(4));
+  CHECK_EXIT(job(Version::format2, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "4"}).run(), exit_with(4));
   for (const Version version : {Version::format2, Version::current}) {
     for (const char* end : {"status 3", "status 4"}) CHECK(contains(history(version), end));
   }
-  const Gateway sharded(quorum[0].port(), Gateway::hash_last_braces);
+  const Gateway sharded(quorum[0].port(), Gateway::use_last_hash_tag);
   quorum.set_url(0, sharded.url());
-  CHECK_ENDING(job(Version::current, quorum, {}, {"exit", "5"}).run(), exit_with(5));
+  CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "5"}).run(), exit_with(5));
   for (const char* end : {"status 3", "status 4", "status 5"}) {
     CHECK(contains(history(Version::current), end));
   }
@@ -199,9 +200,9 @@ TEST_CASE("released versions respect a --min-hold whose holder was killed, and r
     Run holder = job(Version::current, quorum, {"--ttl", "2s", "--min-hold", "5s"},
                      {"touch", dir.file("in"), "await", dir.file("go")})
                      .start();
-    holder.reach([&] { return exists(dir.file("in")); });
+    holder.run_until([&] { return exists(dir.file("in")); });
     holder.signal(SIGKILL);
-    CHECK_ENDING(job(version, quorum, {"--ttl", "2s", "-w", "inf"}, {}).run(), exit_with(0));
+    CHECK_EXIT(job(version, quorum, {"--ttl", "2s", "-w", "inf"}, {}).run(), exit_with(0));
     CHECK(watch.elapsed() >= milliseconds(5'000));
   }
 }

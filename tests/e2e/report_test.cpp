@@ -36,9 +36,9 @@ TEST_CASE("a foreign key at release is logged despite -q and recorded as a lost 
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.set_px(kJobKey, "somebody", 60'000);
   touch(dir.file("go"));
-  const Ending ending = run.wait();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.err, "lost before COMMAND ended: another client holds the key"));
+  const ProcessResult result = run.wait();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.err, "lost before COMMAND ended: another client holds the key"));
   CHECK(parsed(read_file(file))["lost"] == "foreign");
   CHECK(server.get(kJobKey) == "somebody");
 }
@@ -48,9 +48,9 @@ TEST_CASE("the result file records success, failure, held, lost and unavailable 
   const TempDir dir;
   const std::string file = dir.file("result");
   const auto result_of = [&](const Launch& launch) {
-    const Ending ending = launch.run();
+    const ProcessResult result = launch.run();
     const Json json = parsed(read_file(file));
-    CHECK(exit_with(json["exit_status"]) == ending.how);
+    CHECK(exit_with(json["exit_status"]) == result.termination);
     return json;
   };
   const std::vector<std::string> option{"--result-file", file, "--ttl", "1s"};
@@ -75,7 +75,7 @@ TEST_CASE("the result file records success, failure, held, lost and unavailable 
   Run run = probe_job(server, option, {"touch", dir.file("in"), "await", "/never"}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(parsed(read_file(file))["lost"] == "foreign");
   server.stop();
   CHECK(result_of(probe_job(server, option, {"exit", "5"}))["outcome"] == "unavailable");
@@ -96,27 +96,27 @@ TEST_CASE("metrics count runs, and a skipped run preserves the last success time
   const std::string file = dir.file("locks.prom");
   const std::vector<std::string> option{"--metrics-file", file};
   const std::string success = "redlock_run_last_success_timestamp_seconds{name=\"job\"}";
-  CHECK_ENDING(probe_job(server, option, {}).run(), exit_with(0));
-  CHECK_ENDING(probe_job(server, option, {}).run(), exit_with(0));
-  CHECK_ENDING(redlock(server, {"--metrics-file", file, "a \"b\"\n", "false"}).run(), exit_with(1));
+  CHECK_EXIT(probe_job(server, option, {}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, option, {}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--metrics-file", file, "a \"b\"\n", "false"}).run(), exit_with(1));
   const double when = value(read_file(file), success);
   CHECK(when > 1.7e9);
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(probe_job(server, option, {}).run(), exit_with(75));
+  CHECK_EXIT(probe_job(server, option, {}).run(), exit_with(75));
   const std::string metrics = read_file(file);
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"success\"}") == 2);
   CHECK(value(metrics, "redlock_run_runs_total{name=\"job\",outcome=\"held\"}") == 1);
   CHECK(value(metrics, success) == when);
   // A host that has never held the lock exports no success timestamp.
   const std::string other = dir.file("other.prom");
-  CHECK_ENDING(probe_job(server, {"--metrics-file", other}, {}).run(), exit_with(75));
+  CHECK_EXIT(probe_job(server, {"--metrics-file", other}, {}).run(), exit_with(75));
   CHECK(value(read_file(other), success) == -1);
   // A job that has only failed exports 0, so that an alert can fire.
   CHECK(value(metrics, "redlock_run_last_success_timestamp_seconds{name=\"a \\\"b\\\"\\\\x0a\"}") ==
         0);
   CHECK(value(metrics, "redlock_run_last_exit_status{name=\"a \\\"b\\\"\\\\x0a\"}") == 1);
-  const Ending lint = Launch({"promtool", "check", "metrics"}).stdin_text(metrics).run();
-  CHECK_ENDING(lint, exit_with(0));
+  const ProcessResult lint = Launch({"promtool", "check", "metrics"}).stdin_text(metrics).run();
+  CHECK_EXIT(lint, exit_with(0));
   CHECK(lint.err + lint.out == "");
 }
 
@@ -129,7 +129,7 @@ TEST_CASE("concurrent runs lose no updates in a shared metrics file") {
     runs.push_back(
         redlock(server, {"--slots", "2", "--metrics-file", dir.file("m"), name, "true"}).start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
   for (int i = 0; i < 4; ++i) {
     const std::string name = "job" + std::to_string(i);
     CHECK(value(read_file(dir.file("m")),
@@ -145,7 +145,7 @@ TEST_CASE("other programs' metrics are preserved, and every outcome counter star
       "redlock_run_exporter_up 1\n";
   dir.write("m", others);
   for (int run = 1; run <= 2; ++run) {
-    CHECK_ENDING(probe_job(server, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
+    CHECK_EXIT(probe_job(server, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
     const std::string metrics = read_file(dir.file("m"));
     CHECK(metrics.starts_with(others));
     CHECK(metrics.find("backup_bytes 17") == metrics.rfind("backup_bytes 17"));
@@ -157,8 +157,8 @@ TEST_CASE("other programs' metrics are preserved, and every outcome counter star
 TEST_CASE("the metrics file is world-readable regardless of the umask") {
   RedisServer server;
   const TempDir dir;
-  CHECK_ENDING(probe_job(server, {"--metrics-file", dir.file("m")}, {}).umask(077).run(),
-               exit_with(0));
+  CHECK_EXIT(probe_job(server, {"--metrics-file", dir.file("m")}, {}).umask(077).run(),
+             exit_with(0));
   struct stat metrics{};
   REQUIRE(::stat(dir.file("m").c_str(), &metrics) == 0);
   CHECK((metrics.st_mode & 0777) == 0644);
@@ -166,7 +166,7 @@ TEST_CASE("the metrics file is world-readable regardless of the umask") {
 
 TEST_CASE("alerts fire for a host's first lost lease and for a job that succeeds on no host") {
   const TempDir dir;
-  const std::string rules = std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.rules.yml";
+  const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
   const std::string test = dir.write("test.yml", "rule_files: [" + rules + R"(]
 evaluation_interval: 1m
 tests:
@@ -199,16 +199,16 @@ tests:
           - exp_labels: {name: grown}
             exp_annotations: {summary: "grown lost its lock while it ran"}
 )");
-  const Ending ending = Launch({"promtool", "test", "rules", test}).run();
-  CHECK_ENDING(ending, exit_with(0));
+  const ProcessResult result = Launch({"promtool", "test", "rules", test}).run();
+  CHECK_EXIT(result, exit_with(0));
 }
 
 TEST_CASE("the example alerts are valid Prometheus rules and use only existing metrics") {
-  const std::string rules = std::string(RR_SOURCE_DIR) + "/src/share/redlock-run.rules.yml";
-  CHECK_ENDING(Launch({"promtool", "check", "rules", rules}).run(), exit_with(0));
+  const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
+  CHECK_EXIT(Launch({"promtool", "check", "rules", rules}).run(), exit_with(0));
   RedisServer server;
   const TempDir dir;
-  CHECK_ENDING(probe_job(server, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
   const std::string metrics = read_file(dir.file("m"));
   const std::string text = read_file(rules);
   int names = 0;
@@ -222,20 +222,20 @@ TEST_CASE("the example alerts are valid Prometheus rules and use only existing m
 
 TEST_CASE("an unwritable result file is logged and does not affect the status or the release") {
   RedisServer server;
-  const Ending ending =
+  const ProcessResult result =
       probe_job(server, {"--result-file", "/nowhere/result"}, {"exit", "3"}).run();
-  CHECK_ENDING(ending, exit_with(3));
-  CHECK(contains(ending.err, "cannot write /nowhere/result: No such file or directory"));
+  CHECK_EXIT(result, exit_with(3));
+  CHECK(contains(result.err, "cannot write /nowhere/result: No such file or directory"));
   CHECK(only_records_left(server));
 }
 
 TEST_CASE("writing to a hung file system times out without affecting the status or the release") {
   RedisServer server;
   const HungMount hung;
-  const Ending ending =
+  const ProcessResult result =
       probe_job(server, {"--result-file", hung.file("result")}, {"exit", "3"}).run();
-  CHECK_ENDING(ending, exit_with(3));
-  CHECK(contains(ending.err, "the file system is not responding"));
+  CHECK_EXIT(result, exit_with(3));
+  CHECK(contains(result.err, "the file system is not responding"));
   CHECK(only_records_left(server));
 }
 
@@ -243,12 +243,12 @@ TEST_CASE("a bind-mounted result file is written in place") {
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.write("result", "old");
-  const Ending ending = redlock(server, {"--result-file", file, "job", "true"})
-                            .under({"unshare", "--mount", "sh", "-c",
-                                    "mount --bind \"$0\" \"$0\" && exec \"$@\"", file})
-                            .run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.err.empty());
+  const ProcessResult result = redlock(server, {"--result-file", file, "job", "true"})
+                                   .under({"unshare", "--mount", "sh", "-c",
+                                           "mount --bind \"$0\" \"$0\" && exec \"$@\"", file})
+                                   .run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err.empty());
   CHECK(parsed(read_file(file))["outcome"] == "success");
 }
 
@@ -257,27 +257,27 @@ TEST_CASE("output files may be symlinks or FIFOs, but not /dev/stdout") {
   const TempDir dir;
   const std::string file = dir.write("old", "x");
   REQUIRE(::symlink(file.c_str(), dir.file("link").c_str()) == 0);
-  CHECK_ENDING(probe_job(server, {"--result-file", dir.file("link")}, {}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, {"--result-file", dir.file("link")}, {}).run(), exit_with(0));
   CHECK(parsed(read_file(file))["outcome"] == "success");
   REQUIRE(::symlink("later", dir.file("early").c_str()) == 0);
-  CHECK_ENDING(probe_job(server, {"--metrics-file", dir.file("early")}, {}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, {"--metrics-file", dir.file("early")}, {}).run(), exit_with(0));
   CHECK(contains(read_file(dir.file("later")), "redlock_run_runs_total"));
 
   REQUIRE(::mkfifo(dir.file("pipe").c_str(), 0600) == 0);
   const Run reader = Launch({"cat", dir.file("pipe")}).start();
-  CHECK_ENDING(probe_job(server, {"--result-file", dir.file("pipe")}, {}).run(), exit_with(0));
+  CHECK_EXIT(probe_job(server, {"--result-file", dir.file("pipe")}, {}).run(), exit_with(0));
   REQUIRE(wait_until([&] { return reader.out().ends_with("}\n"); }));
   CHECK(parsed(reader.out())["outcome"] == "success");
-  const Ending to_stdout = probe_job(server, {"--result-file", "/dev/stdout"}, {}).run();
-  CHECK_ENDING(to_stdout, exit_with(64));
+  const ProcessResult to_stdout = probe_job(server, {"--result-file", "/dev/stdout"}, {}).run();
+  CHECK_EXIT(to_stdout, exit_with(64));
 }
 
 TEST_CASE("with --json, every stderr line is a JSON object, even for a name with invalid UTF-8") {
   RedisServer server;
   const std::string name = "a\"b\xff";
   server.set_px("lock:" + name, "somebody", 60'000);
-  const Ending held = redlock(server, {"--json", "-v", name, "true"}).run();
-  CHECK_ENDING(held, exit_with(75));
+  const ProcessResult held = redlock(server, {"--json", "-v", name, "true"}).run();
+  CHECK_EXIT(held, exit_with(75));
   std::istringstream lines(held.err);
   int count = 0;
   for (std::string line; std::getline(lines, line); ++count) {

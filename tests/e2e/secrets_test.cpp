@@ -21,9 +21,10 @@ TEST_CASE("an unreadable configuration file exits 78 and suggests a remedy") {
   const TempDir dir;
   ::chmod(dir.path().c_str(), 0755);
   ::chmod(dir.write("redlock-run.conf", "ttl = 9s\n").c_str(), 0600);
-  const Ending ending = user.job(server, {}, {"true"}).env("XDG_CONFIG_HOME", dir.path()).run();
-  CHECK_ENDING(ending, exit_with(78));
-  CHECK(contains(ending.err, "Permission denied; grant this user read permission"));
+  const ProcessResult result =
+      user.job(server, {}, {"true"}).env("XDG_CONFIG_HOME", dir.path()).run();
+  CHECK_EXIT(result, exit_with(78));
+  CHECK(contains(result.err, "Permission denied; grant this user read permission"));
 }
 
 TEST_CASE("--user and --password-file apply to URLs without credentials") {
@@ -32,19 +33,19 @@ TEST_CASE("--user and --password-file apply to URLs without credentials") {
           "OK");
   const TempDir dir;
   const std::string file = dir.write("password", "p w#1\r\nnot this\n");
-  CHECK_ENDING(redlock(server, {"--user", "cron", "--password-file", file, "job", "true"}).run(),
-               exit_with(0));
-  CHECK_ENDING(redlock({"-r", server.url("other:x"), "--user", "cron", "--password-file", file,
-                        "job", "true"})
-                   .run(),
-               exit_with(77));
-  const Ending missing =
+  CHECK_EXIT(redlock(server, {"--user", "cron", "--password-file", file, "job", "true"}).run(),
+             exit_with(0));
+  CHECK_EXIT(redlock({"-r", server.url("other:x"), "--user", "cron", "--password-file", file, "job",
+                      "true"})
+                 .run(),
+             exit_with(77));
+  const ProcessResult missing =
       redlock(server, {"--password-file", dir.file("none"), "job", "true"}).run();
-  CHECK_ENDING(missing, exit_with(78));
+  CHECK_EXIT(missing, exit_with(78));
   CHECK(contains(missing.err, dir.file("none") + ": No such file"));
-  const Ending empty =
+  const ProcessResult empty =
       redlock(server, {"--password-file", dir.write("e", ""), "job", "true"}).run();
-  CHECK_ENDING(empty, exit_with(78));
+  CHECK_EXIT(empty, exit_with(78));
   CHECK(contains(empty.err, "is empty"));
 }
 
@@ -70,20 +71,20 @@ TEST_CASE("user names, passwords and lock names may contain special characters")
             .command({"ACL", "SETUSER", "c:r@n", "reset", "on", ">" + secret, "~*", "&*", "+@all"})
             .text == "OK");
     const std::string url = server.url(percent_encoded("c:r@n") + ":" + percent_encoded(secret));
-    CHECK_ENDING(redlock({"-r", url, "--", secret, "true"}).run(), exit_with(0));
-    CHECK_ENDING(redlock(server, {"--user", "c:r@n", "--password-file", dir.write("p", secret),
-                                  "job", "true"})
-                     .run(),
-                 exit_with(0));
-    CHECK_ENDING(redlock(server, {"--user", "c:r@n", "job", "true"})
-                     .env("REDLOCK_RUN_PASSWORD", secret)
-                     .run(),
-                 exit_with(0));
+    CHECK_EXIT(redlock({"-r", url, "--", secret, "true"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(server, {"--user", "c:r@n", "--password-file", dir.write("p", secret), "job",
+                                "true"})
+                   .run(),
+               exit_with(0));
+    CHECK_EXIT(redlock(server, {"--user", "c:r@n", "job", "true"})
+                   .env("REDLOCK_RUN_PASSWORD", secret)
+                   .run(),
+               exit_with(0));
   }
   // Azure keys are often pasted unencoded; only '/' in them is special in a URL.
   REQUIRE(server.command({"ACL", "SETUSER", "c:r@n", "reset", "on", ">k+y=", "~*", "&*", "+@all"})
               .text == "OK");
-  CHECK_ENDING(redlock({"-r", server.url("c%3Ar%40n:k+y="), "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock({"-r", server.url("c%3Ar%40n:k+y="), "job", "true"}).run(), exit_with(0));
 }
 
 /// Checks that a job keeps its lease when the password changes and all connections are closed.
@@ -106,14 +107,14 @@ void check_password_rotation(const std::vector<std::string>& options, const std:
     const TempDir next;
     REQUIRE(std::rename(next.write("p", password + "\n").c_str(), file.c_str()) == 0);
     change(password);
-    server.cut_clients();
+    server.disconnect_clients();
     server.reset_counters();
     CHECK(wait_until([&] { return server.script_calls() > 1; }));
   }
   touch(go);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.err == "");
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
 }
 
 TEST_CASE("each new connection reloads the password from the file or command") {
@@ -137,16 +138,17 @@ TEST_CASE("password sources use the initial working directory and do not consume
     options.insert(options.end(), source.begin(), source.end());
     Run run = probe_job(server, options, {"await", go}).cwd(dir.path()).start();
     REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
-    server.cut_clients();
+    server.disconnect_clients();
     server.reset_counters();
     CHECK(wait_until([&] { return server.script_calls() > 1; }));
     touch(go);
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
     std::filesystem::remove(go);
     std::vector<std::string> args = source;
     args.insert(args.end(), {"job", "cat"});
-    const Ending ending = redlock(server, args).cwd(dir.path()).stdin_text("all of it").run();
-    CHECK(ending.out == "all of it");
+    const ProcessResult result =
+        redlock(server, args).cwd(dir.path()).stdin_text("all of it").run();
+    CHECK(result.out == "all of it");
   }
 }
 
@@ -156,12 +158,12 @@ TEST_CASE("a password can be read from a FIFO, and a FIFO without a writer times
   const std::string pipe = dir.file("pipe");
   REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
   const std::string write = "(printf 'pw\n' > " + pipe + " &) ; exec \"$@\"";
-  CHECK_ENDING(redlock(server, {"--password-file", pipe, "job", "true"})
-                   .under({"sh", "-c", write, "sh"})
-                   .run(),
-               exit_with(0));
-  const Ending no_writer = redlock(server, {"--password-file", pipe, "job", "true"}).run();
-  CHECK_ENDING(no_writer, exit_with(78));
+  CHECK_EXIT(redlock(server, {"--password-file", pipe, "job", "true"})
+                 .under({"sh", "-c", write, "sh"})
+                 .run(),
+             exit_with(0));
+  const ProcessResult no_writer = redlock(server, {"--password-file", pipe, "job", "true"}).run();
+  CHECK_EXIT(no_writer, exit_with(78));
   CHECK(contains(no_writer.err, "timed out waiting for data"));
 }
 
@@ -181,13 +183,13 @@ TEST_CASE("a password command that fails, hangs or prints nothing causes exit st
   };
   for (const Row& row : rows) {
     CAPTURE(row.command);
-    const Ending ending = redlock(server, {"--connect-timeout", "1s", "--password-command",
-                                           row.command, "job", "true"})
-                              .run();
-    CHECK_ENDING(ending, exit_with(row.code));
-    CHECK_MESSAGE(contains(ending.err, row.message), ending.err);
-    CHECK(!contains(ending.err, "s3cret"));
-    CHECK(ending.elapsed < milliseconds(5'000));
+    const ProcessResult result = redlock(server, {"--connect-timeout", "1s", "--password-command",
+                                                  row.command, "job", "true"})
+                                     .run();
+    CHECK_EXIT(result, exit_with(row.code));
+    CHECK_MESSAGE(contains(result.err, row.message), result.err);
+    CHECK(!contains(result.err, "s3cret"));
+    CHECK(result.elapsed < milliseconds(5'000));
   }
 }
 
@@ -198,7 +200,7 @@ TEST_CASE("the runner and the guard expose no password in argv, the environment 
   Run run =
       redlock({"-r", server.url(":hunter2"), "-r", server.url("cron:hunter2", "/1"), "--help"})
           .start();
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(!contains(run.out() + run.err(), "hunter2"));
   Run job = probe_job(server, {}, {"await", go})
                 .env("REDISCLI_AUTH", "hunter2")
@@ -218,9 +220,9 @@ TEST_CASE("the runner and the guard expose no password in argv, the environment 
   CHECK(!contains(environment, "REDLOCK_RUN_PASSWORD"));
   CHECK(!contains(environment, "REDLOCK_RUN_SENTINEL_PASSWORD"));
   job.signal(SIGABRT);
-  const Ending& ending = job.wait();
-  CHECK_ENDING(ending, killed_by(SIGABRT));
-  CHECK(!ending.dumped_core);
+  const ProcessResult& result = job.wait();
+  CHECK_EXIT(result, killed_by(SIGABRT));
+  CHECK(!result.dumped_core);
 }
 
 }  // namespace

@@ -28,22 +28,22 @@ long long expiry(RedisServer& server) {
 
 TEST_CASE("the lock is acquired only while a majority of the Sentinels reports the master") {
   SentinelGroup group;
-  CHECK_ENDING(job(group.url(), {}, {"exit", "7"}).run(), exit_with(7));
+  CHECK_EXIT(job(group.url(), {}, {"exit", "7"}).run(), exit_with(7));
   group.sentinel(0).pause();
-  CHECK_ENDING(job(group.url(), {}, {"exit", "8"}).run(), exit_with(8));
+  CHECK_EXIT(job(group.url(), {}, {"exit", "8"}).run(), exit_with(8));
   group.sentinel(0).kill9();
-  CHECK_ENDING(job(group.url(), {}, {"exit", "9"}).run(), exit_with(9));
+  CHECK_EXIT(job(group.url(), {}, {"exit", "9"}).run(), exit_with(9));
   // A single Sentinel may be in a minority partition and report a stale master.
   group.sentinel(1).kill9();
-  const Ending no_majority = job(group.url(), {}, {}).run();
-  CHECK_ENDING(no_majority, exit_with(69));
+  const ProcessResult no_majority = job(group.url(), {}, {}).run();
+  CHECK_EXIT(no_majority, exit_with(69));
   CHECK(contains(no_majority.err, "majority of the Sentinels"));
   CHECK(only_records_left(group.server(0)));
   group.sentinel(2).kill9();
-  const Ending ending = job(group.url(), {}, {}).run();
-  CHECK_ENDING(ending, exit_with(69));
+  const ProcessResult result = job(group.url(), {}, {}).run();
+  CHECK_EXIT(result, exit_with(69));
   for (std::size_t i = 0; i < 3; ++i) {
-    CHECK(contains(ending.err, "Sentinel " + group.sentinel(i).name() + ": connection refused"));
+    CHECK(contains(result.err, "Sentinel " + group.sentinel(i).name() + ": connection refused"));
   }
 }
 
@@ -59,13 +59,13 @@ TEST_CASE("a running job keeps its lease across a failover, and contenders are e
   old.kill9();
   RedisServer& next = group.next_master(old);
   const long long expires = expiry(next);
-  CHECK_ENDING(job(group.url(), {}, {}).run(), exit_with(75));
+  CHECK_EXIT(job(group.url(), {}, {}).run(), exit_with(75));
   REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // renewed on the new master
-  group.agree_on(next);
+  group.wait_for_agreement(next);
   old.restart();
   touch(go);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(5));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(5));
   CHECK(!next.exists(kJobKey));
 }
 
@@ -84,7 +84,7 @@ TEST_CASE("a waiter does not acquire the lock on a former master that resumes") 
   const long long expires = expiry(next);
   REQUIRE(wait_until([&] { return expiry(next) > expires; }));  // renewed on the new master
   next.del(queue_key);
-  group.agree_on(next);
+  group.wait_for_agreement(next);
   old.resume();
   // Simulate expiry on the former master, and notify the waiter in case it is still subscribed.
   old.del(kJobKey);
@@ -92,7 +92,7 @@ TEST_CASE("a waiter does not acquire the lock on a former master that resumes") 
   CHECK(wait_until([&] { return next.exists(queue_key); }));
   CHECK(!waiter.ended());
   holder.signal(SIGTERM);
-  CHECK_ENDING(waiter.wait(), exit_with(3));
+  CHECK_EXIT(waiter.wait(), exit_with(3));
 }
 
 TEST_CASE("the job is stopped before its lease expires if the new master lacks the lock") {
@@ -105,8 +105,8 @@ TEST_CASE("the job is stopped before its lease expires if the new master lacks t
   old.kill9();
   // Simulate a write that was not replicated before the failover.
   group.next_master(old).del(kJobKey);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(122));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(122));
   CHECK(boottime_ns() < expires);
 }
 
@@ -114,50 +114,52 @@ TEST_CASE("a run that starts during a failover waits for the new master") {
   SentinelGroup group;
   group.allow_failover();
   group.master().kill9();
-  CHECK_ENDING(job(group.url(), {"-w", "15s"}, {"exit", "9"}).run(), exit_with(9));
+  CHECK_EXIT(job(group.url(), {"-w", "15s"}, {"exit", "9"}).run(), exit_with(9));
 }
 
 TEST_CASE("the master and the Sentinels can use different passwords or the same one") {
   SentinelGroup group({.replicas = 0, .password = "m4ster", .sentinel_password = "w4tch"});
   const std::string url = group.url(":m4ster");
-  CHECK_ENDING(job(url, {}, {}).env("REDLOCK_RUN_SENTINEL_PASSWORD", "w4tch").run(), exit_with(0));
+  CHECK_EXIT(job(url, {}, {}).env("REDLOCK_RUN_SENTINEL_PASSWORD", "w4tch").run(), exit_with(0));
   const TempDir dir;
   const std::string file = dir.write("password", "w4tch\n");
-  CHECK_ENDING(job(url, {"--sentinel-password-file", file}, {}).run(), exit_with(0));
-  const Ending without = job(url, {}, {}).run();
-  CHECK_ENDING(without, exit_with(77));
+  CHECK_EXIT(job(url, {"--sentinel-password-file", file}, {}).run(), exit_with(0));
+  const ProcessResult without = job(url, {}, {}).run();
+  CHECK_EXIT(without, exit_with(77));
   CHECK(contains(without.err, "--sentinel-password-file"));
   SentinelGroup shared({.replicas = 0, .password = "same", .sentinel_password = "same"});
-  CHECK_ENDING(job(shared.url(":same"), {}, {}).run(), exit_with(0));
-  const Ending check = redlock({"-r", shared.url(":same"), "--check"}).run();
+  CHECK_EXIT(job(shared.url(":same"), {}, {}).run(), exit_with(0));
+  const ProcessResult check = redlock({"-r", shared.url(":same"), "--check"}).run();
   CHECK(contains(check.out, ": Sentinel\n  OK    master"));
 }
 
 TEST_CASE("a wrong master name or server type exits 78 with a specific message") {
   SentinelGroup group({.replicas = 0});
   const std::string url = group.url();
-  const Ending name = job(url.substr(0, url.rfind('/')) + "/other", {}, {}).run();
-  CHECK_ENDING(name, exit_with(78));
+  const ProcessResult name = job(url.substr(0, url.rfind('/')) + "/other", {}, {}).run();
+  CHECK_EXIT(name, exit_with(78));
   CHECK(contains(name.err, "unknown master name 'other'"));
-  const Ending port = job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
-  CHECK_ENDING(port, exit_with(78));
+  const ProcessResult port =
+      job("redis+sentinel://" + group.server(0).name() + "/locks", {}, {}).run();
+  CHECK_EXIT(port, exit_with(78));
   CHECK(contains(port.err, "use redis://HOST:PORT"));
-  const Ending sentinel = job(group.sentinel(0).url(), {}, {}).run();
-  CHECK_ENDING(sentinel, exit_with(78));
+  const ProcessResult sentinel = job(group.sentinel(0).url(), {}, {}).run();
+  CHECK_EXIT(sentinel, exit_with(78));
   CHECK(contains(sentinel.err, "redis+sentinel://"));
 }
 
 TEST_CASE("--wait-replicas releases the lock unless enough replicas acknowledge it") {
   SentinelGroup group;
   for (const std::string& url : {group.url(), group.server(0).url()}) {
-    CHECK_ENDING(job(url, {"--wait-replicas", "2"}, {"exit", "4"}).run(), exit_with(4));
-    const Ending ending = job(url, {"--wait-replicas", "3", "--connect-timeout", "2s"}, {}).run();
-    CHECK_ENDING(ending, exit_with(69));
-    CHECK(contains(ending.err, "only 2 of 3 replicas"));
+    CHECK_EXIT(job(url, {"--wait-replicas", "2"}, {"exit", "4"}).run(), exit_with(4));
+    const ProcessResult result =
+        job(url, {"--wait-replicas", "3", "--connect-timeout", "2s"}, {}).run();
+    CHECK_EXIT(result, exit_with(69));
+    CHECK(contains(result.err, "only 2 of 3 replicas"));
     CHECK(only_records_left(group.server(0)));
   }
-  const Ending replica = job(group.server(1).url(), {"--connect-timeout", "1s"}, {}).run();
-  CHECK_ENDING(replica, exit_with(69));
+  const ProcessResult replica = job(group.server(1).url(), {"--connect-timeout", "1s"}, {}).run();
+  CHECK_EXIT(replica, exit_with(69));
   CHECK(contains(replica.err, "use the address of its master"));
 }
 
@@ -173,7 +175,7 @@ TEST_CASE("without acknowledged renewals, the job is killed before the replica's
   replica.pause();
   CHECK(wait_until([command] { return !is_running(command); }));
   CHECK(boottime_ns() < expires);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("--wait-replicas leaves no lock key after a permission error, a timeout or a signal") {
@@ -188,19 +190,19 @@ TEST_CASE("--wait-replicas leaves no lock key after a permission error, a timeou
   std::vector<std::string> without_wait = permissions;
   without_wait.push_back("-wait");
   REQUIRE(server.command(without_wait).text == "OK");
-  const Ending refused = run({}).run();
-  CHECK_ENDING(refused, exit_with(77));
+  const ProcessResult refused = run({}).run();
+  CHECK_EXIT(refused, exit_with(77));
   CHECK(contains(refused.err, "--wait-replicas needs WAIT"));
   CHECK(only_records_left(server));
 
   REQUIRE(server.command(permissions).text == "OK");
-  const Ending late = run({"-w", "2s"}).run();
-  CHECK_ENDING(late, exit_with(69));
+  const ProcessResult late = run({"-w", "2s"}).run();
+  CHECK_EXIT(late, exit_with(69));
   CHECK(wait_until([&] { return only_records_left(server); }, milliseconds(1'000)));
   Run ended = run({"-w", "30s"}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   ended.signal(SIGTERM);
-  CHECK_ENDING(ended.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(ended.wait(), killed_by(SIGTERM));
   CHECK(wait_until([&] { return only_records_left(server); }, milliseconds(1'000)));
 }
 
@@ -224,9 +226,9 @@ TEST_CASE("--check warns of a replica on which the user or a permission is missi
                                       "~lock:*", "~{lock:*", "+eval", "+get", "+set",
                                       "+pttl",   "+pexpire", "+del",  "+role"};
   const auto warns = [&] {
-    const Ending ending = redlock({"-r", group.url("cron:pw"), "--check", "--json"}).run();
-    CHECK_ENDING(ending, exit_with(0));
-    return contains(ending.out, "ACLs are not replicated");
+    const ProcessResult result = redlock({"-r", group.url("cron:pw"), "--check", "--json"}).run();
+    CHECK_EXIT(result, exit_with(0));
+    return contains(result.out, "ACLs are not replicated");
   };
   group.server(0).command(user);
   CHECK(warns());

@@ -16,23 +16,23 @@ std::string address(std::uint16_t port) {
 /// Runs `launch` and checks that it exits with `code` without running COMMAND.
 struct Refused {
   TempDir dir;
-  Ending ending;
+  ProcessResult result;
 
   Refused(Launch launch, int code) {
-    ending = launch.args({"job", "touch", dir.file("ran")}).run();
-    CHECK_ENDING(ending, exit_with(code));
+    result = launch.args({"job", "touch", dir.file("ran")}).run();
+    CHECK_EXIT(result, exit_with(code));
     CHECK(!exists(dir.file("ran")));
-    CHECK(ending.out == "");
-    CHECK(ending.err.find("redlock-run: ") == 0);
+    CHECK(result.out == "");
+    CHECK(result.err.find("redlock-run: ") == 0);
   }
 };
 
 TEST_CASE("a refused connection exits 69 promptly and reports the address and the reason") {
   const ReservedPort port;
   const Refused refused(redlock({"-r", "redis://" + address(port.number())}), 69);
-  CHECK(contains(refused.ending.err, address(port.number())));
-  CHECK(contains(refused.ending.err, "refused"));
-  CHECK(refused.ending.elapsed < milliseconds(3'000));
+  CHECK(contains(refused.result.err, address(port.number())));
+  CHECK(contains(refused.result.err, "refused"));
+  CHECK(refused.result.elapsed < milliseconds(3'000));
 }
 
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
@@ -40,15 +40,15 @@ TEST_CASE("an unresolvable host name exits 69 and is reported") {
   const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
                             .under({"unshare", "--net"}),
                         69);
-  CHECK(contains(refused.ending.err, "no-such-host.invalid"));
+  CHECK(contains(refused.result.err, "no-such-host.invalid"));
 }
 
 TEST_CASE("an unresponsive server times out with 69 and has no lock key after it resumes") {
   RedisServer server;
   server.pause();
   const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.ending.err, address(server.port())));
-  CHECK(refused.ending.elapsed < milliseconds(5'000));
+  CHECK(contains(refused.result.err, address(server.port())));
+  CHECK(refused.result.elapsed < milliseconds(5'000));
   server.resume();
   // Once all other clients have disconnected, all their requests have been executed.
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
@@ -62,7 +62,7 @@ TEST_CASE("a server that hangs during the wait has no lock key after it resumes"
   Run waiter = redlock(server, {"--ttl", "60s", "-w", "3s", "job", "true"}).start();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   server.pause();  // the holder's lease expires during the pause
-  CHECK(waiter.wait().how != exit_with(0));
+  CHECK(waiter.wait().termination != exit_with(0));
   server.resume();
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
   CHECK(wait_until([&server] { return server.get(kJobKey) != "holder"; }));
@@ -73,10 +73,10 @@ TEST_CASE("a signal terminates the runner promptly while the server hangs, leavi
   RedisServer server;
   server.pause();
   Run run = redlock(server, {"--ttl", "60s", "-w", "60s", "job", "true"}).start();
-  pace(milliseconds(200));
+  sleep_for(milliseconds(200));
   run.signal(SIGTERM);
   const Stopwatch since;
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   CHECK(since.elapsed() < milliseconds(4'000));
   server.resume();
   CHECK(wait_until([&server] { return server.other_clients() == 0; }));
@@ -85,31 +85,32 @@ TEST_CASE("a signal terminates the runner promptly while the server hangs, leavi
 
 TEST_CASE("a release timeout reports the server and when the lock will expire") {
   RedisServer server;
-  const Ending ending = redlock(server, {"--ttl", "5s", "job", "sh", "-c",
-                                         "kill -STOP " + std::to_string(server.pid()) + "; exit 4"})
-                            .run();
-  CHECK_ENDING(ending, exit_with(4));
-  CHECK(ending.err.find("redlock-run: job: not released: " + server.name() + ": no reply") == 0);
-  CHECK(contains(ending.err, "the lock expires automatically within 5"));
+  const ProcessResult result =
+      redlock(server, {"--ttl", "5s", "job", "sh", "-c",
+                       "kill -STOP " + std::to_string(server.pid()) + "; exit 4"})
+          .run();
+  CHECK_EXIT(result, exit_with(4));
+  CHECK(result.err.find("redlock-run: job: not released: " + server.name() + ": no reply") == 0);
+  CHECK(contains(result.err, "the lock expires automatically within 5"));
 }
 
 TEST_CASE("a wrong password exits 77 and is not printed") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock({"-r", server.url(":wr0ng")}), 77);
-  CHECK(contains(refused.ending.err, address(server.port())));
-  CHECK(!contains(refused.ending.err, "wr0ng"));
+  CHECK(contains(refused.result.err, address(server.port())));
+  CHECK(!contains(refused.result.err, "wr0ng"));
 }
 
 TEST_CASE("a wrong password exits 77 immediately, even with -w") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock({"-r", server.url(":wr0ng"), "-w", "60s"}), 77);
-  CHECK(refused.ending.elapsed < milliseconds(5'000));
+  CHECK(refused.result.elapsed < milliseconds(5'000));
 }
 
 TEST_CASE("a missing password exits 77") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock(server, {}), 77);
-  CHECK(contains(refused.ending.err, "password"));
+  CHECK(contains(refused.result.err, "password"));
 }
 
 TEST_CASE("a missing password with --slots exits 77 without retrying") {
@@ -117,8 +118,8 @@ TEST_CASE("a missing password with --slots exits 77 without retrying") {
   const std::string url = "redis://" + server.name();
   server.reset_counters();
   const Refused refused(redlock({"-r", url, "--slots", "2", "-w", "30s"}), 77);
-  CHECK(contains(refused.ending.err, "REDLOCK_RUN_PASSWORD"));
-  CHECK(refused.ending.elapsed < milliseconds(10'000));
+  CHECK(contains(refused.result.err, "REDLOCK_RUN_PASSWORD"));
+  CHECK(refused.result.elapsed < milliseconds(10'000));
   CHECK(std::stoi(server.info("stats", "total_connections_received")) < 10);
 }
 
@@ -131,7 +132,7 @@ TEST_CASE("a maxclients error received before authentication exits 69 and is rep
   REQUIRE(server.keys().empty());
   const Refused refused(redlock({"-r", url, "--password-file", file, "--connect-timeout", "1s"}),
                         69);
-  CHECK(contains(refused.ending.err, "max number of clients"));
+  CHECK(contains(refused.result.err, "max number of clients"));
 }
 
 TEST_CASE("an unknown user exits 77") {
@@ -143,7 +144,7 @@ TEST_CASE("a missing scripting permission exits 77 and is reported") {
   RedisServer server;
   server.command({"ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all", "-@scripting"});
   const Refused refused(redlock({"-r", server.url("app:pw")}), 77);
-  CHECK(contains(refused.ending.err, "eval"));
+  CHECK(contains(refused.result.err, "eval"));
 }
 
 TEST_CASE("a missing key permission exits 77") {
@@ -165,7 +166,7 @@ TEST_CASE("a user with only the documented permissions can acquire, renew and re
   REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
   CHECK(holds_for(milliseconds(4'000), [&server] { return server.exists(kJobKey); }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
   CHECK(run.err() == "");
   CHECK(only_records_left(server));
 }
@@ -173,13 +174,13 @@ TEST_CASE("a user with only the documented permissions can acquire, renew and re
 TEST_CASE("an out-of-range database number exits 78") {
   RedisServer server;
   const Refused refused(redlock({"-r", server.url("", "/99")}), 78);
-  CHECK(contains(refused.ending.err, "database number"));
+  CHECK(contains(refused.result.err, "database number"));
 }
 
 TEST_CASE("an out-of-memory error exits 69 and is reported") {
   RedisServer server({{"--maxmemory", "1"}, "", 0});
   const Refused refused(redlock(server, {}), 69);
-  CHECK(contains(refused.ending.err, "memory"));
+  CHECK(contains(refused.result.err, "memory"));
   CHECK(server.keys().empty());
 }
 
@@ -189,14 +190,14 @@ TEST_CASE("a read-only replica error exits 69 and is reported") {
   REQUIRE(
       wait_until([&replica] { return replica.info("replication", "master_link_status") == "up"; }));
   const Refused refused(redlock(replica, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.ending.err, "replica"));
+  CHECK(contains(refused.result.err, "replica"));
   CHECK(master.keys().empty());
 }
 
 TEST_CASE("a NOREPLICAS error exits 69 and is reported") {
   RedisServer server({{"--min-replicas-to-write", "1"}, "", 0});
   const Refused refused(redlock(server, {"--connect-timeout", "1s"}), 69);
-  CHECK(contains(refused.ending.err, "NOREPLICAS"));
+  CHECK(contains(refused.result.err, "NOREPLICAS"));
 }
 
 TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") {
@@ -215,7 +216,7 @@ TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") 
     return contains(Launch({"redis-cli", "-p", number, "info", "server"}).run().out, own);
   }));
   const Refused refused(redlock({"-r", "redis://127.0.0.1:" + number}), 78);
-  CHECK(contains(refused.ending.err, "entinel"));
+  CHECK(contains(refused.result.err, "entinel"));
 }
 
 TEST_CASE("a server that does not use the Redis protocol is rejected and its address reported") {
@@ -232,10 +233,10 @@ TEST_CASE("a server that does not use the Redis protocol is rejected and its add
   std::string port;
   REQUIRE(wait_until([&] { return contains(port = read_file(dir.file("port")), "\n"); }));
   port.pop_back();
-  const Ending ending = redlock({"-r", "redis://127.0.0.1:" + port, "job", "true"}).run();
-  const bool refused = ending.how == exit_with(69) || ending.how == exit_with(78);
-  CHECK_MESSAGE(refused, ending.how);
-  CHECK(contains(ending.err, "127.0.0.1:" + port));
+  const ProcessResult result = redlock({"-r", "redis://127.0.0.1:" + port, "job", "true"}).run();
+  const bool refused = result.termination == exit_with(69) || result.termination == exit_with(78);
+  CHECK_MESSAGE(refused, result.termination);
+  CHECK(contains(result.err, "127.0.0.1:" + port));
 }
 
 }  // namespace

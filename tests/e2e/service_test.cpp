@@ -24,7 +24,7 @@ namespace {
 /// The first variable name of each notification, in order, such as "READY STOPPING ".
 std::string notification_sequence(NotifyStub& manager) {
   std::string order;
-  for (const Notice& notification : manager.notices()) {
+  for (const SystemdNotification& notification : manager.notifications()) {
     order += notification.text.substr(0, notification.text.find('=')) + " ";
   }
   return order;
@@ -38,15 +38,16 @@ TEST_CASE("the runner sends READY when COMMAND starts, and no STOPPING on a norm
     Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("go"), "exit", "3"})
                   .env("NOTIFY_SOCKET", manager.address())
                   .start();
-    REQUIRE(manager.hears("READY=1"));
+    REQUIRE(manager.wait_for_message("READY=1"));
     REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
     CHECK(manager.count("STATUS=holding the lock job") == 1);
     CHECK(manager.count("STOPPING") == 0);
     CHECK(!contains(proc_file(run.command(), "environ"), "NOTIFY_SOCKET"));
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(3));
+    CHECK_EXIT(run.wait(), exit_with(3));
     CHECK(notification_sequence(manager) == "READY ");
-    for (const Notice& notification : manager.notices()) CHECK(notification.sender == run.pid());
+    for (const SystemdNotification& notification : manager.notifications())
+      CHECK(notification.sender == run.pid());
   }
 }
 
@@ -58,12 +59,12 @@ TEST_CASE("a waiter sends STATUS and EXTEND_TIMEOUT_USEC, and READY only after a
   NotifyStub manager;
   Run waiter =
       redlock(server, {"-w", "60s", "job", "true"}).env("NOTIFY_SOCKET", manager.address()).start();
-  REQUIRE(manager.hears("STATUS=waiting for the lock job"));
+  REQUIRE(manager.wait_for_message("STATUS=waiting for the lock job"));
   CHECK(manager.count("EXTEND_TIMEOUT_USEC=20000000") > 0);
   CHECK(manager.count("READY") == 0);
   touch(dir.file("go"));
-  CHECK_ENDING(holder.wait(), exit_with(0));
-  CHECK_ENDING(waiter.wait(), exit_with(0));
+  CHECK_EXIT(holder.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(manager.count("READY=1") == 1);
 }
 
@@ -71,8 +72,8 @@ TEST_CASE("a run that does not acquire the lock sends STATUS but not READY") {
   RedisServer server;
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   NotifyStub manager;
-  CHECK_ENDING(redlock(server, {"job", "true"}).env("NOTIFY_SOCKET", manager.address()).run(),
-               exit_with(75));
+  CHECK_EXIT(redlock(server, {"job", "true"}).env("NOTIFY_SOCKET", manager.address()).run(),
+             exit_with(75));
   CHECK(manager.count("STATUS=") == 1);
   CHECK(manager.count("READY") == 0);
 }
@@ -92,7 +93,7 @@ TEST_CASE("a forwarded TERM does not send STOPPING while COMMAND cleans up") {
   REQUIRE(wait_until([&] { return exists(dir.file("term")); }));
   CHECK(manager.count("STOPPING") == 0);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(4));
+  CHECK_EXIT(run.wait(), exit_with(4));
   CHECK(manager.count("STOPPING=1") == 0);
 }
 
@@ -102,13 +103,13 @@ TEST_CASE("a lost lease sends STOPPING, extends the stop timeout and exits 122")
   Run run = probe_job(server, {"--ttl", "2s"}, {"ignore", "15", "await", "/never"})
                 .env("NOTIFY_SOCKET", manager.address())
                 .start();
-  REQUIRE(manager.hears("READY=1"));
+  REQUIRE(manager.wait_for_message("READY=1"));
   server.del(kJobKey);
-  REQUIRE(manager.hears("STOPPING=1"));
+  REQUIRE(manager.wait_for_message("STOPPING=1"));
   CHECK(manager.count("STATUS=lease lost") == 1);
   CHECK(manager.count("EXTEND_TIMEOUT_USEC=") == 1);
   // Must be an exit status: systemd treats termination by SIGTERM as success.
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("watchdog pings stay on time while the server hangs and the lease is lost") {
@@ -118,19 +119,19 @@ TEST_CASE("watchdog pings stay on time while the server hangs and the lease is l
                 .env("NOTIFY_SOCKET", manager.address())
                 .env("WATCHDOG_USEC", "1000000")
                 .start();
-  REQUIRE(manager.hears("READY=1"));
+  REQUIRE(manager.wait_for_message("READY=1"));
   server.pause();
   // Read frequently, because notifications are timestamped when they are read.
   REQUIRE(wait_until([&] {
-    manager.notices();
+    manager.notifications();
     return run.ended();
   }));
   server.resume();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(manager.count("STOPPING=1") == 1);
   std::int64_t last = 0;
   std::int64_t longest = 0;
-  for (const Notice& notification : manager.notices()) {
+  for (const SystemdNotification& notification : manager.notifications()) {
     if (notification.text != "WATCHDOG=1") continue;
     if (last != 0) longest = std::max(longest, notification.at - last);
     last = notification.at;
@@ -143,12 +144,12 @@ TEST_CASE("watchdog pings stay on time while the server hangs and the lease is l
 TEST_CASE("no watchdog pings are sent if WATCHDOG_PID is another process") {
   RedisServer server;
   NotifyStub manager;
-  CHECK_ENDING(probe_job(server, {}, {"beat", "/dev/null", "a", "300"})
-                   .env("NOTIFY_SOCKET", manager.address())
-                   .env("WATCHDOG_USEC", "20000")
-                   .env("WATCHDOG_PID", "1")
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(probe_job(server, {}, {"beat", "/dev/null", "a", "300"})
+                 .env("NOTIFY_SOCKET", manager.address())
+                 .env("WATCHDOG_USEC", "20000")
+                 .env("WATCHDOG_PID", "1")
+                 .run(),
+             exit_with(0));
   CHECK(manager.count("READY=1") == 1);
   CHECK(manager.count("WATCHDOG") == 0);
 }
@@ -168,13 +169,13 @@ TEST_CASE("a full or closed notification socket does not delay the run or change
         .env("NOTIFY_SOCKET", manager.address())
         .run();
   };
-  const Ending full = run();
-  CHECK_ENDING(full, exit_with(9));
+  const ProcessResult full = run();
+  CHECK_EXIT(full, exit_with(9));
   CHECK(full.elapsed < milliseconds(5'000));
   CHECK(full.err == "");
   manager.close();
-  const Ending gone = run();
-  CHECK_ENDING(gone, exit_with(9));
+  const ProcessResult gone = run();
+  CHECK_EXIT(gone, exit_with(9));
   CHECK(gone.err == "");
 }
 
@@ -188,9 +189,9 @@ TEST_CASE("--notify child and off send no notifications; only child passes on NO
         .env("WATCHDOG_USEC", "10000")
         .run();
   };
-  CHECK_ENDING(run("child"), exit_with(0));
-  CHECK_ENDING(run("off"), exit_with(1));
-  CHECK(manager.notices().empty());
+  CHECK_EXIT(run("child"), exit_with(0));
+  CHECK_EXIT(run("off"), exit_with(1));
+  CHECK(manager.notifications().empty());
 }
 
 TEST_CASE("socket activation passes descriptor 3, LISTEN_FDS and LISTEN_PID to COMMAND") {
@@ -202,12 +203,12 @@ TEST_CASE("socket activation passes descriptor 3, LISTEN_FDS and LISTEN_PID to C
       "test \"$LISTEN_PID/$LISTEN_FDS/$LISTEN_FDNAMES\" = $$/1/web && "
       "readlink /proc/self/fd/3 | grep -q ^socket:";
   NotifyStub manager;
-  CHECK_ENDING(redlock(server, {"job", "sh", "-c", script})
-                   .env("NOTIFY_SOCKET", manager.address())
-                   .descriptor(3, listener.get())
-                   .under(prefix)
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "sh", "-c", script})
+                 .env("NOTIFY_SOCKET", manager.address())
+                 .descriptor(3, listener.get())
+                 .under(prefix)
+                 .run(),
+             exit_with(0));
   CHECK(manager.count("READY=1") == 1);
 }
 
@@ -215,19 +216,20 @@ TEST_CASE("all journal messages have a priority prefix, and COMMAND's output is 
   RedisServer server;
   const std::vector<std::string> prefix{
       "sh", "-c", "export JOURNAL_STREAM=$(stat -L -c %d:%i /proc/self/fd/2); exec \"$@\"", "sh"};
-  const Ending usage = redlock({"--no-such-option"}).under(prefix).run();
-  CHECK(usage.how == exit_with(64));
+  const ProcessResult usage = redlock({"--no-such-option"}).under(prefix).run();
+  CHECK(usage.termination == exit_with(64));
   CHECK(usage.err.starts_with("<3>"));
   CHECK(!contains(usage.err, "redlock-run: "));
   server.command({"SET", kJobKey, "another", "PX", "60000"});
-  const Ending held = redlock(server, {"job", "true"}).under(prefix).run();
+  const ProcessResult held = redlock(server, {"job", "true"}).under(prefix).run();
   CHECK(held.err.starts_with("<4>job: held by "));
   server.del(kJobKey);
-  const Ending ran =
+  const ProcessResult ran =
       redlock(server, {"-v", "job", "sh", "-c", "echo its own >&2"}).under(prefix).run();
   CHECK(contains(ran.err, "<6>job: COMMAND started\n"));
   CHECK(contains(ran.err, "\nits own\n"));
-  const Ending piped = redlock(server, {"-v", "job", "true"}).env("JOURNAL_STREAM", "8:1").run();
+  const ProcessResult piped =
+      redlock(server, {"-v", "job", "true"}).env("JOURNAL_STREAM", "8:1").run();
   CHECK(piped.err.starts_with("redlock-run: job: "));
 }
 
@@ -246,15 +248,15 @@ TEST_CASE("CI cancellation (INT, TERM, KILL) delivers each signal once and frees
   const std::vector<pid_t> tree = descendants_of(run.pid());
   run.signal(SIGKILL);
   for (const pid_t pid : tree) ::kill(pid, SIGKILL);
-  CHECK_ENDING(run.wait(), killed_by(SIGKILL));
-  CHECK_ENDING(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(run.wait(), killed_by(SIGKILL));
+  CHECK_EXIT(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
 
   // If INT terminates COMMAND, the lock is released well before the CI runner escalates.
   Run quick = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   const Stopwatch watch;
   quick.signal(SIGINT);
-  CHECK_ENDING(quick.wait(), killed_by(SIGINT));
+  CHECK_EXIT(quick.wait(), killed_by(SIGINT));
   CHECK(watch.elapsed() < milliseconds(1'000));
   CHECK(only_records_left(server));
 }

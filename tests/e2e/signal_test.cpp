@@ -45,7 +45,7 @@ TEST_CASE("TERM, INT, HUP, QUIT, USR1 and USR2 reach COMMAND once, and the statu
     CHECK(wait_until([&] { return !job.received().empty(); }));
     CHECK(holds_for(milliseconds(100), [&] { return job.received() == once; }));
     touch(job.go);
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
     CHECK(job.received() == once);
     CHECK(only_records_left(job.server));
   }
@@ -66,7 +66,7 @@ TEST_CASE("PIPE, TSTP, TTIN, TTOU and URG are forwarded when another process sen
     const std::string once = std::to_string(number) + "\n";
     CHECK(wait_until([&signals, &once] { return read_file(signals) == once; }));
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
   }
 }
 
@@ -81,7 +81,7 @@ TEST_CASE("a repeated signal is forwarded each time and does not escalate") {
   }
   CHECK(!run.ended());
   touch(job.go);
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("if a signal kills COMMAND, the runner releases the lock and re-raises the signal") {
@@ -92,7 +92,7 @@ TEST_CASE("if a signal kills COMMAND, the runner releases the lock and re-raises
     Run run = probe_job(server, {}, {"touch", dir.file("in"), "await", dir.file("never")}).start();
     REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
     run.signal(number);
-    CHECK_ENDING(run.wait(), killed_by(number));
+    CHECK_EXIT(run.wait(), killed_by(number));
     CHECK(run.err() == "");
     CHECK(only_records_left(server));
   }
@@ -104,9 +104,9 @@ TEST_CASE("the lease is renewed while the job's cleanup after TERM outlasts the 
   run.signal(SIGTERM);
   REQUIRE(wait_until([&] { return job.received() == "15\n"; }));
   CHECK(holds_for(milliseconds(3'000), [&] { return job.server.exists(kJobKey) && !run.ended(); }));
-  CHECK_ENDING(redlock(job.server, {"-n", "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(job.server, {"-n", "job", "true"}).run(), exit_with(75));
   touch(job.go);
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
   CHECK(only_records_left(job.server));
 }
 
@@ -114,7 +114,7 @@ TEST_CASE("with an explicit -k, a forwarded TERM is followed by KILL") {
   SignalLoggingJob job;
   Run run = job.start(job.launch({"-k", "300ms"}));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), killed_by(SIGKILL));
+  CHECK_EXIT(run.wait(), killed_by(SIGKILL));
   CHECK(job.received() == "15\n");
   CHECK(only_records_left(job.server));
 }
@@ -140,7 +140,7 @@ TEST_CASE("TERM is forwarded to the whole job, but HUP and USR1 only to COMMAND"
     CHECK(holds_for(milliseconds(100), [&] { return read_file(signals) == all; }));
     ::kill(child, SIGKILL);
     touch(dir.file("go" + run_name));
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
   }
 }
 
@@ -153,7 +153,7 @@ TEST_CASE("a stopped job is resumed so that it can handle TERM") {
   ::kill(job, SIGSTOP);
   REQUIRE(wait_until([job] { return process_stat(job)->state == 'T'; }));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
 }
 
 TEST_CASE("a signal that the caller ignores stays ignored") {
@@ -167,7 +167,7 @@ TEST_CASE("a signal that the caller ignores stays ignored") {
     run.signal(SIGWINCH);  // follow it with a harmless signal
     CHECK(holds_for(milliseconds(200), [&run] { return !run.ended(); }));
     touch(job.go);
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
   }
 }
 
@@ -182,7 +182,7 @@ TEST_CASE("a signal that the job sends to the runner is ignored") {
   CHECK(holds_for(milliseconds(200), [&] { return !run.ended(); }));
   CHECK(read_file(dir.file("signals")) == "");
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("a script can terminate a background run with kill $!") {
@@ -190,10 +190,11 @@ TEST_CASE("a script can terminate a background run with kill $!") {
   const TempDir dir;
   const std::string script = "\"$@\" & until [ -e " + dir.file("in") +
                              " ]; do sleep 0.02; done; kill $!; wait $!; echo $?";
-  const Ending ending = Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job",
-                                probe(), "touch", dir.file("in"), "await", dir.file("never")})
-                            .run();
-  CHECK(ending.out == "143\n");
+  const ProcessResult result =
+      Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job", probe(), "touch",
+              dir.file("in"), "await", dir.file("never")})
+          .run();
+  CHECK(result.out == "143\n");
   CHECK(only_records_left(server));
 }
 
@@ -208,7 +209,7 @@ TEST_CASE("the guard ignores catchable signals and does not forward them") {
   CHECK(process_stat(guard)->state != 'T');
   CHECK(job.received() == "");
   touch(job.go);
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("--max-run kills the whole process tree and exits 124") {
@@ -219,10 +220,10 @@ TEST_CASE("--max-run kills the whole process tree and exits 124") {
                       {"spawn", "deaf", log, "a", "spawn", "daemon", log, "a", "spawn", "stopped",
                        log, "a", "beat-forever", log, "a"})
                 .start();
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(124));
-  CHECK(ending.elapsed >= milliseconds(1'000));
-  CHECK(ending.elapsed < milliseconds(4'000));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(124));
+  CHECK(result.elapsed >= milliseconds(1'000));
+  CHECK(result.elapsed < milliseconds(4'000));
   CHECK(pids_of(read_log(log), "a").size() == 4);
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
   CHECK(only_records_left(server));
@@ -233,7 +234,7 @@ TEST_CASE("--max-run sends --signal once, then KILL after -k, or KILL alone with
   const TempDir dir;
   for (const bool kill_at_once : {false, true}) {
     const std::string signals = dir.file(kill_at_once ? "killed" : "stopped");
-    CHECK_ENDING(
+    CHECK_EXIT(
         probe_job(server,
                   {"--max-run", "500ms", "--signal", "SIGINT", "-k", kill_at_once ? "0" : "300ms"},
                   {"count", signals, "2,15", "touch", signals, "await", "never"})
@@ -245,8 +246,8 @@ TEST_CASE("--max-run sends --signal once, then KILL after -k, or KILL alone with
 
 TEST_CASE("--max-run does not change the status of a job that ends in time") {
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"--max-run", "30s", "job", "sh", "-c", "exit 7"}).run(),
-               exit_with(7));
+  CHECK_EXIT(redlock(server, {"--max-run", "30s", "job", "sh", "-c", "exit 7"}).run(),
+             exit_with(7));
 }
 
 }  // namespace

@@ -35,9 +35,9 @@ void check_slot_concurrency(const StartJob& start, std::size_t slots) {
   }
   CHECK(wait_until([&] { return count(read_log(log), "enter") == slots; }));
   touch(go);
-  for (Run& run : runs) CHECK_ENDING(run.wait(milliseconds(60'000)), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(milliseconds(60'000)), exit_with(0));
   CHECK(count(read_log(log), "leave") == kRuns);
-  CHECK(most_at_once(read_log(log)) == slots);
+  CHECK(max_concurrent_runs(read_log(log)) == slots);
 }
 
 /// Checks that a run is rejected while all slots are held, and succeeds after they are released.
@@ -49,12 +49,12 @@ void check_all_slots_held(const StartJob& start) {
         start({"--slots", "2"}, {"touch", dir.file(name), "await", dir.file("go")}).start());
     REQUIRE(wait_until([&] { return exists(dir.file(name)); }));
   }
-  const Ending refused = start({"--slots", "2"}, {"exit", "0"}).run();
-  CHECK_ENDING(refused, exit_with(75));
+  const ProcessResult refused = start({"--slots", "2"}, {"exit", "0"}).run();
+  CHECK_EXIT(refused, exit_with(75));
   CHECK(contains(refused.err, "all 2 slots are in use; next to expire: held by "));
   touch(dir.file("go"));
-  for (Run& run : runs) CHECK_ENDING(run.wait(), exit_with(0));
-  CHECK_ENDING(start({"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));
+  for (Run& run : runs) CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK_EXIT(start({"--slots", "2"}, {"exit", "7"}).run(), exit_with(7));
 }
 
 TEST_CASE("--slots N allows exactly N concurrent holders on one server") {
@@ -98,14 +98,14 @@ TEST_CASE("a slot can be locked by its own name, and COMMAND receives REDLOCK_SL
       redlock(server, {"job#2", probe(), "touch", dir.file("in"), "await", dir.file("go")}).start();
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   for (int i = 0; i < 8; ++i) {
-    const Ending ending =
+    const ProcessResult result =
         redlock(server, {"--slots", "2", "job", "sh", "-c", "echo $REDLOCK_SLOT $REDLOCK_KEY"})
             .run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(ending.out == "1 lock:job#1\n");
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out == "1 lock:job#1\n");
   }
   touch(dir.file("go"));
-  CHECK_ENDING(second.wait(), exit_with(0));
+  CHECK_EXIT(second.wait(), exit_with(0));
 }
 
 TEST_CASE("finding all slots held takes one request, regardless of the number of slots") {
@@ -114,7 +114,7 @@ TEST_CASE("finding all slots held takes one request, regardless of the number of
     server.set_px("lock:job#" + std::to_string(slot), "somebody", 60'000);
   }
   server.reset_counters();
-  CHECK_ENDING(redlock(server, {"--slots", "20", "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"--slots", "20", "job", "true"}).run(), exit_with(75));
   CHECK(server.script_calls() == 1);
 }
 

@@ -25,7 +25,7 @@ TEST_CASE("COMMAND's status is preserved when orphans exit at the same time") {
                          .start());
     }
     for (int i = first; i < first + kBatchSize; ++i) {
-      CHECK_ENDING(runs[static_cast<std::size_t>(i - first)].wait(), exit_with(i));
+      CHECK_EXIT(runs[static_cast<std::size_t>(i - first)].wait(), exit_with(i));
     }
   }
   CHECK(only_records_left(server));
@@ -46,7 +46,7 @@ TEST_CASE("a flood of ignored TERM signals around COMMAND's exit does not change
     REQUIRE(wait_until([&in] { return exists(in); }));
     touch(go);
     while (!run.ended()) ::kill(run.pid(), SIGTERM);
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
   }
 }
 
@@ -64,9 +64,9 @@ TEST_CASE("a continuous flood of signals does not prevent --max-run from being e
                 "while kill -USR1 " + std::to_string(run.pid()) + " 2> /dev/null; do :; done"})
             .start());
   }
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(124));
-  CHECK(ending.elapsed < milliseconds(15'000));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(124));
+  CHECK(result.elapsed < milliseconds(15'000));
 }
 
 /// Shell scripts that run the heartbeat process, "$@", in different process trees.
@@ -99,9 +99,9 @@ void check_all_trees_end(int number) {
   for (Run& run : runs) run.signal(number);
   for (std::size_t i = 0; i < kTrees.size(); ++i) {
     CAPTURE(kTrees[i]);
-    CHECK_ENDING(runs[i].wait(), killed_by(number));
+    CHECK_EXIT(runs[i].wait(), killed_by(number));
   }
-  CHECK(processes_marked("RR_MARK=" + dir.path()).empty());
+  CHECK(processes_with_env("RR_MARK=" + dir.path()).empty());
   CHECK(only_records_left(server));
 }
 
@@ -119,7 +119,7 @@ TEST_CASE("with -k, KILL reaches a COMMAND and children that ignore the forwarde
                 .start();
   REQUIRE(wait_until([&log] { return pids_of(read_log(log), "a").size() == 4; }));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), killed_by(SIGKILL));
+  CHECK_EXIT(run.wait(), killed_by(SIGKILL));
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
   CHECK(only_records_left(server));
 }
@@ -141,7 +141,7 @@ void check_kept_for_the_child(int number) {
   CHECK(holds_for(milliseconds(200), [&] { return is_running(child) && !run.ended(); }));
   CHECK(server.exists(kJobKey));
   ::kill(child, SIGKILL);
-  CHECK_ENDING(run.wait(), killed_by(number));
+  CHECK_EXIT(run.wait(), killed_by(number));
   CHECK(only_records_left(server));
 }
 

@@ -31,7 +31,7 @@ struct StuckJob {
     Run run = probe_job(server, options,
                         {"spawn", "deaf", log, "first", "enter", log, "first", "await", go, "touch",
                          disk.file("written")})
-                  .under(disk.inside())
+                  .under(disk.command_prefix())
                   .start();
     REQUIRE(wait_until([this] { return pids_of(read_log(log), "first").size() == 2; }));
     return run;
@@ -51,12 +51,12 @@ struct StuckJob {
     return *std::find_if(pids.begin(), pids.end(), [command](pid_t pid) { return pid != command; });
   }
 
-  void check_stuck(const Ending& ending, pid_t command) {
-    CHECK_ENDING(ending, exit_with(123));
+  void check_stuck(const ProcessResult& result, pid_t command) {
+    CHECK_EXIT(result, exit_with(123));
     CHECK(process_stat(command)->state == 'D');
-    CHECK(contains(ending.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
-    CHECK(contains(ending.err, "not released"));
-    const Ending history = redlock(server, {"--history", "job"}).run();
+    CHECK(contains(result.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
+    CHECK(contains(result.err, "not released"));
+    const ProcessResult history = redlock(server, {"--history", "job"}).run();
     CHECK_MESSAGE(contains(history.out, "some processes could not be killed"), history.out);
     CHECK(!is_running(unblocked_child(command)));
   }
@@ -73,7 +73,7 @@ TEST_CASE("an unkillable process is reported with status 123, and the lock is le
   Run contender = redlock(job.server, {"-w", "30s", "job", "true"}).start();
   CHECK(wait_until([&] { return !job.server.exists(kJobKey) || contender.ended(); }));
   CHECK(process_stat(command)->state == 'D');
-  CHECK_ENDING(contender.wait(), exit_with(0));
+  CHECK_EXIT(contender.wait(), exit_with(0));
   job.disk.thaw();
   CHECK(wait_until([command] { return !is_running(command); }));
 }
@@ -112,7 +112,7 @@ TEST_CASE("a blocked process that unblocks before the deadline is killed normall
   CHECK(::sched_getscheduler(command) == ::sched_getscheduler(0));
   CHECK(::getpriority(PRIO_PROCESS, static_cast<id_t>(command)) == ::getpriority(PRIO_PROCESS, 0));
   job.disk.thaw();
-  CHECK_ENDING(run.wait(), exit_with(124));
+  CHECK_EXIT(run.wait(), exit_with(124));
   CHECK(!is_running(command));
   CHECK(only_records_left(job.server));
 }
@@ -120,11 +120,11 @@ TEST_CASE("a blocked process that unblocks before the deadline is killed normall
 TEST_CASE("a COMMAND that hangs in exec does not hold the lock indefinitely") {
   RedisServer server;
   const HungMount hung;
-  const Ending ending =
+  const ProcessResult result =
       redlock(server, {"--ttl", "1500ms", "job", hung.file("command")}).run(milliseconds(60'000));
-  CHECK_ENDING(ending, exit_with(123));
-  CHECK(contains(ending.err, "lease abandoned: timed out starting"));
-  CHECK(contains(ending.err, "uninterruptible"));
+  CHECK_EXIT(result, exit_with(123));
+  CHECK(contains(result.err, "lease abandoned: timed out starting"));
+  CHECK(contains(result.err, "uninterruptible"));
 }
 
 }  // namespace

@@ -37,10 +37,10 @@ TEST_CASE("a suspended waiter does not block other runs, and resumes waiting on 
   waiter.signal(SIGSTOP);
   REQUIRE(wait_until([&waiter] { return is_stopped(waiter.pid()); }));
   server.del(kJobKey);
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(0));
   CHECK(!exists(dir.file("ran")));
   waiter.signal(SIGCONT);
-  CHECK_ENDING(waiter.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(exists(dir.file("ran")));
   CHECK(only_records_left(server));
 }
@@ -53,10 +53,10 @@ TEST_CASE("the wait timeout keeps running while a waiter is stopped") {
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   waiter.signal(SIGSTOP);
   REQUIRE(wait_until([&waiter] { return is_stopped(waiter.pid()); }));
-  pace(milliseconds(2'100));
+  sleep_for(milliseconds(2'100));
   const Stopwatch continued;
   waiter.signal(SIGCONT);
-  CHECK_ENDING(waiter.wait(), exit_with(75));
+  CHECK_EXIT(waiter.wait(), exit_with(75));
   CHECK(continued.elapsed() < milliseconds(1'500));
 }
 
@@ -75,7 +75,7 @@ TEST_CASE("STOP to a COMMAND in its own process group does not stop the runner o
   CHECK(!is_stopped(run.pid()));
   // The runner forwards CONT to the stopped COMMAND.
   run.signal(SIGCONT);
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
 }
 
 TEST_CASE("CONT does not reach a COMMAND that is not stopped") {
@@ -90,7 +90,7 @@ TEST_CASE("CONT does not reach a COMMAND that is not stopped") {
   run.signal(SIGUSR1);  // a marker to wait for
   CHECK(wait_until([&] { return read_file(signals) == "10\n"; }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(read_file(signals) == "10\n");
 }
 
@@ -106,7 +106,7 @@ TEST_CASE("if the runner and COMMAND are stopped, COMMAND is killed and the run 
   run.signal(SIGSTOP);
   CHECK(wait_until([&] { return !is_running(command); }));
   run.signal(SIGCONT);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(only_records_left(server));
 }
 
@@ -123,14 +123,14 @@ TEST_CASE("on a terminal, resuming only COMMAND also resumes the runner") {
   for (int round = 0; round < 40; ++round) {
     ::kill(command, SIGSTOP);
     // Vary the delay from before the runner detects the stop until well after it has stopped too.
-    pace(milliseconds(round % 8));
+    sleep_for(milliseconds(round % 8));
     ::kill(command, SIGCONT);
   }
   const auto runner_stopped = [&run] { return process_stat(run.pid())->state == 'T'; };
   CHECK(wait_until([&runner_stopped] { return !runner_stopped(); }));
   CHECK(holds_for(milliseconds(2'500), [&] { return is_running(command); }));
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("COMMAND's status survives many stop and continue events while the runner is stopped") {
@@ -152,7 +152,7 @@ TEST_CASE("COMMAND's status survives many stop and continue events while the run
   touch(dir.file("go"));
   CHECK(wait_until([command] { return !is_running(command); }));
   run.signal(SIGCONT);
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("a grant that expires while the runner is stopped is reported as too late") {
@@ -165,9 +165,9 @@ TEST_CASE("a grant that expires while the runner is stopped is reported as too l
   run.signal(SIGSTOP);
   REQUIRE(wait_until([&server] { return !server.exists(kJobKey); }));
   run.signal(SIGCONT);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, proxy.name() + ": answered too late"));
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, proxy.name() + ": answered too late"));
 }
 
 TEST_CASE(
@@ -191,12 +191,12 @@ TEST_CASE(
   ::kill(all[1], SIGCONT);
   CHECK(wait_until([command] { return !is_running(command); }));
   run.signal(SIGCONT);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(122));
-  CHECK(std::count(ending.err.begin(), ending.err.end(), '\n') == 1);
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(122));
+  CHECK(std::count(result.err.begin(), result.err.end(), '\n') == 1);
   CHECK(server.get(kJobKey) == contender_token);
   touch(dir.file("go"));
-  CHECK_ENDING(contender.wait(), exit_with(0));
+  CHECK_EXIT(contender.wait(), exit_with(0));
 }
 
 /// Simulates a machine pause that is detectable only when the wall clock is corrected.
@@ -208,12 +208,12 @@ TEST_CASE("a forward jump of the wall clock triggers a lease check on the server
                 .under({"env", std::string("LD_PRELOAD=") + RR_CLOCK_AHEAD, "RR_AHEAD=20",
                         "RR_AHEAD_SINCE=" + dir.file("slept")})
                 .start();
-  run.reach([&run] { return contains(run.err(), "COMMAND started"); });
+  run.run_until([&run] { return contains(run.err(), "COMMAND started"); });
   CHECK(!contains(run.err(), "jumped ahead"));
   touch(dir.file("slept"));
-  run.reach([&run] { return contains(run.err(), ": verifying the lease"); });
+  run.run_until([&run] { return contains(run.err(), ": verifying the lease"); });
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("the job is killed before its lease expires in a time namespace with a clock offset") {
@@ -229,7 +229,7 @@ TEST_CASE("the job is killed before its lease expires in a time namespace with a
                 .under(time_namespace)
                 .start();
   REQUIRE(wait_until([&log] { return count(read_log(log), "beat") > 0; }));
-  CHECK(entered(read_log(log), "a") > boottime_ns() + 3'600'000'000'000);
+  CHECK(entry_time(read_log(log), "a") > boottime_ns() + 3'600'000'000'000);
   server.reset_counters();
   REQUIRE(wait_until([&server] { return server.script_calls() > 1; }));
   const pid_t command = pids_of(read_log(log), "a").front();
@@ -238,7 +238,7 @@ TEST_CASE("the job is killed before its lease expires in a time namespace with a
   CHECK(wait_until([command] { return !is_running(command); }));
   CHECK(boottime_ns() < expires);
   server.resume();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ TEST_CASE("on a terminal, COMMAND is in the runner's group and the guard in anot
   CHECK(command->session == run.pid());
   CHECK(guard->session != run.pid());
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("Ctrl-C and Ctrl-\\ reach COMMAND exactly once, and its status is preserved") {
@@ -52,7 +52,7 @@ TEST_CASE("Ctrl-C and Ctrl-\\ reach COMMAND exactly once, and its status is pres
     (void)holds_for(milliseconds(100), [&] { return read_file(signals) == once; });
     CHECK(read_file(signals) == once);
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(7));
+    CHECK_EXIT(run.wait(), exit_with(7));
     CHECK(only_records_left(server));
   }
 }
@@ -76,7 +76,7 @@ TEST_CASE("Ctrl-C reaches COMMAND exactly once before the guard has reported its
   (void)holds_for(milliseconds(1'500), [&] { return read_file(signals) == "2\n"; });
   CHECK(read_file(signals) == "2\n");
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(7));
+  CHECK_EXIT(run.wait(), exit_with(7));
 }
 
 TEST_CASE("if Ctrl-C kills COMMAND, the runner releases the lock and re-raises INT") {
@@ -88,7 +88,7 @@ TEST_CASE("if Ctrl-C kills COMMAND, the runner releases the lock and re-raises I
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   terminal.type("\x03");
-  CHECK_ENDING(run.wait(), killed_by(SIGINT));
+  CHECK_EXIT(run.wait(), killed_by(SIGINT));
   CHECK(only_records_left(server));
 }
 
@@ -101,7 +101,7 @@ TEST_CASE("COMMAND reads terminal input, and the terminal modes are unchanged") 
                 .start();
   REQUIRE(run.command() > 0);
   terminal.type("hello there\n");
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(read_file(dir.file("line")) == "hello there\n");
   CHECK(terminal.is_sane());
 }
@@ -117,7 +117,7 @@ TEST_CASE("Ctrl-C while waiting terminates the runner with INT, and COMMAND neve
                 .start();
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   terminal.type("\x03");
-  CHECK_ENDING(run.wait(), killed_by(SIGINT));
+  CHECK_EXIT(run.wait(), killed_by(SIGINT));
   CHECK(!exists(dir.file("ran")));
 }
 

@@ -30,20 +30,20 @@ struct TlsServer {
   Proxy network;
 };
 
-Ending run(const std::string& url, std::vector<std::string> options) {
+ProcessResult run(const std::string& url, std::vector<std::string> options) {
   options.insert(options.begin(), {"-r", url});
   options.insert(options.end(), {"job", "true"});
   return redlock(options).run();
 }
 
 /// Runs directly and with a round trip of 30 ms.
-void check_both(TlsServer& tls, const std::vector<std::string>& options, const std::string& ending,
+void check_both(TlsServer& tls, const std::vector<std::string>& options, const std::string& result,
                 const std::string& message) {
   tls.network.delay(milliseconds(15));
   for (const std::string& url : {tls.url(), tls.slow_url()}) {
     CAPTURE(url);
-    const Ending seen = run(url, options);
-    CHECK_ENDING(seen, ending);
+    const ProcessResult seen = run(url, options);
+    CHECK_EXIT(seen, result);
     CHECK_MESSAGE(contains(seen.err, message), seen.err);
     CHECK(std::count(seen.err.begin(), seen.err.end(), '\n') == (message.empty() ? 0 : 1));
   }
@@ -55,14 +55,16 @@ TEST_CASE("the certificate's chain and name are verified, and the error names th
   good.sign("other", "DNS:other.example,IP:10.0.0.1");
   TlsServer tls(good);
   TlsServer other(good, "other");
-  check_both(tls, {"--cacert", good.authority()}, exit_with(0), "");
-  check_both(tls, {"--cacert", unknown.authority()}, exit_with(77), "is not trusted");
+  check_both(tls, {"--cacert", good.ca_certificate()}, exit_with(0), "");
+  check_both(tls, {"--cacert", unknown.ca_certificate()}, exit_with(77), "is not trusted");
   check_both(tls, {}, exit_with(77), "specify its CA with --cacert");
   check_both(tls, {"--insecure"}, exit_with(0), "");
-  check_both(other, {"--cacert", good.authority()}, exit_with(77), "is not valid for 127.0.0.1");
-  check_both(other, {"--cacert", good.authority(), "--sni", "other.example"}, exit_with(0), "");
-  check_both(other, {"--cacert", good.authority(), "--sni", "10.0.0.1"}, exit_with(0), "");
-  check_both(other, {"--cacert", good.authority(), "--sni", "else.example"}, exit_with(77),
+  check_both(other, {"--cacert", good.ca_certificate()}, exit_with(77),
+             "is not valid for 127.0.0.1");
+  check_both(other, {"--cacert", good.ca_certificate(), "--sni", "other.example"}, exit_with(0),
+             "");
+  check_both(other, {"--cacert", good.ca_certificate(), "--sni", "10.0.0.1"}, exit_with(0), "");
+  check_both(other, {"--cacert", good.ca_certificate(), "--sni", "else.example"}, exit_with(77),
              "is not valid for else.example");
 }
 
@@ -71,12 +73,12 @@ TEST_CASE("a client certificate is sent, and a missing one is reported") {
   certificates.sign("client", "DNS:client");
   TlsServer tls(certificates, "server", "yes");
   const auto with = [&](const Certificates& from) {
-    return std::vector<std::string>{"--cacert", certificates.authority(),
+    return std::vector<std::string>{"--cacert", certificates.ca_certificate(),
                                     "--cert",   from.file("client.crt"),
                                     "--key",    from.file("client.key")};
   };
   check_both(tls, with(certificates), exit_with(0), "");
-  check_both(tls, {"--cacert", certificates.authority()}, exit_with(77),
+  check_both(tls, {"--cacert", certificates.ca_certificate()}, exit_with(77),
              "requires a client certificate");
 }
 
@@ -84,19 +86,19 @@ TEST_CASE("CAs are found through --cacertdir, SSL_CERT_DIR and SSL_CERT_FILE") {
   const Certificates certificates;
   TlsServer tls(certificates);
   const TempDir directory;
-  directory.write("ca.pem", read_file(certificates.authority()));
-  const Ending unhashed = run(tls.url(), {"--cacertdir", directory.path()});
-  CHECK_ENDING(unhashed, exit_with(78));
+  directory.write("ca.pem", read_file(certificates.ca_certificate()));
+  const ProcessResult unhashed = run(tls.url(), {"--cacertdir", directory.path()});
+  CHECK_EXIT(unhashed, exit_with(78));
   CHECK(contains(unhashed.err, "openssl rehash"));
-  CHECK_ENDING(Launch({"openssl", "rehash", directory.path()}).run(), exit_with(0));
-  CHECK_ENDING(run(tls.url(), {"--cacertdir", directory.path()}), exit_with(0));
+  CHECK_EXIT(Launch({"openssl", "rehash", directory.path()}).run(), exit_with(0));
+  CHECK_EXIT(run(tls.url(), {"--cacertdir", directory.path()}), exit_with(0));
   const std::vector<std::string> arguments{"-r", tls.url(), "job", "true"};
-  CHECK_ENDING(redlock(arguments).env("SSL_CERT_DIR", directory.path()).run(), exit_with(0));
-  CHECK_ENDING(redlock(arguments).env("SSL_CERT_FILE", certificates.authority()).run(),
-               exit_with(0));
+  CHECK_EXIT(redlock(arguments).env("SSL_CERT_DIR", directory.path()).run(), exit_with(0));
+  CHECK_EXIT(redlock(arguments).env("SSL_CERT_FILE", certificates.ca_certificate()).run(),
+             exit_with(0));
   const TempDir empty;
   const std::string list = empty.path() + ":" + directory.path();
-  CHECK_ENDING(redlock(arguments).env("SSL_CERT_DIR", list).run(), exit_with(0));
+  CHECK_EXIT(redlock(arguments).env("SSL_CERT_DIR", list).run(), exit_with(0));
 }
 
 TEST_CASE("--cacert may be a pipe, and an endless SSL_CERT_FILE is ignored") {
@@ -107,13 +109,14 @@ TEST_CASE("--cacert may be a pipe, and an endless SSL_CERT_FILE is ignored") {
   const std::string pipe = dir.file("ca");
   REQUIRE(::mkfifo(pipe.c_str(), 0600) == 0);
   const std::string url = "rediss://localhost:" + std::to_string(tls.port);
-  const std::string write = "(cat " + certificates.authority() + " > " + pipe + " &) ; exec \"$@\"";
-  CHECK_ENDING(
+  const std::string write =
+      "(cat " + certificates.ca_certificate() + " > " + pipe + " &) ; exec \"$@\"";
+  CHECK_EXIT(
       redlock({"-r", url, "--cacert", pipe, "job", "true"}).under({"sh", "-c", write, "sh"}).run(),
       exit_with(0));
-  const Ending endless =
+  const ProcessResult endless =
       redlock({"-r", url, "job", "true"}).env("SSL_CERT_FILE", "/dev/zero").run();
-  CHECK_ENDING(endless, exit_with(77));
+  CHECK_EXIT(endless, exit_with(77));
 }
 
 TEST_CASE("one bad certificate does not affect the other servers") {
@@ -122,11 +125,11 @@ TEST_CASE("one bad certificate does not affect the other servers") {
   TlsServer first(good);
   TlsServer bad(unknown);
   TlsServer second(good);
-  const Ending ending = redlock({"-r", first.url(), "-r", bad.url(), "-r", second.url(), "--cacert",
-                                 good.authority(), "--check"})
-                            .run();
-  CHECK(ending.out.find("FAIL  reachable") == ending.out.rfind("FAIL  reachable"));
-  CHECK(contains(ending.out, "is not trusted"));
+  const ProcessResult result = redlock({"-r", first.url(), "-r", bad.url(), "-r", second.url(),
+                                        "--cacert", good.ca_certificate(), "--check"})
+                                   .run();
+  CHECK(result.out.find("FAIL  reachable") == result.out.rfind("FAIL  reachable"));
+  CHECK(contains(result.out, "is not trusted"));
 }
 
 TEST_CASE("unusable files are reported before connecting") {
@@ -149,24 +152,26 @@ TEST_CASE("unusable files are reported before connecting") {
       {{"--cert", certificate}, 64, "--cert and --key must be used together"},
   };
   for (const Row& row : rows) {
-    const Ending ending = run(url, row.options);
-    CHECK_ENDING(ending, exit_with(row.code));
-    CHECK_MESSAGE(contains(ending.err, row.message), ending.err);
+    const ProcessResult result = run(url, row.options);
+    CHECK_EXIT(result, exit_with(row.code));
+    CHECK_MESSAGE(contains(result.err, row.message), result.err);
   }
-  const Ending plain = run("redis://127.0.0.1:1", {"--cacert", certificates.authority()});
-  CHECK_ENDING(plain, exit_with(64));
+  const ProcessResult plain =
+      run("redis://127.0.0.1:1", {"--cacert", certificates.ca_certificate()});
+  CHECK_EXIT(plain, exit_with(64));
   CHECK(contains(plain.err, "use a rediss:// URL"));
 }
 
 TEST_CASE("a scheme that does not match the port fails with a hint") {
   const Certificates certificates;
   TlsServer tls(certificates);
-  const Ending encrypted = run("rediss://" + tls.server.name(),
-                               {"--cacert", certificates.authority(), "--connect-timeout", "1s"});
-  CHECK_ENDING(encrypted, exit_with(69));
+  const ProcessResult encrypted =
+      run("rediss://" + tls.server.name(),
+          {"--cacert", certificates.ca_certificate(), "--connect-timeout", "1s"});
+  CHECK_EXIT(encrypted, exit_with(69));
   CHECK(contains(encrypted.err, "plain-text port, use redis://"));
-  const Ending plain = run("redis" + tls.url().substr(6), {"--connect-timeout", "1s"});
-  CHECK(plain.how != exit_with(0));
+  const ProcessResult plain = run("redis" + tls.url().substr(6), {"--connect-timeout", "1s"});
+  CHECK(plain.termination != exit_with(0));
   CHECK_MESSAGE(contains(plain.err, "TLS"), plain.err);
 }
 
@@ -176,7 +181,7 @@ TEST_CASE("a lease survives reconnects and certificate renewals") {
   TlsServer tls(certificates, "server", "yes");
   const TempDir dir;
   const std::string go = dir.file("go");
-  Run run = redlock({"-r", tls.url(), "--cacert", certificates.authority(), "--cert",
+  Run run = redlock({"-r", tls.url(), "--cacert", certificates.ca_certificate(), "--cert",
                      certificates.file("client.crt"), "--key", certificates.file("client.key"),
                      "--ttl", "1500ms", "job", probe(), "await", go})
                 .start();
@@ -184,14 +189,14 @@ TEST_CASE("a lease survives reconnects and certificate renewals") {
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));
   for (int round = 0; round < 3; ++round) {
     certificates.sign("client", "DNS:client" + std::to_string(round));
-    server.cut_clients();
+    server.disconnect_clients();
     server.reset_counters();
     CHECK(wait_until([&] { return server.script_calls() > 1; }));
   }
   touch(go);
-  const Ending& ending = run.wait();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.err == "");
+  const ProcessResult& result = run.wait();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.err == "");
   CHECK(only_records_left(server));
 }
 
@@ -199,8 +204,8 @@ TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
   const Certificates certificates;
   TlsServer tls(certificates);
   const TempDir dir;
-  dir.write("ca.pem", read_file(certificates.authority()));
-  CHECK_ENDING(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
+  dir.write("ca.pem", read_file(certificates.ca_certificate()));
+  CHECK_EXIT(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
   Launch job = redlock({"-r", tls.url(), "--ttl", "3s", "job", probe(), "await", dir.file("go")});
   SUBCASE("file") {
     job.env("SSL_CERT_FILE", "ca.pem");
@@ -209,10 +214,10 @@ TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
     job.env("SSL_CERT_DIR", ".");
   }
   Run run = job.cwd(dir.path()).start();
-  run.reach([&] { return tls.server.script_calls() > 1; });
-  tls.server.cut_clients();
+  run.run_until([&] { return tls.server.script_calls() > 1; });
+  tls.server.disconnect_clients();
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(run.err() == "");
   CHECK(only_records_left(tls.server));
 }
@@ -224,20 +229,20 @@ TEST_CASE("an unrelated hashed certificate does not hide the system's bundle") {
   const std::string script =
       "mount -t tmpfs none /etc/ssl && mkdir /etc/ssl/certs && cp \"$1\" /etc/ssl/cert.pem && "
       "cp \"$2\" /etc/ssl/certs/01234567.0 && shift 2 && exec \"$@\"";
-  CHECK_ENDING(redlock({"-r", tls.url(), "job", "true"})
-                   .under({"unshare", "--mount", "--propagation", "private", "sh", "-c", script,
-                           "sh", certificates.authority(), unrelated.authority()})
-                   .run(),
-               exit_with(0));
+  CHECK_EXIT(redlock({"-r", tls.url(), "job", "true"})
+                 .under({"unshare", "--mount", "--propagation", "private", "sh", "-c", script, "sh",
+                         certificates.ca_certificate(), unrelated.ca_certificate()})
+                 .run(),
+             exit_with(0));
 }
 
 /// Runs `job`, which must succeed, and counts how often it opens `file`.
 long count_opens(const Launch& job, const std::string& file) {
   const TempDir dir;
   const std::string log = dir.file("strace");
-  CHECK_ENDING(under_strace(job, log, {"-e", "trace=openat"}).run(), exit_with(0));
+  CHECK_EXIT(under_strace(job, log, {"-e", "trace=openat"}).run(), exit_with(0));
   return std::ranges::count_if(read_strace(log),
-                               [&](const Traced& call) { return contains(call.text, file); });
+                               [&](const TracedCall& call) { return contains(call.text, file); });
 }
 
 TEST_CASE("CA certificates are read once, and the bundle only if the directory is not enough") {
@@ -248,11 +253,11 @@ TEST_CASE("CA certificates are read once, and the bundle only if the directory i
   const TlsServer third(certificates);
   Launch job = redlock({"-r", first.url(), "-r", second.url(), "-r", third.url(), "--min-uptime",
                         "0", "job", "true"});
-  const std::string bundle = certificates.authority();
+  const std::string bundle = certificates.ca_certificate();
   const TempDir dir;
   const auto use_directory = [&](const Certificates& content) {
-    dir.write("ca.pem", read_file(content.authority()));
-    CHECK_ENDING(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
+    dir.write("ca.pem", read_file(content.ca_certificate()));
+    CHECK_EXIT(Launch({"openssl", "rehash", dir.path()}).run(), exit_with(0));
     job.env("SSL_CERT_FILE", bundle).env("SSL_CERT_DIR", dir.path());
   };
   SUBCASE("--cacert") {
@@ -275,12 +280,12 @@ TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the f
   const TempDir cas;
   const TempDir dir;
   const auto install = [&](const Certificates& from) {
-    cas.write("ca.pem", read_file(from.authority()));
+    cas.write("ca.pem", read_file(from.ca_certificate()));
     dir.write("crt", read_file(from.file("server.crt")));
     dir.write("key", read_file(from.file("server.key")));
   };
   install(before);
-  CHECK_ENDING(Launch({"openssl", "rehash", cas.path()}).run(), exit_with(0));
+  CHECK_EXIT(Launch({"openssl", "rehash", cas.path()}).run(), exit_with(0));
   Launch job = redlock({"-r", tls.url(), "--cert", dir.file("crt"), "--key", dir.file("key"),
                         "--ttl", "3s", "job", probe(), "await", dir.file("go")});
   SUBCASE("file") {
@@ -290,28 +295,29 @@ TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the f
     job.env("REDLOCK_RUN_CACERTDIR", cas.path());
   }
   Run run = job.start();
-  run.reach([&] { return tls.server.script_calls() > 1; });
+  run.run_until([&] { return tls.server.script_calls() > 1; });
   const auto reconnect = [&] {
-    tls.server.cut_clients();
+    tls.server.disconnect_clients();
     tls.server.reset_counters();
-    run.reach([&] { return tls.server.script_calls() > 0; });
+    run.run_until([&] { return tls.server.script_calls() > 0; });
   };
   cas.write("ca.pem", "");
   dir.write("crt", "");
   reconnect();
   install(after);
-  tls.server.command({"CONFIG", "SET", "tls-ca-cert-file", after.authority(), "tls-cert-file",
+  tls.server.command({"CONFIG", "SET", "tls-ca-cert-file", after.ca_certificate(), "tls-cert-file",
                       after.file("server.crt"), "tls-key-file", after.file("server.key")});
   reconnect();
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
 }
 
 TEST_CASE("a server certificate that is restricted to client authentication is rejected") {
   const Certificates certificates;
   certificates.sign("client", "IP:127.0.0.1\nextendedKeyUsage=clientAuth");
   TlsServer tls(certificates, "client");
-  check_both(tls, {"--cacert", certificates.authority()}, exit_with(77), "certificate purpose");
+  check_both(tls, {"--cacert", certificates.ca_certificate()}, exit_with(77),
+             "certificate purpose");
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ struct Held {
   }
   void end() {
     touch(go);
-    CHECK_ENDING(holder.wait(), exit_with(0));
+    CHECK_EXIT(holder.wait(), exit_with(0));
     CHECK(only_records_left(server));
   }
 };
@@ -42,14 +42,14 @@ std::string this_host() {
 
 TEST_CASE("a held lock is reported with the holder's host, pid, age and remaining lease") {
   Held held;
-  const Ending ending = redlock(held.server, {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(ending.out == "");
+  const ProcessResult result = redlock(held.server, {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(result.out == "");
   const std::regex line(
       "redlock-run: job: held by (\\S+) \\(pid (\\d+)\\) for (less than )?([0-9hms.]+), "
       "lease ends in ([0-9hms.]+)\n");
   std::smatch part;
-  REQUIRE_MESSAGE(std::regex_match(ending.err, part, line), ending.err);
+  REQUIRE_MESSAGE(std::regex_match(result.err, part, line), result.err);
   CHECK(part[1] == this_host());
   CHECK(part[2] == std::to_string(held.holder.pid()));
   held.end();
@@ -57,31 +57,31 @@ TEST_CASE("a held lock is reported with the holder's host, pid, age and remainin
 
 TEST_CASE("-w D times out after D with status 75") {
   Held held;
-  const Ending ending = redlock(held.server, {"-w", "1.5s", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(ending.elapsed >= milliseconds(1'500));
-  CHECK(ending.elapsed < milliseconds(4'000));
-  CHECK(contains(ending.err, "held by"));
+  const ProcessResult result = redlock(held.server, {"-w", "1.5s", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(result.elapsed >= milliseconds(1'500));
+  CHECK(result.elapsed < milliseconds(4'000));
+  CHECK(contains(result.err, "held by"));
   held.end();
 }
 
 TEST_CASE("-w D with -E N times out with status N") {
   Held held;
-  CHECK_ENDING(redlock(held.server, {"-w", "300ms", "-E", "3", "job", "true"}).run(), exit_with(3));
+  CHECK_EXIT(redlock(held.server, {"-w", "300ms", "-E", "3", "job", "true"}).run(), exit_with(3));
   held.end();
 }
 
 TEST_CASE("-w 0 sends one request and does not wait, like -n") {
   Held held;
-  const Ending ending = redlock(held.server, {"-w", "0", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
+  const ProcessResult result = redlock(held.server, {"-w", "0", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
   CHECK(held.server.script_calls() == 1);
   held.end();
 }
 
 TEST_CASE("-n sends one request for a held lock and leaves nothing to clean up") {
   Held held;
-  CHECK_ENDING(redlock(held.server, {"-n", "job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(held.server, {"-n", "job", "true"}).run(), exit_with(75));
   CHECK(held.server.script_calls() == 1);
   held.end();
 }
@@ -91,9 +91,9 @@ TEST_CASE("a waiter acquires the lock soon after its release") {
   Run waiter = redlock(held.server, {"-w", "inf", "job", "sh", "-c", "exit 7"}).start();
   held.wait_for_request();
   touch(held.go);
-  CHECK_ENDING(held.holder.wait(), exit_with(0));
+  CHECK_EXIT(held.holder.wait(), exit_with(0));
   const Stopwatch released;
-  CHECK_ENDING(waiter.wait(), exit_with(7));
+  CHECK_EXIT(waiter.wait(), exit_with(7));
   CHECK(released.elapsed() < milliseconds(5'000));
   CHECK(only_records_left(held.server));
 }
@@ -101,10 +101,10 @@ TEST_CASE("a waiter acquires the lock soon after its release") {
 TEST_CASE("a waiter acquires the lock soon after the holder's lease expires, and not before") {
   RedisServer server;
   server.set_px(kJobKey, "gone-holder", 1'500);
-  const Ending ending = redlock(server, {"-w", "30s", "job", "sh", "-c", "exit 7"}).run();
-  CHECK_ENDING(ending, exit_with(7));
-  CHECK(ending.elapsed >= milliseconds(1'300));
-  CHECK(ending.elapsed < milliseconds(5'000));
+  const ProcessResult result = redlock(server, {"-w", "30s", "job", "sh", "-c", "exit 7"}).run();
+  CHECK_EXIT(result, exit_with(7));
+  CHECK(result.elapsed >= milliseconds(1'300));
+  CHECK(result.elapsed < milliseconds(5'000));
 }
 
 TEST_CASE("a signal while waiting terminates the runner, and COMMAND never starts") {
@@ -117,7 +117,7 @@ TEST_CASE("a signal while waiting terminates the runner, and COMMAND never start
     held.wait_for_request();
     waiter.signal(number);
     const Stopwatch since;
-    CHECK_ENDING(waiter.wait(), killed_by(number));
+    CHECK_EXIT(waiter.wait(), killed_by(number));
     CHECK(since.elapsed() < milliseconds(2'000));
     CHECK(held.server.get(kJobKey) == token);
     held.end();
@@ -133,14 +133,14 @@ TEST_CASE("a signal that the caller ignores does not interrupt the wait") {
   waiter.signal(SIGHUP);
   CHECK(holds_for(milliseconds(200), [&waiter] { return !waiter.ended(); }));
   touch(held.go);
-  CHECK_ENDING(waiter.wait(), exit_with(7));
+  CHECK_EXIT(waiter.wait(), exit_with(7));
 }
 
 TEST_CASE("waiting uses little CPU time and few requests") {
   Held held;
-  const Ending ending = redlock(held.server, {"-w", "4s", "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(ending.cpu < milliseconds(1'000));
+  const ProcessResult result = redlock(held.server, {"-w", "4s", "job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(result.cpu < milliseconds(1'000));
   // The polling interval starts at tenths of a second and increases.
   CHECK(held.server.script_calls() <= 40);
   held.end();
@@ -149,11 +149,11 @@ TEST_CASE("waiting uses little CPU time and few requests") {
 TEST_CASE("a key of another type is reported as held in a foreign format and is not modified") {
   RedisServer server;
   server.command({"RPUSH", kJobKey, "x"});
-  const Ending ending = redlock(server, {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(ending.err.find("redlock-run: job: ") == 0);
-  CHECK(contains(ending.err, "unknown format"));
-  CHECK_ENDING(redlock(server, {"-w", "500ms", "job", "true"}).run(), exit_with(75));
+  const ProcessResult result = redlock(server, {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(result.err.find("redlock-run: job: ") == 0);
+  CHECK(contains(result.err, "unknown format"));
+  CHECK_EXIT(redlock(server, {"-w", "500ms", "job", "true"}).run(), exit_with(75));
   CHECK(server.command({"LLEN", kJobKey}).integer == 1);
   CHECK(server.keys() == std::vector<std::string>{kJobKey});
 }
@@ -161,13 +161,13 @@ TEST_CASE("a key of another type is reported as held in a foreign format and is 
 TEST_CASE("a key without a TTL is reported as never expiring and is not modified") {
   RedisServer server;
   server.set(kJobKey, "some-other-program");
-  const Ending ending = redlock(server, {"job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(75));
+  const ProcessResult result = redlock(server, {"job", "true"}).run();
+  CHECK_EXIT(result, exit_with(75));
   CHECK(std::regex_search(
-      ending.err,
+      result.err,
       std::regex("never expires|no expiry|without (an )?(expiry|ttl)", std::regex::icase)));
-  const Ending quiet = redlock(server, {"-q", "-E", "0", "job", "true"}).run();
-  CHECK_ENDING(quiet, exit_with(0));
+  const ProcessResult quiet = redlock(server, {"-q", "-E", "0", "job", "true"}).run();
+  CHECK_EXIT(quiet, exit_with(0));
   CHECK(contains(quiet.err, "redlock-run: job: "));
   CHECK(server.get(kJobKey) == "some-other-program");
   CHECK(server.pttl(kJobKey) == -1);
@@ -182,18 +182,18 @@ TEST_CASE("a server that starts during the wait is used") {
   const std::uint16_t number = port.number();
   port.release();
   RedisServer server({{}, "", number});
-  CHECK_ENDING(waiter.wait(), exit_with(7));
+  CHECK_EXIT(waiter.wait(), exit_with(7));
   CHECK(only_records_left(server));
 }
 
 TEST_CASE("the wait times out with status 69 if the server stays unreachable") {
   const ReservedPort port;
-  const Ending ending = redlock({"-r", "redis://127.0.0.1:" + std::to_string(port.number()), "-w",
-                                 "1s", "job", "true"})
-                            .run();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(ending.elapsed >= milliseconds(1'000));
-  CHECK(ending.elapsed < milliseconds(5'000));
+  const ProcessResult result = redlock({"-r", "redis://127.0.0.1:" + std::to_string(port.number()),
+                                        "-w", "1s", "job", "true"})
+                                   .run();
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(result.elapsed >= milliseconds(1'000));
+  CHECK(result.elapsed < milliseconds(5'000));
 }
 
 TEST_CASE("a waiter survives a server restart and acquires the lock") {
@@ -204,7 +204,7 @@ TEST_CASE("a waiter survives a server restart and acquires the lock") {
   REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
   server.kill9();
   server.restart();
-  CHECK_ENDING(waiter.wait(), exit_with(7));
+  CHECK_EXIT(waiter.wait(), exit_with(7));
 }
 
 }  // namespace

@@ -32,8 +32,8 @@ struct HolderAndWaiter {
   }
   void check_handoff() {
     touch(go);
-    CHECK_ENDING(holder.wait(), exit_with(0));
-    CHECK_ENDING(waiter.wait(), exit_with(3));
+    CHECK_EXIT(holder.wait(), exit_with(0));
+    CHECK_EXIT(waiter.wait(), exit_with(3));
     CHECK(exists(ran));
     CHECK(only_records_left(server));
   }
@@ -54,9 +54,9 @@ TEST_CASE("a waiter that is terminated or killed never starts COMMAND") {
     CAPTURE(signal);
     HolderAndWaiter jobs;
     jobs.waiter.signal(signal);
-    CHECK_ENDING(jobs.waiter.wait(), killed_by(signal));
+    CHECK_EXIT(jobs.waiter.wait(), killed_by(signal));
     touch(jobs.go);
-    CHECK_ENDING(jobs.holder.wait(), exit_with(0));
+    CHECK_EXIT(jobs.holder.wait(), exit_with(0));
     CHECK(!exists(jobs.ran));
   }
 }
@@ -74,7 +74,7 @@ TEST_CASE("COMMAND inherits limits and priority that were changed during the wai
 TEST_CASE("SIGWINCH during the wait does not affect the run") {
   HolderAndWaiter jobs("share");
   jobs.waiter.signal(SIGWINCH);
-  pace(milliseconds(50));
+  sleep_for(milliseconds(50));
   jobs.check_handoff();
 }
 

@@ -32,7 +32,7 @@ TEST_CASE("a lost lease terminates a shell's child as well as the shell") {
   CHECK(wait_until([program] { return !is_running(program); }));
   CHECK(boottime_ns() < expires);
   server.resume();
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("the lock is released only after a killed COMMAND has freed its memory and exited") {
@@ -53,19 +53,19 @@ TEST_CASE("the lock is released only after a killed COMMAND has freed its memory
     }
     while (server.exists(kJobKey) && boottime_ns() < deadline) continue;
     CHECK(!is_running(command));
-    CHECK_ENDING(run.wait(), by_signal ? killed_by(SIGTERM) : exit_with(122));
+    CHECK_EXIT(run.wait(), by_signal ? killed_by(SIGTERM) : exit_with(122));
   }
 }
 
 TEST_CASE("without subreaper support, as under qemu-user, COMMAND runs with a warning") {
   RedisServer server;
   const TempDir dir;
-  const Ending ending =
+  const ProcessResult result =
       under_strace(redlock(server, {"job", "sh", "-c", "exit 3"}), dir.file("strace"),
                    {"-f", "-e", "trace=prctl", "-e", "inject=prctl:error=EINVAL"})
           .run();
-  CHECK_ENDING(ending, exit_with(3));
-  CHECK(contains(ending.err, "may outlive the lock: this system"));
+  CHECK_EXIT(result, exit_with(3));
+  CHECK(contains(result.err, "may outlive the lock: this system"));
   CHECK(!server.exists(kJobKey));
 }
 
@@ -95,19 +95,19 @@ TEST_CASE("if the runner and the guard are killed, COMMAND is killed too and the
   ::kill(guard, SIGKILL);
   CHECK(wait_until([command] { return !is_running(command); }));
   const Stopwatch watch;
-  CHECK_ENDING(redlock(server, {"-w", "30s", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"-w", "30s", "job", "true"}).run(), exit_with(0));
   CHECK(watch.elapsed() < milliseconds(4'000));
 }
 
 TEST_CASE("a daemon that keeps COMMAND's pipe open delays neither the exit nor the release") {
   RedisServer server;
   const Pipe pipe;
-  const Ending ending = redlock(server, {"job", "sh", "-c", "setsid sleep 30 & exit 7"})
-                            .descriptor(1, pipe.writer.get())
-                            .descriptor(2, pipe.writer.get())
-                            .run();
-  CHECK_ENDING(ending, exit_with(7));
-  CHECK(ending.elapsed < milliseconds(10'000));
+  const ProcessResult result = redlock(server, {"job", "sh", "-c", "setsid sleep 30 & exit 7"})
+                                   .descriptor(1, pipe.writer.get())
+                                   .descriptor(2, pipe.writer.get())
+                                   .run();
+  CHECK_EXIT(result, exit_with(7));
+  CHECK(result.elapsed < milliseconds(10'000));
   CHECK(only_records_left(server));
 }
 
@@ -116,11 +116,12 @@ TEST_CASE("inherited children are neither waited for nor mistaken for COMMAND") 
   // The shell execs the runner; its children exit before, during and after COMMAND.
   const std::string script = "sleep 0.01 & sleep 0.1 & sh -c 'exit 3' & exec \"$@\"";
   for (int round = 0; round < 5; ++round) {
-    const Ending ending = Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job",
-                                  "sh", "-c", "sleep 0.0" + std::to_string(round) + "; exit 7"})
-                              .run();
-    CHECK_ENDING(ending, exit_with(7));
-    CHECK(ending.err == "");
+    const ProcessResult result =
+        Launch({"sh", "-c", script, "sh", binary(), "-r", server.url(), "job", "sh", "-c",
+                "sleep 0.0" + std::to_string(round) + "; exit 7"})
+            .run();
+    CHECK_EXIT(result, exit_with(7));
+    CHECK(result.err == "");
   }
   CHECK(only_records_left(server));
 }
@@ -136,7 +137,7 @@ TEST_CASE("the process tree is killed without PATH, so neither ps nor kill is re
           .start();
   REQUIRE(wait_until([&log] { return pids_of(read_log(log), "a").size() == 3; }));
   server.del(kJobKey);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   for (const pid_t pid : pids_of(read_log(log), "a")) CHECK(!is_running(pid));
 }
 
@@ -151,7 +152,7 @@ TEST_CASE("a cleanup process started after TERM gets the full grace period and n
                 .start();
   REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
   server.del(kJobKey);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(exists(dir.file("clean")));
 }
 
@@ -168,7 +169,7 @@ TEST_CASE("the lock is held for a leftover process whose main thread has exited"
   touch(dir.file("go"));
   CHECK(holds_for(milliseconds(500), [&] { return server.exists(kJobKey) && !run.ended(); }));
   ::kill(leftover, SIGKILL);
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
 }
 
 TEST_CASE("a stopped guard does not let the job outlive the lease") {
@@ -187,10 +188,10 @@ TEST_CASE("a stopped guard does not let the job outlive the lease") {
   for (const pid_t pid : pids_of(read_log(log), "a")) {
     CHECK(wait_until([pid] { return !is_running(pid); }, milliseconds(5'000)));
   }
-  CHECK(last_sign_of_life(read_log(log), "a") < expires);
+  CHECK(last_activity_time(read_log(log), "a") < expires);
   server.resume();
   ::kill(guard, SIGCONT);
-  CHECK_ENDING(run.wait(), exit_with(122));
+  CHECK_EXIT(run.wait(), exit_with(122));
 }
 
 TEST_CASE("a nested job is killed if the outer lease is lost or the inner runner is killed") {
@@ -214,8 +215,8 @@ TEST_CASE("a nested job is killed if the outer lease is lost or the inner runner
     } else {
       ::kill(inner.front(), SIGKILL);
     }
-    CHECK_ENDING(run.wait(), outer ? exit_with(122) : killed_by(SIGKILL));
-    CHECK(wait_until([&dir] { return processes_marked("RR_MARK=" + dir.path()).empty(); }));
+    CHECK_EXIT(run.wait(), outer ? exit_with(122) : killed_by(SIGKILL));
+    CHECK(wait_until([&dir] { return processes_with_env("RR_MARK=" + dir.path()).empty(); }));
   }
 }
 

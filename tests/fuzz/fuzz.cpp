@@ -38,7 +38,7 @@ void fuzz_url(std::string_view text) {
   }
   require(!url.value().endpoints.empty());
   require(is_printable(url.value().display()));
-  require(redis::certainly_same(url.value(), url.value()));
+  require(redis::is_same_server(url.value(), url.value()));
   for (const redis::Endpoint& each : url.value().endpoints) {
     require(each.host.empty() != each.socket_path.empty());
     redis::known_addresses(each);
@@ -116,16 +116,16 @@ void fuzz_reply(std::string_view text) {
   for (const auto kind :
        {core::RequestKind::acquire, core::RequestKind::heal, core::RequestKind::renew,
         core::RequestKind::release, core::RequestKind::queue}) {
-    const redis::Judgement verdict = redis::judge(kind, reply);
+    const redis::ParsedReply verdict = redis::parse_reply(kind, reply);
     require(is_printable(verdict.outcome.reason));
     redis::confirm_absence(verdict, reply);
     redis::explain_no_eval(verdict, reply);
-    redis::judge_wait(verdict, 1, reply);
+    redis::check_wait_reply(verdict, 1, reply);
   }
-  redis::judge_auth(reply);
-  redis::judge_select(reply);
-  redis::judge_role(reply);
-  redis::parse_removal(reply);
+  redis::check_auth_reply(reply);
+  redis::check_select_reply(reply);
+  redis::check_role_reply(reply);
+  redis::parse_break_result(reply);
   if (const auto seen = redis::parse_lock_status(reply)) require(seen->remaining >= Duration());
   require(is_printable(redis::ServerInfo(reply).field("")));
   const redis::Endpoint from{.host = "h", .port = 1};
@@ -133,7 +133,7 @@ void fuzz_reply(std::string_view text) {
   for (const redis::Endpoint& node : redis::parse_hash_slots(reply, from))
     require(!node.host.empty());
   if (const auto owner = redis::parse_owner(reply, 1, from)) require(!owner->host.empty());
-  require(is_printable(redis::judge_instead(reply).reason));
+  require(is_printable(redis::classify_unexpected(reply).reason));
 }
 
 }  // namespace

@@ -86,7 +86,7 @@ TEST_CASE("cached steps match the real lease, also with the servers permuted") {
   rules.restarts = 2;
   rules.pauses = 2;
   rules.releases_early = true;
-  const auto [steps, mismatches] = walk(rules, test::whole_or(20'000, 4'000));
+  const auto [steps, mismatches] = walk(rules, test::full_or_quick(20'000, 4'000));
   MESSAGE(steps, " steps compared");
   CHECK(steps > 50'000);
   CHECK(mismatches == 0);

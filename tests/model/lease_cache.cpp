@@ -18,7 +18,7 @@ std::int64_t relative_ns(TimePoint when, TimePoint now) {
 
 core::Outcome outcome_of(const Input& input) {
   core::Outcome outcome;
-  outcome.answer = static_cast<core::Answer>(input.reply_code);
+  outcome.reply_code = static_cast<core::ReplyCode>(input.reply_code);
   outcome.fence = FencingToken(input.number);
   outcome.raised = input.raised != 0;
   outcome.remaining = Duration::nanoseconds(input.remaining);
@@ -85,15 +85,14 @@ core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& inp
     case Input::link:
       return core::NodeLink{node, input.up != 0};
     case Input::reply:
-      return core::NodeAnswer{node, LeaseText::request(lease, input.node, input.to_release != 0),
-                              outcome_of(input)};
+      return core::NodeReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
+                             outcome_of(input)};
     case Input::release:
-      return core::GiveBack{kReleaseTimeout};
+      return core::Release{kReleaseTimeout};
     case Input::abandon:
       return core::Abandon{};
   }
-  RR_ASSERT(false);
-  return core::Tick{};
+  RR_UNREACHABLE();
 }
 
 std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,

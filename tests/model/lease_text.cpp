@@ -137,10 +137,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   const TimePoint now = lease.now_;
   const auto& [report, server, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
                has_record, key_attempt, end, counter, raise_target, replied, in_queue,
-               queue_requested, notified, standing, confirmed, missing, renewed_in, healed_in,
+               queue_requested, notified, queue_entry, confirmed, missing, renewed_in, healed_in,
                errors, lost_key, foreign, release_refused, release_failed] = lease.nodes_[node];
   (void)has_record;  // run results are not modelled
-  RR_ASSERT(!in_queue && !queue_requested && !notified && !standing.listening);
+  RR_ASSERT(!in_queue && !queue_requested && !notified && !queue_entry.subscribed);
   write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < lease.round_,
                      healed_in < lease.round_});
   if (sends_releases(state)) write_flags(text, {release_refused, release_failed});
@@ -158,10 +158,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     model::write(text, counter.get());
     model::write(text, raise_target.get());
   }
-  const auto& [reply_code, remaining, holder, holder_id, slots, calls_next, runs, finished,
+  const auto& [reply_code, remaining, holder, holder_id, slots, notifies_next, runs, finished,
                transient, reason, previous_reason, previous_holder, round_trip, latency, overdue,
                uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
-  (void)std::tie(calls_next, runs, previous_reason);
+  (void)std::tie(notifies_next, runs, previous_reason);
   RR_ASSERT(!finished && !transient && previous_holder.empty());
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {
@@ -173,7 +173,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   if (votes_count(state)) {
     write_flags(text, {replied, overdue});
     if (replied) write_enum(text, reply_code);
-    if (replied && reply_code == core::Answer::held) {
+    if (replied && reply_code == core::ReplyCode::held) {
       text += holder_id + ' ';
       model::write(text, received_at + remaining, now);
     }

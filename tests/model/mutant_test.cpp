@@ -8,7 +8,7 @@ namespace redlock::model {
 namespace {
 
 /// Some counterexamples need half a million states or more.
-const bool kFullSearch = test::whole_or(true, false);
+const bool kFullSearch = test::full_or_quick(true, false);
 
 Rules with(Rules rules, Mutant mutant, Property property) {
   rules.mutant = mutant;

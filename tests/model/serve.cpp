@@ -5,9 +5,9 @@
 namespace redlock::model {
 namespace {
 
-using core::Answer;
+using core::ReplyCode;
 
-void set_reply(Message& message, Answer what) {
+void set_reply(Message& message, ReplyCode what) {
   message.reply_code = static_cast<std::uint8_t>(what);
 }
 
@@ -40,7 +40,7 @@ void store(Server& server, const Sender& sender, const Message& message, const R
 
 void acquire(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   if (server.owner != 0 && !is_owned_by(server, sender)) {
-    set_reply(message, Answer::held);
+    set_reply(message, ReplyCode::held);
     // Encoded relative to the sender, so that it is invariant under swapping the clients.
     const int other = server.owner == sender.client + 1 ? 0 : 8;
     message.holder = static_cast<std::uint8_t>(other + server.run);
@@ -48,15 +48,15 @@ void acquire(Server& server, const Sender& sender, Message& message, const Rules
     return;
   }
   if (server.owner != 0 && server.attempt > message.attempt)
-    return set_reply(message, Answer::failed);
+    return set_reply(message, ReplyCode::failed);
   const bool heals = message.kind == Operation::heal;
   const bool votes =
       heals || server.until_min_uptime <= 0 || rules.mutant == Mutant::ignores_min_uptime;
-  if (server.owner == 0 && !votes) return set_reply(message, Answer::young);
+  if (server.owner == 0 && !votes) return set_reply(message, ReplyCode::below_min_uptime);
   const std::uint8_t min_counter = heals ? message.fence : sender.floor;
   server.counter = std::max(static_cast<std::uint8_t>(server.counter + 1), min_counter);
   store(server, sender, message, rules);
-  set_reply(message, Answer::granted);
+  set_reply(message, ReplyCode::granted);
   message.number = server.counter;
 }
 
@@ -64,24 +64,24 @@ void renew(Server& server, const Sender& sender, Message& message, const Rules& 
   const bool recreates = rules.mutant == Mutant::renew_recreates && server.owner == 0;
   if (recreates) store(server, sender, message, rules);
   if (!token_matches(server, sender, message)) {
-    return set_reply(message, server.owner == 0 ? Answer::gone : Answer::foreign);
+    return set_reply(message, server.owner == 0 ? ReplyCode::gone : ReplyCode::foreign);
   }
   server.remaining = ttl_of(rules);
   if (rules.mutant != Mutant::raise_ignored) {
     server.counter = std::max(server.counter, message.fence);
   }
-  set_reply(message, Answer::granted);
+  set_reply(message, ReplyCode::granted);
   message.raised = 1;
 }
 
 void release(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   const bool any = rules.mutant == Mutant::release_any && server.owner != 0;
   if (!token_matches(server, sender, message) && !any) {
-    return set_reply(message, server.owner == 0 ? Answer::gone : Answer::foreign);
+    return set_reply(message, server.owner == 0 ? ReplyCode::gone : ReplyCode::foreign);
   }
   server.owner = server.run = server.attempt = 0;
   server.remaining = 0;
-  set_reply(message, Answer::granted);
+  set_reply(message, ReplyCode::granted);
 }
 
 }  // namespace
@@ -90,7 +90,7 @@ void serve(Server& server, const Sender& sender, Message& message, const Rules& 
   message.stage = Stage::reply;
   if (sender.private_server) {
     // No other client uses this server, so every request succeeds.
-    set_reply(message, Answer::granted);
+    set_reply(message, ReplyCode::granted);
     message.number = 1;
     message.raised = 1;
     return;

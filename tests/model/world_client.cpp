@@ -51,7 +51,7 @@ void World::deliver_reply(std::uint8_t index, std::uint8_t node) {
   link.messages = {link.messages[1], Message{}};
   if (rules_.timed && message.kind == Operation::renew) {
     const auto sent = static_cast<std::int32_t>(cache_.sent_before(client.lease, node, false));
-    const bool granted = message.reply_code == static_cast<std::uint8_t>(core::Answer::granted);
+    const bool granted = message.reply_code == static_cast<std::uint8_t>(core::ReplyCode::granted);
     (granted ? link.confirmed : link.missing) = std::min(sent + client.age, kMaxAge);
   }
   feed(index, {.kind = Input::reply,

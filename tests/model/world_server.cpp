@@ -116,7 +116,7 @@ void World::serve_next(std::uint8_t client, std::uint8_t node) {
     execute(node, {.client = client, .run = sender.run, .floor = sender.floor}, message);
     return;
   }
-  RR_ASSERT(false);
+  RR_UNREACHABLE();
 }
 
 void World::serve_orphan(std::uint8_t node, std::uint8_t which) {
@@ -195,7 +195,7 @@ void World::fail_requests(std::uint8_t client, std::uint8_t node) {
   const bool was_up = link.up != 0;
   link.up = 0;
   link.messages = {};
-  const auto unknown = static_cast<std::uint8_t>(core::Answer::unknown);
+  const auto unknown = static_cast<std::uint8_t>(core::ReplyCode::unknown);
   for (const Message& message : lost) {
     if (message.stage == Stage::none) continue;
     feed(client, {.kind = Input::reply,

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "model/search.h"
-#include "support/whole.h"
+#include "support/test_size.h"
 
 namespace redlock::model {
 
@@ -46,10 +46,10 @@ inline Rules without_clocks() {
 /// Searches the whole state space, or by default only its first part.
 inline void check_sound(const std::string& title, const Rules& rules) {
   constexpr std::uint64_t kQuickStates = 100'000;
-  const Result result = search(rules, test::whole_or(kMaxStates, kQuickStates));
+  const Result result = search(rules, test::full_or_quick(kMaxStates, kQuickStates));
   report(title, rules, result);
   CHECK_FALSE(result.violation);
-  CHECK((result.complete || test::whole_or(false, true)));
+  CHECK((result.complete || test::full_or_quick(false, true)));
 }
 
 inline void check_caught(const std::string& title, const Rules& rules) {

@@ -109,7 +109,7 @@ TEST_CASE("the fencing check detects counters that are not raised to the maximum
 TEST_CASE("the fencing check detects a counter that is not incremented") {
   Plan plan = faulty_plan(1);
   CHECK(count_detections(plan, Check::fencing,
-                         [](Plan& p) { p.broken.counter_stands_still = true; }) > 0);
+                         [](Plan& p) { p.broken.counter_not_incremented = true; }) > 0);
 }
 
 TEST_CASE("the outlived check detects a guard that ignores its deadlines") {
@@ -136,7 +136,7 @@ TEST_CASE("the leaked key check detects a SET that is executed but reported as f
   plan.fault_period = Duration::seconds(12);
   plan.wait_timeouts = true;
   CHECK(count_detections(plan, Check::leaked_key,
-                         [](Plan& p) { p.broken.says_young_but_sets = true; }) > 0);
+                         [](Plan& p) { p.broken.rejects_but_sets = true; }) > 0);
 }
 
 TEST_CASE("the liveness check detects keys that never expire") {

@@ -18,7 +18,7 @@ const char* name_of(Check check) {
 
 void Checks::violate(Check check, const std::string& text) {
   violations_.push_back({check, std::string(name_of(check)) + ": " + text});
-  world_.note(Trace::kNobody, violations_.back().text);
+  world_.record(Trace::kNone, violations_.back().text);
 }
 
 Checks::RunState& Checks::state_of(const Host& host) {
@@ -99,7 +99,7 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   const std::string name = host_name(host.index);
   ++world_.counts.jobs;
   contest_.job_ran = true;
-  world_.note(host.index, "job starts");
+  world_.record(host.index, "job starts");
   idle_since_ = TimePoint::never();
   Slot& slot = slots_[slot_of(host)];
   if (slot.working) {
@@ -123,7 +123,7 @@ bool Checks::fencing_applies(const Host& host) const {
 }
 
 void Checks::on_job_end(const Host& host) {
-  world_.note(host.index, "job exits");
+  world_.record(host.index, "job exits");
   for (Slot& slot : slots_) {
     if (slot.working == host.index) slot.working.reset();
   }

@@ -67,13 +67,13 @@ class Checks {
   void on_job_end(const Host& host);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
-  void on_reply(const Host& host, const core::NodeAnswer& answer);
+  void on_reply(const Host& host, const core::NodeReply& reply);
 
   // Called by servers before they act.
-  void executes(Node& node, const Message& message);
-  void key_is_set(Node& node, const Message& message);
-  void key_is_dropped(Node& node, std::uint64_t by, std::uint32_t slot);
-  void memory_is_lost(Node& node);
+  void on_execute(Node& node, const Message& message);
+  void on_key_set(Node& node, const Message& message);
+  void on_key_deleted(Node& node, std::uint64_t by, std::uint32_t slot);
+  void on_data_loss(Node& node);
 
  private:
   /// The state of one run on one server.
@@ -144,7 +144,7 @@ class Checks {
   };
   std::uint32_t slot_of(const Host& host) const;
 
-  std::array<Slot, kSlotsMost> slots_;
+  std::array<Slot, kMaxSlots> slots_;
   Contest contest_;
   bool counter_lost_ = false;
   TimePoint idle_since_ = TimePoint::never();  ///< since when the lock is free despite waiters

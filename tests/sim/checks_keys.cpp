@@ -11,11 +11,11 @@ namespace redlock::sim {
 
 // --- a valid lease implies a quorum
 
-void Checks::memory_is_lost(Node& node) {
+void Checks::on_data_loss(Node& node) {
   counter_lost_ = true;
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
     const Key* const key = node.key(slot);
-    if (key == nullptr || key->run == kStranger) continue;
+    if (key == nullptr || key->run == kForeignClient) continue;
     lost_keys_[node.index].push_back({key->run, key->attempt, key->expires});
   }
 }
@@ -59,32 +59,32 @@ void Checks::check_validity(const Host& host) {
   violate(Check::validity, host_name(host.index) + " considers its lease valid without a quorum");
 }
 
-void Checks::on_reply(const Host& host, const core::NodeAnswer& answer) {
-  const std::size_t node = host.links[answer.node.get()]->node();
-  record_rejection(host, answer.outcome);
-  switch (answer.outcome.answer) {
-    case core::Answer::gone:
-    case core::Answer::foreign:
+void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
+  const std::size_t node = host.links[reply.node.get()]->node();
+  record_rejection(host, reply.outcome);
+  switch (reply.outcome.reply_code) {
+    case core::ReplyCode::gone:
+    case core::ReplyCode::foreign:
       erase_lost_key(node, host.run_id());
       break;
-    case core::Answer::granted:
-    case core::Answer::held:
-    case core::Answer::young:
-    case core::Answer::failed:
-    case core::Answer::refused:
-    case core::Answer::misconfigured:
-    case core::Answer::misplaced:
-    case core::Answer::unknown:
+    case core::ReplyCode::granted:
+    case core::ReplyCode::held:
+    case core::ReplyCode::below_min_uptime:
+    case core::ReplyCode::failed:
+    case core::ReplyCode::refused:
+    case core::ReplyCode::misconfigured:
+    case core::ReplyCode::is_sentinel:
+    case core::ReplyCode::unknown:
       break;
   }
   if (world_.plan.broken.requests_stay_pending) return;
-  std::erase_if(state_of(host).servers[answer.node.get()].pending,
-                [&answer](const core::Request& pending) { return pending.id == answer.request; });
+  std::erase_if(state_of(host).servers[reply.node.get()].pending,
+                [&reply](const core::Request& pending) { return pending.id == reply.request; });
 }
 
 // --- ownership and healing
 
-void Checks::executes(Node& node, const Message& message) {
+void Checks::on_execute(Node& node, const Message& message) {
   const bool ours = node.holds(message.run, message.request.attempt);
   for (const auto& host : world_.hosts) {
     const bool current = host->attempt() == message.request.attempt;
@@ -103,7 +103,7 @@ void Checks::check_history(const Host& host, const core::Request& release) {
   violate(Check::history, "the release omits the job result of " + host_name(host.index));
 }
 
-void Checks::key_is_set(Node& node, const Message& message) {
+void Checks::on_key_set(Node& node, const Message& message) {
   const Key* const key = node.key(core::slot_of(message.request.attempt, world_.plan.slots));
   if (key != nullptr && key->run != message.run) {
     violate(Check::foreign_key, "run " + std::to_string(message.run) +
@@ -122,7 +122,7 @@ void Checks::key_is_set(Node& node, const Message& message) {
   }
 }
 
-void Checks::key_is_dropped(Node& node, std::uint64_t by, std::uint32_t slot) {
+void Checks::on_key_deleted(Node& node, std::uint64_t by, std::uint32_t slot) {
   const Key* const key = node.key(slot);
   if (key == nullptr || key->run == by) return;
   violate(Check::foreign_key, "run " + std::to_string(by) + " deletes the key of run " +
@@ -156,7 +156,8 @@ void Checks::check_leaked_keys(const Host& host) {
     for (const auto& link : host.links) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
         const Key* const key = world_.nodes[link->node()]->key(slot);
-        if (key == nullptr || key->run != run || key->over || link->disturbed() >= since) continue;
+        if (key == nullptr || key->run != run || key->finished || link->last_fault() >= since)
+          continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
                                        std::to_string(link->node() + 1));
       }

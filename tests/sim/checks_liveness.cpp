@@ -29,12 +29,12 @@ void Checks::join_contest(const Host& host) {
 
 void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
   RunState& run = state_of(host);
-  if (outcome.answer == core::Answer::young) run.saw_low_uptime = true;
-  if (outcome.answer == core::Answer::unknown && !outcome.transient) {
+  if (outcome.reply_code == core::ReplyCode::below_min_uptime) run.saw_low_uptime = true;
+  if (outcome.reply_code == core::ReplyCode::unknown && !outcome.transient) {
     run.last_refused = world_.schedule.now();
     run.first_refused = std::min(run.first_refused, run.last_refused);
   }
-  if (outcome.answer != core::Answer::held) return;
+  if (outcome.reply_code != core::ReplyCode::held) return;
   const std::string& holder = outcome.holder_id;
   if (!holder.starts_with("run ") || std::stoull(holder.substr(4)) < contest_.first_run) {
     contest_.lock_was_free = false;
@@ -58,7 +58,7 @@ void Checks::check_missed_run(const Host& host) {
   const TimePoint deadline = host.began() + world_.plan.timing.connect_timeout;
   const auto check = [this, &host, deadline, jobs = world_.counts.jobs] {
     const auto reachable = std::ranges::count_if(host.links, [deadline](const auto& link) {
-      return link->disturbed() <= deadline - kTimeToVote;
+      return link->last_fault() <= deadline - kTimeToVote;
     });
     const bool quorum = static_cast<std::size_t>(reachable) >= core::quorum_of(host.links.size());
     if (!quorum || world_.counts.jobs > jobs) return;

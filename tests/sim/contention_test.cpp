@@ -103,7 +103,7 @@ TEST_CASE("the number of requests per run does not grow with the number of waite
 }
 
 TEST_CASE("handoff takes over a second if notifications or queue entries are lost") {
-  for (const auto broken : {&Broken::notifications_are_lost, &Broken::registrations_are_lost}) {
+  for (const auto broken : {&Defects::notifications_are_lost, &Defects::registrations_are_lost}) {
     Plan plan = plan_of(1, 5);
     plan.broken.*broken = true;
     CHECK(measure_handoff(plan).slowest > Duration::seconds(1));

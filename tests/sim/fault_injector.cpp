@@ -68,7 +68,7 @@ void FaultInjector::inject_process_fault(Host& host) {
       break;
     default:
       if (!plan.pauses || !host.guard.exists()) break;
-      world_.note(host.index, "guard is paused");
+      world_.record(host.index, "guard is paused");
       host.guard.process.pause(until);
       break;
   }

@@ -75,7 +75,7 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
   process.when_running([this, job, status] {
     if (state_ != State::guarding || job != job_) return;
     host_.post(core::CommandEnded{status});
-    perform(schedule_->step(local(), core::Census{true, true, true}));
+    perform(schedule_->step(local(), core::TreeStatus{true, true, true}));
   });
 }
 
@@ -129,7 +129,7 @@ void Guard::runner_gone() {
 
 void Guard::kill() {
   if (!exists()) return;
-  world_.note(host_.index, "guard is killed");
+  world_.record(host_.index, "guard is killed");
   const bool started = state_ == State::guarding;
   state_ = State::dead;
   process.end();
@@ -141,7 +141,7 @@ void Guard::kill() {
 void Guard::kill_tree() {
   world_.schedule.in(world_.kill_time(), [this, number = started_] {
     end_job(job_, kKilled);
-    if (number == started_) host_.post(core::JobOver{});
+    if (number == started_) host_.post(core::JobEnded{});
   });
 }
 
@@ -165,28 +165,28 @@ void Guard::perform(const core::StopEffects& effects) {
     switch (effect) {
       case core::StopEffect::signal_job:
       case core::StopEffect::signal_tree:
-        world_.note(host_.index, "job receives the stop signal");
+        world_.record(host_.index, "job receives the stop signal");
         if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
-        if (world_.plan.broken.job_reported_exited) host_.post(core::JobOver{});
+        if (world_.plan.broken.job_reported_exited) host_.post(core::JobEnded{});
         break;
       case core::StopEffect::kill_tree:
         end_job_in(world_.kill_time(), kKilled);
         break;
-      case core::StopEffect::report_left:
+      case core::StopEffect::report_leftovers:
       case core::StopEffect::kill_job:
         break;  // simulated jobs have no background processes
-      case core::StopEffect::report_stop_line:
-        world_.note(host_.index, "guard reaches the stop deadline");
+      case core::StopEffect::report_stop_deadline:
+        world_.record(host_.index, "guard reaches the stop deadline");
         past_stop_deadline_ = true;
-        host_.post(core::StopLineCrossed{});
+        host_.post(core::StopDeadlineReached{});
         break;
       case core::StopEffect::report_unkillable:
         host_.post(core::Unkillable{});
-        state_ = State::over;
+        state_ = State::finished;
         break;
       case core::StopEffect::finish:
-        state_ = State::over;
-        runner_gone_ ? host_.guard_ended() : host_.post(core::JobOver{});
+        state_ = State::finished;
+        runner_gone_ ? host_.guard_ended() : host_.post(core::JobEnded{});
         return;
     }
   }

@@ -53,7 +53,7 @@ class Guard {
   Process process;
 
  private:
-  enum class State { none, starting, guarding, over, dead };
+  enum class State { none, starting, guarding, finished, dead };
 
   void begin_job();
   void when_started(std::function<void()> what);

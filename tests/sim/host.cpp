@@ -41,7 +41,7 @@ bool Host::is_duplicate(std::size_t entry) const {
 void Host::begin(const Command& command) {
   command_ = command;
   run_id_ = world_.next_run();
-  world_.note(index, "starts run %v", Trace::kNobody, run_id_);
+  world_.record(index, "starts run %v", Trace::kNone, run_id_);
   ++world_.counts.runs;
   core::RunConfig config;
   config.lease = {.nodes = links.size(),
@@ -129,8 +129,8 @@ void Host::turn() {
 }
 
 void Host::feed(const core::RunInput& input) {
-  if (const auto* answer = std::get_if<core::NodeAnswer>(&input)) {
-    world_.checks.on_reply(*this, *answer);
+  if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
+    world_.checks.on_reply(*this, *reply);
   }
   ++world_.counts.steps;
   const core::RunEffects effects = run_->step(local(), input);
@@ -148,16 +148,16 @@ void Host::feed(const core::RunInput& input) {
 
 void Host::record_effect(const core::RunEffect& effect) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
-    world_.note(index, "acquires the lease, fencing token %v", Trace::kNobody,
-                granted->fence.get());
+    world_.record(index, "acquires the lease, fencing token %v", Trace::kNone,
+                  granted->fence.get());
     world_.checks.granted(*this);
   } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
     static constexpr const char* kMessages[] = {"loses its lease: expired",
                                                 "loses its lease: held by another client",
                                                 "loses its lease: keys missing"};
-    world_.note(index, kMessages[static_cast<int>(lost->why)]);
+    world_.record(index, kMessages[static_cast<int>(lost->why)]);
   } else if (std::holds_alternative<core::Released>(effect)) {
-    world_.note(index, "has released the lease");
+    world_.record(index, "has released the lease");
   }
 }
 
@@ -178,10 +178,10 @@ void Host::perform(const core::RunEffect& effect) {
     guard.kill_tree();
   } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
     suspend();
-  } else if (const auto* over = std::get_if<core::Finish>(&effect)) {
-    const bool silent =
-        world_.plan.broken.failures_are_silent && over->verdict.ending == core::Ending::unavailable;
-    finish(silent ? core::Verdict{.ending = core::Ending::held} : over->verdict);
+  } else if (const auto* finished = std::get_if<core::Finish>(&effect)) {
+    const bool silent = world_.plan.broken.failures_are_silent &&
+                        finished->verdict.ending == core::Ending::unavailable;
+    finish(silent ? core::Verdict{.ending = core::Ending::held} : finished->verdict);
   }
 }
 
@@ -192,7 +192,7 @@ void Host::send(const core::Send& out) {
       "queues at node %n (attempt %v)"};
   const std::size_t number = out.request.attempt.get();
   Link& link = *links.at(out.node.get());
-  world_.note(index, kMessages[static_cast<int>(out.request.kind)], link.node(), number);
+  world_.record(index, kMessages[static_cast<int>(out.request.kind)], link.node(), number);
   if (floors_.size() < number) {
     floors_.resize(number, wall_ms());
     attempt_ = out.request.attempt;
@@ -212,8 +212,8 @@ void Host::finish(const core::Verdict& what) {
                                               "ends: interrupted",    "ends: not executable",
                                               "ends: not started",    "ends: max-run",
                                               "ends: lost",           "ends: survivors"};
-  world_.note(index, kMessages[static_cast<int>(what.ending)], Trace::kNobody,
-              static_cast<std::uint64_t>(what.value));
+  world_.record(index, kMessages[static_cast<int>(what.ending)], Trace::kNone,
+                static_cast<std::uint64_t>(what.value));
   verdict = what;
   world_.checks.on_run_end(*this, what);
   end_run();
@@ -230,7 +230,7 @@ void Host::end_run() {
 
 void Host::kill_runner() {
   if (!run_) return;
-  world_.note(index, "runner is killed");
+  world_.record(index, "runner is killed");
   ++world_.counts.deaths;
   runner.end();
   if (!guard.exists()) return end_run();
@@ -246,14 +246,14 @@ void Host::guard_ended() {
 }
 
 void Host::signal(int number) {
-  world_.note(index, "gets signal %v", Trace::kNobody, static_cast<std::uint64_t>(number));
+  world_.record(index, "gets signal %v", Trace::kNone, static_cast<std::uint64_t>(number));
   post(core::SignalArrived{.number = number});
 }
 
 void Host::jump_wall_clock(Duration span) {
-  world_.note(index, "wall clock jumps forward by %v ms", Trace::kNobody,
-              static_cast<std::uint64_t>(span.ms()));
-  post(core::TimeSlipped{span});
+  world_.record(index, "wall clock jumps forward by %v ms", Trace::kNone,
+                static_cast<std::uint64_t>(span.ms()));
+  post(core::ClockJumped{span});
 }
 
 /// Pauses the runner until the shell resumes it, which also continues COMMAND.
@@ -270,7 +270,7 @@ void Host::suspend() {
 }
 
 void Host::pause_runner(TimePoint until) {
-  world_.note(index, "runner is paused");
+  world_.record(index, "runner is paused");
   was_paused_ = true;
   runner.pause(until);
 }

@@ -85,18 +85,18 @@ void Link::close() {
 void Link::disconnect(bool refused) {
   core::Outcome outcome;
   outcome.transient = !refused;
-  world_.note(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
-              node_.index);
+  world_.record(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
+                node_.index);
   last_fault_ = world_.schedule.now();
   abandon_connection(world_.rng.one_in(2));
   ++number_;
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;
   for (const Pending& pending : std::exchange(pending_, {})) {
-    host_.post(core::NodeAnswer{NodeIndex(entry_), pending.request, outcome});
+    host_.post(core::NodeReply{NodeIndex(entry_), pending.request, outcome});
   }
   for (const Message& message : std::exchange(waiting_, {})) {
-    host_.post(core::NodeAnswer{NodeIndex(entry_), message.request.id, outcome});
+    host_.post(core::NodeReply{NodeIndex(entry_), message.request.id, outcome});
   }
   if (was_up) host_.post(core::NodeLink{NodeIndex(entry_), false});
 }
@@ -131,7 +131,7 @@ void Link::watch(std::uint64_t number) {
 
 void Link::deliver_reply(const Reply& reply) {
   if (!pending_.empty()) pending_.pop_front();
-  host_.post(core::NodeAnswer{NodeIndex(entry_), reply.request, reply.outcome});
+  host_.post(core::NodeReply{NodeIndex(entry_), reply.request, reply.outcome});
 }
 
 // --- the network
@@ -163,7 +163,7 @@ void Link::pump_requests(std::uint64_t number) {
     const core::Outcome outcome = node_.execute(message);
     if (!connection.open) continue;
     if (message.request.kind == core::RequestKind::queue) {
-      node_.subscribe(message.run, std::bind_front(&Link::call, this, number));
+      node_.subscribe(message.run, std::bind_front(&Link::notify, this, number));
     }
     send_back(number, {.request = message.request.id, .outcome = outcome});
   }
@@ -178,12 +178,12 @@ void Link::send_back(std::uint64_t number, Reply what) {
   world_.schedule.at(connection.last_reply_at, [this, number] { pump_replies(number); });
 }
 
-bool Link::call(std::uint64_t number, std::uint32_t turns, std::uint32_t slot) {
+bool Link::notify(std::uint64_t number, std::uint32_t turns, std::uint32_t slot) {
   const auto it = connections_.find(number);
   if (it == connections_.end() || !it->second.open)
     return requests_blocked_until_ > world_.schedule.now();
   if (world_.plan.broken.notifications_are_lost) return true;
-  send_back(number, {.call = core::Called{NodeIndex(entry_), turns, slot}});
+  send_back(number, {.notify = core::Notified{NodeIndex(entry_), turns, slot}});
   return true;
 }
 
@@ -202,7 +202,7 @@ void Link::pump_replies(std::uint64_t number) {
     const Reply reply = std::move(connection.replies.front());
     connection.replies.pop_front();
     if (reply.hang_up) return disconnect();
-    reply.call ? host_.post(*reply.call) : deliver_reply(reply);
+    reply.notify ? host_.post(*reply.notify) : deliver_reply(reply);
   }
 }
 
@@ -228,7 +228,7 @@ void Link::server_crashed() {
 void Link::block(Direction direction, TimePoint until) {
   static constexpr const char* kMessages[] = {
       "cannot send to node %n", "cannot receive from node %n", "is partitioned from node %n"};
-  world_.note(host_.index, kMessages[static_cast<int>(direction)], node_.index);
+  world_.record(host_.index, kMessages[static_cast<int>(direction)], node_.index);
   if (direction != Direction::inbound)
     requests_blocked_until_ = std::max(requests_blocked_until_, until);
   if (direction != Direction::outbound)
@@ -240,13 +240,13 @@ void Link::heal() {
       last_fault_,
       std::min(std::max(requests_blocked_until_, replies_blocked_until_), world_.schedule.now()));
   requests_blocked_until_ = replies_blocked_until_ = TimePoint::past();
-  world_.note(host_.index, "can reach node %n again", node_.index);
+  world_.record(host_.index, "can reach node %n again", node_.index);
   pump();
 }
 
-TimePoint Link::disturbed() const {
+TimePoint Link::last_fault() const {
   return std::max(
-      {last_fault_, requests_blocked_until_, replies_blocked_until_, node_.disturbed()});
+      {last_fault_, requests_blocked_until_, replies_blocked_until_, node_.last_fault()});
 }
 
 }  // namespace redlock::sim

@@ -37,14 +37,14 @@ class Link {
   void heal();
   void server_crashed();
   /// Notifies the subscriber on connection `number`. False if the server has seen it disconnect.
-  bool call(std::uint64_t number, std::uint32_t turns, std::uint32_t slot);
+  bool notify(std::uint64_t number, std::uint32_t turns, std::uint32_t slot);
   /// Delivers the messages that are due and no longer blocked.
   void pump();
 
   bool up() const { return up_; }
   std::size_t node() const { return node_.index; }
   /// The end of the last fault on this link or its server; in the future during a fault.
-  TimePoint disturbed() const;
+  TimePoint last_fault() const;
 
  private:
   struct Reply {
@@ -52,7 +52,7 @@ class Link {
     core::RequestId request = {};
     core::Outcome outcome = {};
     bool hang_up = false;
-    std::optional<core::Called> call = {};
+    std::optional<core::Notified> notify = {};
   };
   struct InFlight {
     TimePoint at;

@@ -7,7 +7,7 @@
 #include "sim/host.h"
 #include "sim/simulation.h"
 #include "sim/world.h"
-#include "support/whole.h"
+#include "support/test_size.h"
 
 TEST_SUITE_BEGIN("sim.liveness");
 
@@ -114,7 +114,7 @@ TEST_CASE("distant sites that compete for slots do not collide repeatedly") {
 }
 
 TEST_CASE("the job runs after any outage that ends within the connect timeout") {
-  for (std::uint64_t seed = 1; seed <= test::whole_or(10'000U, 2'000U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 2'000U); ++seed) {
     CAPTURE(seed);
     const Report report = start_together(random_fleet(seed), outages(Duration::seconds(12)));
     REQUIRE(violation_of(report) == "");
@@ -124,7 +124,7 @@ TEST_CASE("the job runs after any outage that ends within the connect timeout") 
 
 TEST_CASE("a run missed because of a longer outage is always reported") {
   int missed = 0;
-  for (std::uint64_t seed = 1; seed <= test::whole_or(10'000U, 2'000U); ++seed) {
+  for (std::uint64_t seed = 1; seed <= test::full_or_quick(10'000U, 2'000U); ++seed) {
     CAPTURE(seed);
     const Report report = start_together(random_fleet(seed), outages(Duration::seconds(20)),
                                          Duration::seconds(seed % 2 == 0 ? 0 : 10));

@@ -46,7 +46,7 @@ bool Node::holds(std::uint64_t run, core::Attempt attempt) {
 }
 
 bool Node::matches_token(const Message& message) {
-  return holds(message.run, message.request.attempt) && !key(slot_of(message))->over;
+  return holds(message.run, message.request.attempt) && !key(slot_of(message))->finished;
 }
 
 /// Redis truncates both the start time and the current time to seconds.
@@ -55,7 +55,7 @@ std::int64_t Node::uptime_seconds() const {
 }
 
 core::Outcome Node::execute(const Message& message) {
-  world_.checks.executes(*this, message);
+  world_.checks.on_execute(*this, message);
   switch (message.request.kind) {
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
@@ -70,15 +70,16 @@ core::Outcome Node::execute(const Message& message) {
   return {};
 }
 
-core::Outcome Node::held_by(const Key& key, core::Answer answer) const {
+core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
-  outcome.answer = answer;
+  outcome.reply_code = reply_code;
   outcome.remaining = key.expires - local();
-  outcome.holder_id = key.run == kStranger ? "another client" : "run " + std::to_string(key.run);
+  outcome.holder_id =
+      key.run == kForeignClient ? "another client" : "run " + std::to_string(key.run);
   outcome.holder = outcome.holder_id + "." + std::to_string(key.attempt.get());
-  outcome.calls_next = key.run != kStranger;
-  outcome.runs = key.attempt != core::Attempt() && !key.over;
-  outcome.finished = key.over;
+  outcome.notifies_next = key.run != kForeignClient;
+  outcome.runs = key.attempt != core::Attempt() && !key.finished;
+  outcome.finished = key.finished;
   return outcome;
 }
 
@@ -95,7 +96,7 @@ core::Outcome Node::held_with_slots(std::uint32_t slot) {
     if (other.remaining >= outcome.remaining) continue;
     outcome.remaining = other.remaining;
     outcome.holder = other.holder;
-    outcome.calls_next = other.calls_next;
+    outcome.notifies_next = other.notifies_next;
   }
   return outcome;
 }
@@ -110,21 +111,21 @@ core::Outcome Node::acquire(const Message& message) {
   if (held != nullptr && held->run != message.run && !plan.broken.acquire_overwrites) {
     outcome = held_with_slots(slot);
   } else if (held != nullptr && held->run == message.run &&
-             (held->over || held->attempt > message.request.attempt)) {
-    outcome.answer = core::Answer::failed;
+             (held->finished || held->attempt > message.request.attempt)) {
+    outcome.reply_code = core::ReplyCode::failed;
     return outcome;
   } else if (held == nullptr && checks_uptime &&
              uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1) {
-    outcome.answer = core::Answer::young;
-    if (plan.broken.says_young_but_sets) set_key(message);
+    outcome.reply_code = core::ReplyCode::below_min_uptime;
+    if (plan.broken.rejects_but_sets) set_key(message);
     return outcome;
   } else {
     const std::uint64_t min_fence = heals ? message.request.fence.get() : message.floor;
     std::uint64_t& counter = data_.slots[slot].counter;
-    if (!plan.broken.counter_stands_still) ++counter;
+    if (!plan.broken.counter_not_incremented) ++counter;
     counter = std::max(counter, min_fence);
     set_key(message);
-    outcome.answer = core::Answer::granted;
+    outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(counter);
   }
   if (plan.nodes > 1 || checks_uptime) {
@@ -137,11 +138,11 @@ core::Outcome Node::renew(const Message& message) {
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
   const Key* const held = key(slot);
-  const Broken& broken = world_.plan.broken;
+  const Defects& broken = world_.plan.broken;
   const bool faulty = held == nullptr ? broken.renew_recreates : broken.renew_ignores_token;
   if (!matches_token(message) && !faulty) {
-    if (held != nullptr) return held_by(*held, core::Answer::foreign);
-    outcome.answer = core::Answer::gone;
+    if (held != nullptr) return held_by(*held, core::ReplyCode::foreign);
+    outcome.reply_code = core::ReplyCode::gone;
     return outcome;
   }
   set_key(message);
@@ -149,7 +150,7 @@ core::Outcome Node::renew(const Message& message) {
     std::uint64_t& counter = data_.slots[slot].counter;
     counter = std::max(counter, message.request.fence.get());
   }
-  outcome.answer = core::Answer::granted;
+  outcome.reply_code = core::ReplyCode::granted;
   outcome.raised = message.request.fence != FencingToken();
   return outcome;
 }
@@ -163,17 +164,17 @@ core::Outcome Node::release(const Message& message) {
   if (request.hand_over) dequeue(message.run);
   core::Outcome outcome;
   if (held != nullptr && !ours && !world_.plan.broken.release_ignores_token) {
-    outcome.answer = core::Answer::foreign;
-    return request.hand_over ? held_by(*held, outcome.answer) : outcome;
+    outcome.reply_code = core::ReplyCode::foreign;
+    return request.hand_over ? held_by(*held, outcome.reply_code) : outcome;
   }
-  outcome.answer = held == nullptr ? core::Answer::gone : core::Answer::granted;
+  outcome.reply_code = held == nullptr ? core::ReplyCode::gone : core::ReplyCode::granted;
   const bool retains = ours && request.keep > Duration();
   const bool deletes = !retains && key(slot) != nullptr;
   if (deletes) drop_key(message.run, slot);
   if (retains && !request.keep.is_infinite()) {
     Key& retained = *data_.slots[slot].key;
     retained.expires = local() + Duration::milliseconds(request.keep.ms() + 1);
-    retained.over = true;
+    retained.finished = true;
   }
   if (request.hand_over) notify_waiters(deletes, slot);
   return outcome;
@@ -190,29 +191,29 @@ void Node::dequeue(std::uint64_t run) {
 
 core::Outcome Node::queue(const Message& message) {
   core::Outcome outcome;
-  outcome.answer = core::Answer::held;
+  outcome.reply_code = core::ReplyCode::held;
   outcome.remaining = Duration::infinite();
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
     const Key* const held = blocking_key(message.run, slot);
     if (held == nullptr) {
       outcome = core::Outcome();
-      outcome.answer = core::Answer::gone;
+      outcome.reply_code = core::ReplyCode::gone;
       break;
     }
     if (held->expires - local() < outcome.remaining) outcome = held_by(*held);
   }
-  std::uint64_t place = message.request.place;
-  if (place == 0) {
+  std::uint64_t ticket = message.request.ticket;
+  if (ticket == 0) {
     const std::uint64_t last = waiters().empty() ? 0 : waiters().rbegin()->first;
-    place = std::max(data_.slots[0].counter, last + 1);
+    ticket = std::max(data_.slots[0].counter, last + 1);
   }
   dequeue(message.run);
   data_.waiters_expire = local() + kWaitQueueTtl;
-  const auto it = waiters().insert({place, message.run}).first;
+  const auto it = waiters().insert({ticket, message.run}).first;
   const auto ahead = std::distance(waiters().begin(), it);
   if (world_.plan.broken.registrations_are_lost) waiters().erase(it);
-  outcome.standing = {
-      .place = place, .ahead = static_cast<std::uint64_t>(ahead), .listening = true};
+  outcome.queue_entry = {
+      .ticket = ticket, .ahead = static_cast<std::uint64_t>(ahead), .subscribed = true};
   return outcome;
 }
 
@@ -226,7 +227,7 @@ bool Node::notify(std::uint64_t run, std::uint32_t turns, std::uint32_t slot) {
 /// one receives its notification. With `reserve`, the lock is reserved for that waiter.
 void Node::notify_waiters(bool reserve, std::uint32_t slot) {
   std::uint32_t rank = 0;
-  for (const auto& [place, run] : waiters()) {
+  for (const auto& [ticket, run] : waiters()) {
     const bool last = rank == 7 || rank + 1 == waiters().size();
     if (rank > 0 && (rank < 3 || last)) notify(run, std::min(rank, 3U), slot);
     if (rank++ == 7) break;
@@ -244,31 +245,31 @@ void Node::notify_waiters(bool reserve, std::uint32_t slot) {
 }
 
 void Node::set_key(const Message& message) {
-  world_.checks.key_is_set(*this, message);
+  world_.checks.on_key_set(*this, message);
   data_.slots[slot_of(message)].key =
       Key{message.run, message.request.attempt,
           local() + std::max(world_.plan.timing.ttl, message.request.keep), message.sent};
 }
 
 void Node::drop_key(std::uint64_t by, std::uint32_t slot) {
-  world_.checks.key_is_dropped(*this, by, slot);
+  world_.checks.on_key_deleted(*this, by, slot);
   data_.slots[slot].key.reset();
 }
 
-void Node::take_for_stranger(Duration ttl) {
-  data_.slots[0].key = Key{kStranger, {}, local() + ttl, world_.schedule.now()};
+void Node::set_foreign_key(Duration ttl) {
+  data_.slots[0].key = Key{kForeignClient, {}, local() + ttl, world_.schedule.now()};
 }
 
 void Node::crash(Memory memory) {
   static constexpr const char* kEvents[] = {"node %n crashes and keeps its data",
                                             "node %n crashes and loses its data",
                                             "node %n crashes and reverts to its last snapshot"};
-  world_.note(Trace::kNobody, kEvents[static_cast<int>(memory)], index);
+  world_.record(Trace::kNone, kEvents[static_cast<int>(memory)], index);
   ++world_.counts.restarts;
   running_ = false;
   hangs_until_ = TimePoint::past();
   if (memory != Memory::kept) {
-    world_.checks.memory_is_lost(*this);
+    world_.checks.on_data_loss(*this);
     data_ = memory == Memory::stale ? snapshot_ : State{};
   }
   subscribers_.clear();
@@ -281,22 +282,22 @@ void Node::start() {
   ++starts_;
   started_at_ = local().ns() / kSecond;
   last_fault_ = world_.schedule.now();
-  world_.note(Trace::kNobody, "node %n is up again", index);
+  world_.record(Trace::kNone, "node %n is up again", index);
 }
 
 void Node::hang(TimePoint until) {
-  world_.note(Trace::kNobody, "node %n hangs", index);
+  world_.record(Trace::kNone, "node %n hangs", index);
   hangs_until_ = std::max(hangs_until_, until);
 }
 
-void Node::go_on() {
-  world_.note(Trace::kNobody, "node %n resumes", index);
+void Node::resume() {
+  world_.record(Trace::kNone, "node %n resumes", index);
   last_fault_ = std::max(last_fault_, std::min(hangs_until_, world_.schedule.now()));
   hangs_until_ = TimePoint::past();
   world_.for_links_of(index, [](Link& link) { link.pump(); });
 }
 
-TimePoint Node::disturbed() const {
+TimePoint Node::last_fault() const {
   return running_ ? std::max(last_fault_, hangs_until_) : TimePoint::never();
 }
 

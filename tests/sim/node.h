@@ -32,11 +32,11 @@ struct Key {
   core::Attempt attempt;  ///< 0 for a reservation
   TimePoint expires;      ///< on the server's clock
   TimePoint sent;         ///< true send time of the last request that set or renewed the key
-  bool over = false;      ///< the job has ended and the lock is retained
+  bool finished = false;  ///< the job has ended and the lock is retained
 };
 
 /// Key::run for a client other than redlock-run.
-inline constexpr std::uint64_t kStranger = 0;
+inline constexpr std::uint64_t kForeignClient = 0;
 
 /// The state of a server's data after a restart.
 enum class Memory {
@@ -74,15 +74,15 @@ class Node {
   bool running() const { return running_; }
   /// Suspends execution, like SIGSTOP, until `until` or resume().
   void hang(TimePoint until);
-  void go_on();
+  void resume();
   TimePoint hangs_until() const { return hangs_until_; }
   /// Writes a snapshot.
   void save() { snapshot_ = data_; }
   /// Sets the first slot's key as a client other than redlock-run would.
-  void take_for_stranger(Duration ttl);
+  void set_foreign_key(Duration ttl);
   void set_ppm(std::int64_t ppm) { clock_.ppm = ppm; }
   /// The end of the last fault; never() while the server is down.
-  TimePoint disturbed() const;
+  TimePoint last_fault() const;
   /// As reported by INFO.
   std::int64_t uptime_seconds() const;
 
@@ -94,7 +94,7 @@ class Node {
     std::uint64_t counter = 0;
   };
   struct State {
-    std::array<Slot, kSlotsMost> slots;
+    std::array<Slot, kMaxSlots> slots;
     WaitQueue waiters;
     TimePoint waiters_expire;
   };
@@ -112,7 +112,7 @@ class Node {
   /// Whether the key's value equals the request's token. A finished key has a different value.
   bool matches_token(const Message& message);
   core::Outcome held_with_slots(std::uint32_t slot);
-  core::Outcome held_by(const Key& key, core::Answer answer = core::Answer::held) const;
+  core::Outcome held_by(const Key& key, core::ReplyCode reply_code = core::ReplyCode::held) const;
   void set_key(const Message& message);
   void drop_key(std::uint64_t by, std::uint32_t slot);
 

@@ -69,7 +69,7 @@ Plan plan_from_seed(std::uint64_t seed) {
   plan.wait_timeouts = rng.one_in(3);
   plan.max_run = rng.one_in(4);
   if (rng.one_in(4)) {
-    plan.slots = static_cast<std::uint32_t>(rng.between(2, kSlotsMost));
+    plan.slots = static_cast<std::uint32_t>(rng.between(2, kMaxSlots));
     plan.hosts += plan.slots - 1;
   }
   return plan;

@@ -31,7 +31,7 @@
 
 namespace redlock::sim {
 
-inline constexpr std::uint32_t kSlotsMost = 3;
+inline constexpr std::uint32_t kMaxSlots = 3;
 
 enum class DataLoss {
   none,     ///< servers retain their data across restarts
@@ -46,15 +46,15 @@ enum class FaultScope {
 };
 
 /// Injected defects, used to verify that the checks detect them.
-struct Broken {
+struct Defects {
   // Server defects.
   bool release_ignores_token = false;
   bool renew_ignores_token = false;
   bool renew_recreates = false;     ///< a missing key is set again by a renewal
   bool acquire_overwrites = false;  ///< SET without NX
   bool raise_is_ignored = false;    ///< but reported as done: "INCR and take the maximum"
-  bool counter_stands_still = false;
-  bool says_young_but_sets = false;  ///< a SET that is executed after its failure was reported
+  bool counter_not_incremented = false;
+  bool rejects_but_sets = false;  ///< a SET that is executed after its failure was reported
   bool keys_never_expire = false;
   bool registrations_are_lost = false;  ///< queue requests are acknowledged but not stored
   bool notifications_are_lost = false;  ///< but counted as delivered
@@ -74,7 +74,7 @@ struct Plan {
   std::uint64_t seed = 1;
   std::size_t nodes = 1;
   std::size_t hosts = 3;
-  /// The number of concurrent holders, at most kSlotsMost.
+  /// The number of concurrent holders, at most kMaxSlots.
   std::uint32_t slots = 1;
   core::Timing timing = core::Timing::for_ttl(Duration::seconds(1));
   Duration min_uptime;
@@ -122,7 +122,7 @@ struct Plan {
   bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait
   bool max_run = false;        ///< some runs use --max-run
 
-  Broken broken;
+  Defects broken;
 };
 
 /// Derives the topology, TTL and faults from `seed`.

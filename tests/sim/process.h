@@ -17,7 +17,7 @@ class Process {
   bool paused() const { return paused_until_ > schedule_.now(); }
   /// When it last resumed; past() if never.
   TimePoint resumed_at() const { return resumed_at_; }
-  /// Pauses until at least `until`, or until go_on() if never().
+  /// Pauses until at least `until`, or until resume() if never().
   void pause(TimePoint until) {
     paused_until_ = std::max(paused_until_, until);
     if (until.is_never()) return;
@@ -25,7 +25,7 @@ class Process {
       if (!paused()) catch_up();
     });
   }
-  void go_on() {
+  void resume() {
     paused_until_ = TimePoint::past();
     catch_up();
   }

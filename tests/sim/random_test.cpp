@@ -11,7 +11,7 @@
 #include <string>
 
 #include "sim/simulation.h"
-#include "support/whole.h"
+#include "support/test_size.h"
 
 namespace redlock::sim {
 namespace {
@@ -59,7 +59,7 @@ bool passes(std::uint64_t seed, const Report& report) {
 TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
   const std::uint64_t one = from_environment("SIM_SEED", 0);
   const std::uint64_t count =
-      one != 0 ? 1 : from_environment("SIM_SEEDS", test::whole_or(4000U, 1000U));
+      one != 0 ? 1 : from_environment("SIM_SEEDS", test::full_or_quick(4000U, 1000U));
   const std::uint64_t first =
       one != 0 ? one : from_environment("SIM_FIRST", std::random_device{}());
   const bool readable = one != 0 || from_environment("SIM_TRACE", 0) != 0;

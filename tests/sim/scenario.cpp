@@ -87,10 +87,10 @@ const std::vector<Statement<void>> kActions = {
        for_nodes(w, c, [](Node& node) { node.hang(TimePoint::never()); });
      }},
     {"NODES resume|resumes",
-     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.go_on(); }); }},
+     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.resume(); }); }},
     {"another client locks NODES for TIME",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [&c](Node& node) { node.take_for_stranger(c.times[0]); });
+       for_nodes(w, c, [&c](Node& node) { node.set_foreign_key(c.times[0]); });
      }},
     {"the clock of NODES is NUMBER ppm fast",
      [](World& w, const Captured& c) {
@@ -116,11 +116,12 @@ const std::vector<Statement<void>> kActions = {
      }},
     {"HOST's runner is paused",
      [](World& w, const Captured& c) { host(w, c).pause_runner(TimePoint::never()); }},
-    {"HOST's runner resumes", [](World& w, const Captured& c) { host(w, c).runner.go_on(); }},
+    {"HOST's runner resumes", [](World& w, const Captured& c) { host(w, c).runner.resume(); }},
     {"HOST's runner is killed", [](World& w, const Captured& c) { host(w, c).kill_runner(); }},
     {"HOST's guard is paused",
      [](World& w, const Captured& c) { host(w, c).guard.process.pause(TimePoint::never()); }},
-    {"HOST's guard resumes", [](World& w, const Captured& c) { host(w, c).guard.process.go_on(); }},
+    {"HOST's guard resumes",
+     [](World& w, const Captured& c) { host(w, c).guard.process.resume(); }},
     {"HOST's guard is killed", [](World& w, const Captured& c) { host(w, c).guard.kill(); }},
     {"HOST gets TERM", [](World& w, const Captured& c) { host(w, c).signal(SIGTERM); }},
     {"HOST is suspended", [](World& w, const Captured& c) { host(w, c).signal(SIGTSTP); }},
@@ -146,8 +147,8 @@ const std::vector<Statement<bool>> kAssertions = {
      }},
     {"NODES hold|holds a foreign key",
      [](World& w, const Captured& c) {
-       return all_nodes(w, c,
-                        [](const Key* key) { return key != nullptr && key->run == kStranger; });
+       return all_nodes(
+           w, c, [](const Key* key) { return key != nullptr && key->run == kForeignClient; });
      }},
     {"HOST's job runs", [](World& w, const Captured& c) { return host(w, c).guard.job_alive(); }},
     {"HOST's job does not run",

@@ -20,14 +20,14 @@ std::string host_name(std::size_t index) {
   return "h" + std::to_string(index);
 }
 
-void Trace::note(TimePoint now, std::size_t host, std::string_view what, std::size_t node,
-                 std::uint64_t value) {
+void Trace::record(TimePoint now, std::size_t host, std::string_view what, std::size_t node,
+                   std::uint64_t value) {
   fold(static_cast<std::uint64_t>(now.ns()));
   fold(host * 64 + node);
   fold(value);
   for (const char c : what) fold(static_cast<std::uint64_t>(c));
   if (!readable_) return;
-  std::string line = time_text(now) + "  " + (host == kNobody ? "-" : host_name(host)) + "  ";
+  std::string line = time_text(now) + "  " + (host == kNone ? "-" : host_name(host)) + "  ";
   for (std::size_t i = 0; i < what.size(); ++i) {
     const bool escape = what[i] == '%' && i + 1 < what.size();
     if (escape && what[i + 1] == 'n') {

@@ -16,13 +16,13 @@ std::string host_name(std::size_t index);
 
 class Trace {
  public:
-  static constexpr std::size_t kNobody = static_cast<std::size_t>(-1);
+  static constexpr std::size_t kNone = static_cast<std::size_t>(-1);
 
   explicit Trace(bool readable) : readable_(readable) {}
 
-  /// `host` may be kNobody. In `what`, %n expands to `node` + 1 and %v to `value`.
-  void note(TimePoint now, std::size_t host, std::string_view what, std::size_t node = kNobody,
-            std::uint64_t value = 0);
+  /// `host` may be kNone. In `what`, %n expands to `node` + 1 and %v to `value`.
+  void record(TimePoint now, std::size_t host, std::string_view what, std::size_t node = kNone,
+              std::uint64_t value = 0);
 
   std::uint64_t hash() const { return hash_; }
   const std::vector<std::string>& lines() const { return lines_; }

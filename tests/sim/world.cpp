@@ -44,16 +44,16 @@ bool World::is_fault_free(std::size_t node) const {
 }
 
 void World::end_faults() {
-  note(Trace::kNobody, "faults end");
+  record(Trace::kNone, "faults end");
   faults_ended_at_ = schedule.now();
   for (const auto& node : nodes) {
     node->start();
-    node->go_on();
+    node->resume();
   }
   for (const auto& host : hosts) {
     for (const auto& link : host->links) link->heal();
-    host->runner.go_on();
-    host->guard.process.go_on();
+    host->runner.resume();
+    host->guard.process.resume();
   }
 }
 

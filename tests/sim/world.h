@@ -51,9 +51,9 @@ class World {
   bool is_fault_free(std::size_t node) const;
 
   // Used by the simulated components.
-  void note(std::size_t host, std::string_view what, std::size_t node = Trace::kNobody,
-            std::uint64_t value = 0) {
-    trace.note(schedule.now(), host, what, node, value);
+  void record(std::size_t host, std::string_view what, std::size_t node = Trace::kNone,
+              std::uint64_t value = 0) {
+    trace.record(schedule.now(), host, what, node, value);
   }
   std::uint64_t next_run() { return ++runs_; }
   Duration kill_time() { return rng.up_to(plan.max_kill_time); }

@@ -9,7 +9,7 @@ namespace {
 
 void openssl(const std::string& directory, std::vector<std::string> args) {
   args.insert(args.begin(), "openssl");
-  CHECK_ENDING(Launch(args).cwd(directory).run(), exit_with(0));
+  CHECK_EXIT(Launch(args).cwd(directory).run(), exit_with(0));
 }
 
 const std::vector<std::string> kNewKey{"req",    "-newkey",  "ec",
@@ -43,7 +43,7 @@ std::vector<std::string> Certificates::server_arguments(std::uint16_t port, cons
   return {"--tls-port",         std::to_string(port),
           "--tls-cert-file",    file(name + ".crt"),
           "--tls-key-file",     file(name + ".key"),
-          "--tls-ca-cert-file", authority(),
+          "--tls-ca-cert-file", ca_certificate(),
           "--tls-auth-clients", clients};
 }
 

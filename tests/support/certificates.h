@@ -18,7 +18,7 @@ class Certificates {
   void sign(const std::string& name, const std::string& names) const;
   std::string file(const std::string& name) const { return directory_.file(name); }
   /// Path of the CA certificate.
-  std::string authority() const { return file("ca.crt"); }
+  std::string ca_certificate() const { return file("ca.crt"); }
 
   /// redis-server arguments for TLS on `port` with the certificate `name`. `clients` is the value
   /// of tls-auth-clients: "yes", "no" or "optional".

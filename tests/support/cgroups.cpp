@@ -98,7 +98,7 @@ constexpr int kPeriod = 100'000;
 
 }  // namespace
 
-bool put(const std::string& path, const std::string& text) {
+bool write_control_file(const std::string& path, const std::string& text) {
   const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC));
   return file && ::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size());
 }
@@ -129,16 +129,17 @@ std::optional<TestCgroup> TestCgroup::with_cpu(int percent) {
   const std::string quota = std::to_string(kPeriod * percent / 100);
   if (const std::string mount = find_mount("cgroup", "cpu"); !mount.empty()) {
     TestCgroup cgroup(mount);
-    REQUIRE(put(cgroup.file("cpu.cfs_period_us"), std::to_string(kPeriod)));
-    REQUIRE(put(cgroup.file("cpu.cfs_quota_us"), quota));
+    REQUIRE(write_control_file(cgroup.file("cpu.cfs_period_us"), std::to_string(kPeriod)));
+    REQUIRE(write_control_file(cgroup.file("cpu.cfs_quota_us"), quota));
     return cgroup;
   }
   const std::string mount = unified_mount();
   if (mount.empty()) return std::nullopt;
   // The controller is left enabled, which does not affect other processes.
-  static_cast<void>(put(mount + "/cgroup.subtree_control", "+cpu"));
+  static_cast<void>(write_control_file(mount + "/cgroup.subtree_control", "+cpu"));
   TestCgroup cgroup(mount);
-  if (!put(cgroup.file("cpu.max"), quota + " " + std::to_string(kPeriod))) return std::nullopt;
+  if (!write_control_file(cgroup.file("cpu.max"), quota + " " + std::to_string(kPeriod)))
+    return std::nullopt;
   return cgroup;
 }
 
@@ -162,18 +163,18 @@ TestCgroup::~TestCgroup() {
   WARN_MESSAGE(wait_until(clear, milliseconds(5'000)), "could not remove " << path_);
 }
 
-std::vector<std::string> TestCgroup::inside() const {
+std::vector<std::string> TestCgroup::command_prefix() const {
   return {"sh", "-c", "echo 0 > \"$1/cgroup.procs\" && shift && exec \"$@\"", "sh", path_};
 }
 
-void TestCgroup::give_to(uid_t user) const {
+void TestCgroup::delegate_to(uid_t user) const {
   for (const char* const name :
        {"", "/cgroup.procs", "/cgroup.subtree_control", "/cgroup.threads"}) {
     REQUIRE(::chown((path_ + name).c_str(), user, static_cast<gid_t>(-1)) == 0);
   }
 }
 
-std::vector<std::string> TestCgroup::of_runs() const {
+std::vector<std::string> TestCgroup::run_cgroups() const {
   std::vector<std::string> found;
   std::error_code ignored;
   for (const auto& entry : fs::directory_iterator(path_, ignored)) {

@@ -26,11 +26,11 @@ class TestCgroup {
   const std::string& path() const { return path_; }
   std::string file(const std::string& name) const { return path_ + "/" + name; }
   /// Command prefix that runs a program in this cgroup.
-  std::vector<std::string> inside() const;
+  std::vector<std::string> command_prefix() const;
   /// Delegates the cgroup to `user`, as systemd does.
-  void give_to(uid_t user) const;
+  void delegate_to(uid_t user) const;
   /// Paths of the child cgroups that redlock-run has created.
-  std::vector<std::string> of_runs() const;
+  std::vector<std::string> run_cgroups() const;
 
  private:
   explicit TestCgroup(const std::string& parent);
@@ -42,6 +42,6 @@ class TestCgroup {
 std::vector<pid_t> processes_in(const std::string& cgroup);
 
 /// Writes to a kernel control file; returns false on failure.
-bool put(const std::string& path, const std::string& text);
+bool write_control_file(const std::string& path, const std::string& text);
 
 }  // namespace redlock::test

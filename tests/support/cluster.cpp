@@ -93,7 +93,7 @@ RedisServer& Cluster::owner(const std::string& key) {
   return *nodes_[0];
 }
 
-RedisServer& Cluster::stranger(const std::string& key) {
+RedisServer& Cluster::non_owner(const std::string& key) {
   const RedisServer& known = owner(key);
   for (const auto& each : nodes_) {
     if (each.get() != &known && each->info("replication", "role") == "master") return *each;
@@ -107,17 +107,17 @@ RedisServer& Cluster::next_owner(const std::string& key, const RedisServer& old)
   return owner(key);
 }
 
-void Cluster::begin_move(const std::string& key, RedisServer& to) {
+void Cluster::begin_migration(const std::string& key, RedisServer& to) {
   RedisServer& from = owner(key);
   require_ok(to, {"CLUSTER", "SETSLOT", slot(key), "IMPORTING", id(from)});
   require_ok(from, {"CLUSTER", "SETSLOT", slot(key), "MIGRATING", id(to)});
 }
 
-void Cluster::move_key(const std::string& key, RedisServer& to) {
+void Cluster::migrate_key(const std::string& key, RedisServer& to) {
   require_ok(owner(key), {"MIGRATE", "127.0.0.1", std::to_string(to.port()), key, "0", "5000"});
 }
 
-void Cluster::end_move(const std::string& key, RedisServer& to) {
+void Cluster::finish_migration(const std::string& key, RedisServer& to) {
   RedisServer& from = owner(key);
   require_ok(to, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});
   require_ok(from, {"CLUSTER", "SETSLOT", slot(key), "NODE", id(to)});

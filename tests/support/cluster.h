@@ -28,15 +28,15 @@ class Cluster {
   /// The master that owns the slot of `key`, according to CLUSTER SLOTS.
   RedisServer& owner(const std::string& key);
   /// A master that does not own the slot of `key`.
-  RedisServer& stranger(const std::string& key);
+  RedisServer& non_owner(const std::string& key);
   /// Waits until the slot's owner is no longer `old`, which may be down.
   RedisServer& next_owner(const std::string& key, const RedisServer& old);
 
   /// The steps of `redis-cli --cluster reshard` for one slot: mark it as migrating, migrate keys,
   /// and assign it to the new owner.
-  void begin_move(const std::string& key, RedisServer& to);
-  void move_key(const std::string& key, RedisServer& to);
-  void end_move(const std::string& key, RedisServer& to);
+  void begin_migration(const std::string& key, RedisServer& to);
+  void migrate_key(const std::string& key, RedisServer& to);
+  void finish_migration(const std::string& key, RedisServer& to);
 
  private:
   static std::string id(RedisServer& node);

@@ -56,10 +56,10 @@ std::string strip_overstrike(const std::string& text) {
 
 /// The rendered man page section with the heading `title`.
 std::vector<std::string> section_of(const std::string& page, const std::string& title) {
-  const Ending rendered = Launch({"mandoc", "-T", "ascii", "-O", "width=200",
-                                  std::string(RR_SOURCE_DIR) + "/man/" + page})
-                              .run();
-  REQUIRE_MESSAGE(rendered.how == exit_with(0), rendered.err);
+  const ProcessResult rendered = Launch({"mandoc", "-T", "ascii", "-O", "width=200",
+                                         std::string(RR_SOURCE_DIR) + "/man/" + page})
+                                     .run();
+  REQUIRE_MESSAGE(rendered.termination == exit_with(0), rendered.err);
   std::vector<std::string> section;
   for (const std::string& line : lines_of(strip_overstrike(rendered.out))) {
     const bool heading = !line.empty() && line.front() != ' ';

@@ -28,7 +28,7 @@ std::optional<std::size_t> consume_length(std::string_view& input, char type) {
 
 }  // namespace
 
-std::optional<FakeRedis::Command> take_command(std::string& buffer) {
+std::optional<FakeRedis::Command> consume_command(std::string& buffer) {
   std::string_view input = buffer;
   FakeRedis::Command command;
   const auto count = consume_length(input, '*');
@@ -100,7 +100,7 @@ void FakeRedis::serve() {
 void FakeRedis::accept_client(std::vector<Client>& clients) {
   const int fd = ::accept4(listener_, nullptr, nullptr, SOCK_CLOEXEC);
   RR_ASSERT(fd >= 0);
-  send_at_once(fd);
+  set_tcp_nodelay(fd);
   clients.push_back({fd, ""});
   const std::lock_guard lock(mutex_);
   ++connections_;
@@ -112,12 +112,12 @@ bool FakeRedis::serve_client(Client& client) {
   const ssize_t got = ::recv(client.fd, bytes, sizeof bytes, 0);
   if (got <= 0) return false;
   client.buffer.append(bytes, static_cast<std::size_t>(got));
-  while (const auto command = take_command(client.buffer)) {
+  while (const auto command = consume_command(client.buffer)) {
     {
       const std::lock_guard lock(mutex_);
       commands_.push_back(*command);
     }
-    const Reaction response = script_(*command);
+    const FakeResponse response = script_(*command);
     ::send(client.fd, response.bytes.data(), response.bytes.size(), MSG_NOSIGNAL);
     if (response.close) return false;
   }

@@ -12,7 +12,7 @@
 namespace redlock::test {
 
 /// The response to one command.
-struct Reaction {
+struct FakeResponse {
   std::string bytes;   ///< sent verbatim; may be empty
   bool close = false;  ///< close the connection afterwards
 };
@@ -22,7 +22,7 @@ class FakeRedis {
  public:
   using Command = std::vector<std::string>;
   /// Called in the server's thread, for one command at a time.
-  using Script = std::function<Reaction(const Command&)>;
+  using Script = std::function<FakeResponse(const Command&)>;
 
   explicit FakeRedis(Script script);
   FakeRedis(const FakeRedis&) = delete;
@@ -55,7 +55,7 @@ class FakeRedis {
 };
 
 /// Consumes the first command in `buffer`; nullopt if it is incomplete.
-std::optional<FakeRedis::Command> take_command(std::string& buffer);
+std::optional<FakeRedis::Command> consume_command(std::string& buffer);
 
 /// RESP encoders.
 namespace resp {

@@ -47,7 +47,7 @@ class Shared {
 };
 
 /// Failed expectations, recorded by the children of in_child().
-struct Findings {
+struct ChildFailures {
   char text[4096] = "";
   std::atomic<std::size_t> used{0};
 
@@ -62,19 +62,19 @@ struct Findings {
   }
 };
 
-inline Findings* current_findings = nullptr;
+inline ChildFailures* current_child_failures = nullptr;
 
 /// Non-fatal assertion for use inside in_child().
-#define EXPECT_IN_CHILD(...)                                                    \
-  do {                                                                          \
-    if (!(__VA_ARGS__)) {                                                       \
-      ::redlock::test::current_findings->add(__FILE__, __LINE__, #__VA_ARGS__); \
-    }                                                                           \
+#define EXPECT_IN_CHILD(...)                                                          \
+  do {                                                                                \
+    if (!(__VA_ARGS__)) {                                                             \
+      ::redlock::test::current_child_failures->add(__FILE__, __LINE__, #__VA_ARGS__); \
+    }                                                                                 \
   } while (false)
 
 /// Forks a process that runs `body` and exits with 0. SIGALRM terminates it after one minute.
 template <class Body>
-pid_t fork_off(const Body& body) {
+pid_t fork_and_run(const Body& body) {
   const pid_t pid = ::fork();
   if (pid != 0) return pid;
   // The handlers that doctest and sanitizers set up would report the test itself as crashed.
@@ -95,10 +95,10 @@ void wait_or_exit(const Fact& condition) {
 /// Runs `body` in a child that is a subreaper. Returns its failed expectations, followed by its
 /// exit status if that differs from `expected_status`. Empty on success.
 template <class Body>
-std::string findings_of(const Body& body, const std::string& expected_status = "exit 0") {
-  const Shared<Findings> failures;
-  current_findings = &*failures;
-  const pid_t pid = fork_off([&body] {
+std::string child_failures_of(const Body& body, const std::string& expected_status = "exit 0") {
+  const Shared<ChildFailures> failures;
+  current_child_failures = &*failures;
+  const pid_t pid = fork_and_run([&body] {
     ::prctl(PR_SET_CHILD_SUBREAPER, 1);
     body();
   });
@@ -106,7 +106,7 @@ std::string findings_of(const Body& body, const std::string& expected_status = "
   int status = 0;
   std::string end = "did not end";
   // Must exceed any timeout in the child, or its failures would be lost.
-  if (wait_until([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 4 * kPatience)) {
+  if (wait_until([&] { return ::waitpid(pid, &status, WNOHANG) == pid; }, 4 * kWaitTimeout)) {
     end = WIFEXITED(status) ? "exit " + std::to_string(WEXITSTATUS(status))
                             : "signal " + std::to_string(WTERMSIG(status)) +
                                   (WCOREDUMP(status) ? " with core" : "");
@@ -114,14 +114,14 @@ std::string findings_of(const Body& body, const std::string& expected_status = "
     ::kill(pid, SIGKILL);
     ::waitpid(pid, nullptr, 0);
   }
-  current_findings = nullptr;
+  current_child_failures = nullptr;
   return failures->text + (end == expected_status ? "" : end);
 }
 
-/// Runs `body` in a child and fails the test if findings_of() reports anything.
+/// Runs `body` in a child and fails the test if child_failures_of() reports anything.
 template <class Body>
 void in_child(const Body& body, const std::string& expected_status = "exit 0") {
-  const std::string failures = findings_of(body, expected_status);
+  const std::string failures = child_failures_of(body, expected_status);
   CHECK_MESSAGE(failures.empty(), failures);
 }
 

@@ -24,18 +24,20 @@ FrozenDisk::~FrozenDisk() {
   if (frozen_) thaw();
 }
 
-std::vector<std::string> FrozenDisk::inside() const {
+std::vector<std::string> FrozenDisk::command_prefix() const {
   return {"nsenter", "--target", std::to_string(namespace_->pid()), "--mount", "--root"};
 }
 
 void FrozenDisk::freeze() {
-  const Ending ending = Launch({"fsfreeze", "--freeze", mount_}).under(inside()).run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
+  const ProcessResult result =
+      Launch({"fsfreeze", "--freeze", mount_}).under(command_prefix()).run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
   frozen_ = true;
 }
 
 void FrozenDisk::thaw() {
-  CHECK_ENDING(Launch({"fsfreeze", "--unfreeze", mount_}).under(inside()).run(), exit_with(0));
+  CHECK_EXIT(Launch({"fsfreeze", "--unfreeze", mount_}).under(command_prefix()).run(),
+             exit_with(0));
   frozen_ = false;
 }
 

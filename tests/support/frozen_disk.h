@@ -21,10 +21,10 @@ class FrozenDisk {
   /// Thaws the file system.
   ~FrozenDisk();
 
-  /// Path of a file on the disk, valid for programs run with inside().
+  /// Path of a file on the disk, valid for programs run with command_prefix().
   std::string file(const std::string& name) const { return mount_ + "/" + name; }
   /// Command prefix that runs a program in the disk's mount namespace.
-  std::vector<std::string> inside() const;
+  std::vector<std::string> command_prefix() const;
 
   void freeze();
   void thaw();

@@ -64,11 +64,11 @@ std::string Gateway::url() const {
   return "redis://127.0.0.1:" + std::to_string(port_);
 }
 
-Gateway::Command Gateway::refusal(const std::string& error) {
+Gateway::Command Gateway::failing_command(const std::string& error) {
   return {"EVAL", "return redis.error_reply(ARGV[1])", "0", error};
 }
 
-std::optional<Gateway::Command> Gateway::hash_last_braces(const Command& command, bool) {
+std::optional<Gateway::Command> Gateway::use_last_hash_tag(const Command& command, bool) {
   if (command.front() != "EVAL") return command;
   std::set<std::string> tags;
   for (std::size_t i = 0; i < std::stoul(command[2]); ++i) {
@@ -78,7 +78,7 @@ std::optional<Gateway::Command> Gateway::hash_last_braces(const Command& command
     tags.insert(open == std::string::npos ? key : key.substr(open + 1, close - open - 1));
   }
   if (tags.size() <= 1) return command;
-  return refusal("CROSSSLOT Keys in request don't hash to the same slot");
+  return failing_command("CROSSSLOT Keys in request don't hash to the same slot");
 }
 
 void Gateway::serve() {
@@ -107,7 +107,7 @@ void Gateway::serve() {
 
 void Gateway::accept_client(std::vector<Link>& links) const {
   UniqueFd client(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
-  send_at_once(client.get());
+  set_tcp_nodelay(client.get());
   UniqueFd server = connect_to_loopback(target_);
   if (server) links.push_back({.client = std::move(client), .server = std::move(server)});
 }
@@ -115,7 +115,7 @@ void Gateway::accept_client(std::vector<Link>& links) const {
 /// Returns false if the connection should be closed.
 bool Gateway::forward_commands(Link& link) const {
   if (!read_some(link.client.get(), link.input)) return false;
-  while (const auto command = take_command(link.input)) {
+  while (const auto command = consume_command(link.input)) {
     const std::optional<Command> replacement = rule_(*command, !link.input.empty());
     if (!replacement) return false;
     write_all(link.server.get(), encoded(*replacement));

@@ -17,7 +17,7 @@ namespace redlock::test {
 class Gateway {
  public:
   using Command = FakeRedis::Command;
-  /// Maps a client's command to the one to forward, such as a refusal(). nullopt closes the
+  /// Maps a client's command to the one to forward, such as a failing_command(). nullopt closes the
   /// connection; commands already forwarded are still executed. `more` is true if pipelined input
   /// follows. Called in the gateway's thread.
   using Rule = std::function<std::optional<Command>(const Command&, bool more)>;
@@ -31,9 +31,9 @@ class Gateway {
   std::string url() const;
 
   /// A command to which a server replies with this error.
-  static Command refusal(const std::string& error);
+  static Command failing_command(const std::string& error);
   /// A Rule for Redis Enterprise's standard hashing policy, which uses a key's last hash tag.
-  static std::optional<Command> hash_last_braces(const Command& command, bool more);
+  static std::optional<Command> use_last_hash_tag(const Command& command, bool more);
 
  private:
   struct Link;

@@ -18,24 +18,24 @@ namespace redlock::test {
 namespace {
 
 /// The first "enter" record of each run, sorted by time.
-std::vector<Stamp> entries(const JobLog& log) {
-  std::map<std::string, Stamp> first;
-  for (const Stamp& record : log) {
+std::vector<JobRecord> entries(const JobLog& log) {
+  std::map<std::string, JobRecord> first;
+  for (const JobRecord& record : log) {
     if (record.what != "enter") continue;
     const auto [known, is_new] = first.try_emplace(record.run, record);
     if (!is_new && record.at < known->second.at) known->second = record;
   }
-  std::vector<Stamp> sorted;
+  std::vector<JobRecord> sorted;
   for (const auto& [run, record] : first) sorted.push_back(record);
   std::sort(sorted.begin(), sorted.end(),
-            [](const Stamp& a, const Stamp& b) { return a.at < b.at; });
+            [](const JobRecord& a, const JobRecord& b) { return a.at < b.at; });
   return sorted;
 }
 
 /// The time of each run's last record.
 std::map<std::string, std::int64_t> last_activity_times(const JobLog& log) {
   std::map<std::string, std::int64_t> last;
-  for (const Stamp& record : log) {
+  for (const JobRecord& record : log) {
     const auto [known, is_new] = last.try_emplace(record.run, record.at);
     if (!is_new) known->second = std::max(known->second, record.at);
   }
@@ -44,7 +44,7 @@ std::map<std::string, std::int64_t> last_activity_times(const JobLog& log) {
 
 }  // namespace
 
-void append_stamp(const char* path, const char* what, const char* run) {
+void append_job_record(const char* path, const char* what, const char* run) {
   timespec now{};
   ::clock_gettime(CLOCK_BOOTTIME, &now);
   const char* const given =
@@ -67,7 +67,7 @@ JobLog read_log(const std::string& path) {
   for (std::string line; std::getline(file, line);) {
     if (file.eof()) break;  // no newline: still being written
     std::istringstream fields(line);
-    Stamp record;
+    JobRecord record;
     if (fields >> record.what >> record.run >> record.pid >> record.at >> record.fence) {
       log.push_back(record);
     }
@@ -76,31 +76,32 @@ JobLog read_log(const std::string& path) {
 }
 
 std::size_t count(const JobLog& log, const std::string& what, const std::string& run) {
-  return static_cast<std::size_t>(std::count_if(log.begin(), log.end(), [&](const Stamp& record) {
-    return record.what == what && (run.empty() || record.run == run);
-  }));
+  return static_cast<std::size_t>(
+      std::count_if(log.begin(), log.end(), [&](const JobRecord& record) {
+        return record.what == what && (run.empty() || record.run == run);
+      }));
 }
 
 std::vector<pid_t> pids_of(const JobLog& log, const std::string& run) {
   std::set<pid_t> pids;
-  for (const Stamp& record : log) {
+  for (const JobRecord& record : log) {
     if (record.run == run) pids.insert(record.pid);
   }
   return {pids.begin(), pids.end()};
 }
 
-std::int64_t entered(const JobLog& log, const std::string& run) {
+std::int64_t entry_time(const JobLog& log, const std::string& run) {
   std::int64_t first = -1;
-  for (const Stamp& record : log) {
+  for (const JobRecord& record : log) {
     if (record.run != run || record.what != "enter") continue;
     if (first < 0 || record.at < first) first = record.at;
   }
   return first;
 }
 
-std::int64_t last_sign_of_life(const JobLog& log, const std::string& run) {
+std::int64_t last_activity_time(const JobLog& log, const std::string& run) {
   std::int64_t last = -1;
-  for (const Stamp& record : log) {
+  for (const JobRecord& record : log) {
     if (record.run == run) last = std::max(last, record.at);
   }
   return last;
@@ -111,7 +112,7 @@ std::string overlap(const JobLog& log) {
   // Sorted by start, an overlap exists exactly when a run starts before the latest end so far.
   std::int64_t latest_end = -1;
   std::string longest;
-  for (const Stamp& entry : entries(log)) {
+  for (const JobRecord& entry : entries(log)) {
     if (entry.at <= latest_end) {
       return "run " + entry.run + " entered " +
              std::to_string((latest_end - entry.at) / 1'000'000) +
@@ -123,11 +124,11 @@ std::string overlap(const JobLog& log) {
   return {};
 }
 
-std::size_t most_at_once(const JobLog& log) {
+std::size_t max_concurrent_runs(const JobLog& log) {
   const std::map<std::string, std::int64_t> ends = last_activity_times(log);
   std::multiset<std::int64_t> alive;
   std::size_t peak = 0;
-  for (const Stamp& entry : entries(log)) {
+  for (const JobRecord& entry : entries(log)) {
     alive.erase(alive.begin(), alive.lower_bound(entry.at));
     alive.insert(ends.at(entry.run));
     peak = std::max(peak, alive.size());
@@ -135,9 +136,9 @@ std::size_t most_at_once(const JobLog& log) {
   return peak;
 }
 
-std::string fence_disorder(const JobLog& log) {
-  Stamp before;
-  for (const Stamp& entry : entries(log)) {
+std::string fencing_violation(const JobLog& log) {
+  JobRecord before;
+  for (const JobRecord& entry : entries(log)) {
     if (entry.fence <= before.fence) {
       return "run " + entry.run + " entered with " + std::to_string(entry.fence) + " after " +
              (before.run.empty() ? "no previous run" : "run " + before.run + " with ") +

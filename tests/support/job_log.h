@@ -12,7 +12,7 @@ namespace redlock::test {
 
 /// An event in a process of `run` at time `at` (CLOCK_BOOTTIME ns). `what` is enter, beat, leave or
 /// term (SIGTERM was caught). An enter record includes REDLOCK_FENCE, or 0 if that is unset.
-struct Stamp {
+struct JobRecord {
   std::string what;
   std::string run;
   pid_t pid = 0;
@@ -22,9 +22,9 @@ struct Stamp {
 
 /// Appends a record for the calling process. The clock is read before the write, so the process was
 /// certainly alive at the recorded time. Async-signal-safe after the first call.
-void append_stamp(const char* path, const char* what, const char* run);
+void append_job_record(const char* path, const char* what, const char* run);
 
-using JobLog = std::vector<Stamp>;
+using JobLog = std::vector<JobRecord>;
 
 /// All complete lines, in file order. A missing file is an empty log.
 JobLog read_log(const std::string& path);
@@ -34,19 +34,19 @@ std::size_t count(const JobLog& log, const std::string& what, const std::string&
 /// The distinct pids in the records of `run`.
 std::vector<pid_t> pids_of(const JobLog& log, const std::string& run);
 /// Time of the first "enter" record of `run`; -1 if there is none.
-std::int64_t entered(const JobLog& log, const std::string& run);
+std::int64_t entry_time(const JobLog& log, const std::string& run);
 /// Time of the last record of any process of `run`; -1 if there is none.
-std::int64_t last_sign_of_life(const JobLog& log, const std::string& run);
+std::int64_t last_activity_time(const JobLog& log, const std::string& run);
 
 /// Describes the first two runs that overlap; empty if none do. A run lasts from its first "enter"
 /// record to the last record of any of its processes.
 std::string overlap(const JobLog& log);
 
 /// The maximum number of concurrent runs.
-std::size_t most_at_once(const JobLog& log);
+std::size_t max_concurrent_runs(const JobLog& log);
 
 /// Describes the first run whose fencing token does not exceed all earlier ones; empty if there is
 /// none. A missing token counts as 0.
-std::string fence_disorder(const JobLog& log);
+std::string fencing_violation(const JobLog& log);
 
 }  // namespace redlock::test

@@ -79,27 +79,28 @@ struct Run::State {
   UniqueFd out;
   UniqueFd err;
   Stopwatch watch;
-  std::optional<Ending> ending;
+  std::optional<ProcessResult> result;
 
   bool reap() {
-    if (ending) return true;
+    if (result) return true;
     siginfo_t ended{};
     const int kinds = WEXITED | WNOHANG | WNOWAIT;
     if (::waitid(P_PID, static_cast<id_t>(pid), &ended, kinds) != 0 || ended.si_pid != pid) {
       return false;
     }
-    note_wait_of(pid);
+    record_child_delay(pid);
     int status = 0;
     rusage used{};
     if (::wait4(pid, &status, WNOHANG, &used) != pid) return false;
-    Ending now;
-    now.how = WIFSIGNALED(status) ? killed_by(WTERMSIG(status)) : exit_with(WEXITSTATUS(status));
+    ProcessResult now;
+    now.termination =
+        WIFSIGNALED(status) ? killed_by(WTERMSIG(status)) : exit_with(WEXITSTATUS(status));
     now.dumped_core = WIFSIGNALED(status) && WCOREDUMP(status);
     now.elapsed = watch.elapsed();
     now.cpu = to_milliseconds(used.ru_utime) + to_milliseconds(used.ru_stime);
     now.out = content_of(out.get());
     now.err = content_of(err.get());
-    ending = now;
+    result = now;
     return true;
   }
 
@@ -124,16 +125,16 @@ pid_t Run::pid() const {
   return state_->pid;
 }
 
-const Ending& Run::wait(milliseconds limit) {
+const ProcessResult& Run::wait(milliseconds limit) {
   if (!wait_until([this] { return state_->reap(); }, limit)) {
     const std::string so_far = err();
     state_->kill_tree();
     FAIL("did not exit within " << limit.count() << " ms; stderr: " << so_far);
   }
-  return *state_->ending;
+  return *state_->result;
 }
 
-void Run::reach(const std::function<bool()>& condition) {
+void Run::run_until(const std::function<bool()>& condition) {
   bool reached = false;
   (void)wait_until([&] { return (reached = condition()) || ended(); });
   INFO("stderr: ", err());
@@ -145,7 +146,7 @@ bool Run::ended() {
 }
 
 void Run::signal(int number) const {
-  REQUIRE_MESSAGE(!state_->ending, "cannot signal a process that has exited");
+  REQUIRE_MESSAGE(!state_->result, "cannot signal a process that has exited");
   ::kill(state_->pid, number);
 }
 

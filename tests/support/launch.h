@@ -19,9 +19,9 @@
 
 namespace redlock::test {
 
-/// The result of a process. Compare `how` with exit_with() or killed_by().
-struct Ending {
-  std::string how;
+/// The result of a process. Compare `termination` with exit_with() or killed_by().
+struct ProcessResult {
+  std::string termination;
   bool dumped_core = false;
   milliseconds elapsed{0};
   milliseconds cpu{0};
@@ -41,9 +41,9 @@ class Run {
 
   pid_t pid() const;
   /// Waits for the process to exit; fails the test after `limit`.
-  const Ending& wait(milliseconds limit = kPatience);
+  const ProcessResult& wait(milliseconds limit = kWaitTimeout);
   /// Waits until `condition` is true. Fails the test and shows stderr on timeout or early exit.
-  void reach(const std::function<bool()>& condition);
+  void run_until(const std::function<bool()>& condition);
   /// True once the process has ended; never blocks.
   bool ended();
   void signal(int number) const;
@@ -90,7 +90,7 @@ class Launch {
   Launch& args(const std::vector<std::string>& more);
 
   Run start() const;
-  Ending run(milliseconds limit = kPatience) const { return start().wait(limit); }
+  ProcessResult run(milliseconds limit = kWaitTimeout) const { return start().wait(limit); }
 
  private:
   [[noreturn]] void exec_child(int out, int err, pid_t parent) const;
@@ -125,9 +125,9 @@ std::string drain(int fd);
 }  // namespace redlock::test
 
 /// Checks a process's exit status or signal, and shows its stderr on a mismatch.
-#define CHECK_ENDING(ending, expected)               \
-  do {                                               \
-    const ::redlock::test::Ending rr_got = (ending); \
-    INFO("stderr: ", rr_got.err);                    \
-    CHECK(rr_got.how == (expected));                 \
+#define CHECK_EXIT(result, expected)                        \
+  do {                                                      \
+    const ::redlock::test::ProcessResult rr_got = (result); \
+    INFO("stderr: ", rr_got.err);                           \
+    CHECK(rr_got.termination == (expected));                \
   } while (false)

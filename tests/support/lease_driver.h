@@ -73,7 +73,7 @@ class LeaseDriver {
   }
 
   /// The oldest pending request to `node`.
-  std::optional<core::Request> asked(std::size_t node) const {
+  std::optional<core::Request> pending(std::size_t node) const {
     const auto it = pending_.find(node);
     if (it == pending_.end() || it->second.empty()) return std::nullopt;
     return it->second.front();
@@ -84,44 +84,44 @@ class LeaseDriver {
   }
   /// Replies to the oldest pending request to `node`.
   core::LeaseEffects reply(std::size_t node, core::Outcome outcome) {
-    REQUIRE(asked(node));
+    REQUIRE(pending(node));
     const core::Request request = pending_[node].front();
     pending_[node].erase(pending_[node].begin());
-    return step(core::NodeAnswer{NodeIndex(node), request.id, std::move(outcome)});
+    return step(core::NodeReply{NodeIndex(node), request.id, std::move(outcome)});
   }
   core::LeaseEffects grant(std::size_t node, std::uint64_t fence = 7, bool raised = true) {
     core::Outcome outcome;
-    outcome.answer = core::Answer::granted;
+    outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(fence);
     outcome.raised = raised;
     return reply(node, outcome);
   }
-  core::LeaseEffects say(std::size_t node, core::Answer code) {
+  core::LeaseEffects reply(std::size_t node, core::ReplyCode code) {
     core::Outcome outcome;
-    outcome.answer = code;
+    outcome.reply_code = code;
     outcome.reason = "test";
     return reply(node, outcome);
   }
   core::LeaseEffects held(std::size_t node, Duration remaining) {
     core::Outcome outcome;
-    outcome.answer = core::Answer::held;
+    outcome.reply_code = core::ReplyCode::held;
     outcome.remaining = remaining;
     outcome.holder = "other";
     return reply(node, outcome);
   }
   /// Replies to a queue request: the holder sends notifications, and `ahead` waiters precede us.
   core::LeaseEffects queue(std::size_t node, Duration remaining, std::uint64_t ahead = 0,
-                           bool listening = true) {
+                           bool subscribed = true) {
     core::Outcome outcome;
-    outcome.answer = remaining > Duration() ? core::Answer::held : core::Answer::gone;
+    outcome.reply_code = remaining > Duration() ? core::ReplyCode::held : core::ReplyCode::gone;
     outcome.remaining = remaining;
     outcome.holder = outcome.holder_id = "other";
-    outcome.calls_next = true;
-    outcome.standing = {.place = 100 + ahead, .ahead = ahead, .listening = listening};
+    outcome.notifies_next = true;
+    outcome.queue_entry = {.ticket = 100 + ahead, .ahead = ahead, .subscribed = subscribed};
     return reply(node, outcome);
   }
   core::LeaseEffects notify(std::size_t node, std::uint32_t turns = 0) {
-    step(core::Called{NodeIndex(node), turns});
+    step(core::Notified{NodeIndex(node), turns});
     return tick();
   }
 

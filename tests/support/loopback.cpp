@@ -35,14 +35,14 @@ LoopbackListener listen_on_loopback(int flags) {
   return listener;
 }
 
-void send_at_once(int fd) {
+void set_tcp_nodelay(int fd) {
   const int on = 1;
   ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
 }
 
 UniqueFd connect_to_loopback(std::uint16_t port, int flags) {
   UniqueFd fd(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | flags, 0));
-  send_at_once(fd.get());
+  set_tcp_nodelay(fd.get());
   const sockaddr_in address = loopback(port);
   const auto* const generic = reinterpret_cast<const sockaddr*>(&address);
   if (::connect(fd.get(), generic, sizeof address) != 0 && errno != EINPROGRESS) fd.reset();

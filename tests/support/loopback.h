@@ -19,6 +19,6 @@ LoopbackListener listen_on_loopback(int flags = 0);
 UniqueFd connect_to_loopback(std::uint16_t port, int flags = 0);
 
 /// Sets TCP_NODELAY, so that small writes are not delayed. connect_to_loopback() already does this.
-void send_at_once(int fd);
+void set_tcp_nodelay(int fd);
 
 }  // namespace redlock::test

@@ -42,14 +42,14 @@ void lock(Byte byte, short type) {
 
 }  // namespace
 
-void note_wait_of(pid_t pid) {
+void record_child_delay(pid_t pid) {
   std::ifstream file("/proc/" + std::to_string(pid) + "/schedstat");
   long ran = 0;
   long waited = 0;
   if (file >> ran >> waited) waited_ns += waited;
 }
 
-std::chrono::milliseconds waits_of_started() {
+std::chrono::milliseconds take_child_delays() {
   return std::chrono::milliseconds(waited_ns.exchange(0) / 1'000'000);
 }
 
@@ -57,7 +57,7 @@ std::string executable_directory() {
   return std::filesystem::read_symlink("/proc/self/exe").parent_path();
 }
 
-CpuWatch::CpuWatch() : sample_start_ns_(read_clock(CLOCK_MONOTONIC)) {
+SchedulingMonitor::SchedulingMonitor() : sample_start_ns_(read_clock(CLOCK_MONOTONIC)) {
   // Signals must be delivered to the thread that runs the tests.
   sigset_t all;
   sigset_t before;
@@ -67,18 +67,18 @@ CpuWatch::CpuWatch() : sample_start_ns_(read_clock(CLOCK_MONOTONIC)) {
   ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
 }
 
-CpuWatch::~CpuWatch() {
+SchedulingMonitor::~SchedulingMonitor() {
   stop_ = true;
   thread_.join();
 }
 
-std::chrono::milliseconds CpuWatch::longest_wait() {
+std::chrono::milliseconds SchedulingMonitor::take_max_delay() {
   // Include the current sample: the thread may still be waiting for a CPU.
   const long current = read_clock(CLOCK_MONOTONIC) - sample_start_ns_ - kSleepNs;
   return std::chrono::milliseconds(std::max(max_delay_ns_.exchange(0), current) / 1'000'000);
 }
 
-void CpuWatch::sample_loop() {
+void SchedulingMonitor::sample_loop() {
   while (!stop_) {
     const timespec interval{0, kSleepNs};
     ::nanosleep(&interval, nullptr);
@@ -91,13 +91,13 @@ void CpuWatch::sample_loop() {
   }
 }
 
-void share_machine() {
+void lock_machine_shared() {
   lock(Byte::gate, F_WRLCK);
   lock(Byte::machine, F_RDLCK);
   lock(Byte::gate, F_UNLCK);
 }
 
-WholeMachine::WholeMachine() {
+ExclusiveMachineLock::ExclusiveMachineLock() {
   lock(Byte::machine, F_UNLCK);
   // Holding the gate blocks new readers, which could otherwise starve this writer.
   lock(Byte::gate, F_WRLCK);

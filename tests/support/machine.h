@@ -11,15 +11,15 @@
 namespace redlock::test {
 
 /// Samples the scheduling delay in a background thread. Tests assume that it is negligible.
-class CpuWatch {
+class SchedulingMonitor {
  public:
-  CpuWatch();
-  CpuWatch(const CpuWatch&) = delete;
-  CpuWatch& operator=(const CpuWatch&) = delete;
-  ~CpuWatch();
+  SchedulingMonitor();
+  SchedulingMonitor(const SchedulingMonitor&) = delete;
+  SchedulingMonitor& operator=(const SchedulingMonitor&) = delete;
+  ~SchedulingMonitor();
 
   /// The maximum delay since the previous call.
-  std::chrono::milliseconds longest_wait();
+  std::chrono::milliseconds take_max_delay();
 
  private:
   void sample_loop();
@@ -32,24 +32,25 @@ class CpuWatch {
 };
 
 /// Records the scheduling delay of a child; call before reaping it. The kernel divides CPU time
-/// among sessions, so a child in its own session can be starved without CpuWatch detecting it.
-void note_wait_of(pid_t pid);
+/// among sessions, so a child in its own session can be starved without SchedulingMonitor detecting
+/// it.
+void record_child_delay(pid_t pid);
 /// The sum of the delays recorded since the previous call.
-std::chrono::milliseconds waits_of_started();
+std::chrono::milliseconds take_child_delays();
 
 /// Directory of the test executable, which also holds the files shared by the tests of one build.
 std::string executable_directory();
 
 /// Acquires this build's machine lock in shared mode. Blocks while it is held exclusively.
-void share_machine();
+void lock_machine_shared();
 
 /// Holds the machine lock exclusively. The constructor waits for this build's other running tests.
-class WholeMachine {
+class ExclusiveMachineLock {
  public:
-  WholeMachine();
-  WholeMachine(const WholeMachine&) = delete;
-  WholeMachine& operator=(const WholeMachine&) = delete;
-  ~WholeMachine() { share_machine(); }
+  ExclusiveMachineLock();
+  ExclusiveMachineLock(const ExclusiveMachineLock&) = delete;
+  ExclusiveMachineLock& operator=(const ExclusiveMachineLock&) = delete;
+  ~ExclusiveMachineLock() { lock_machine_shared(); }
 };
 
 }  // namespace redlock::test

@@ -15,9 +15,9 @@ bool is_root() {
 /// Runs a system utility; fails the test on error.
 void run_tool(const std::vector<std::string>& under, const std::vector<std::string>& args,
               const std::string& input = "") {
-  const Ending ending = Launch(args).under(under).stdin_text(input).run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0),
-                  args.front() << ": " << ending.how << ": " << ending.err
+  const ProcessResult result = Launch(args).under(under).stdin_text(input).run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0),
+                  args.front() << ": " << result.termination << ": " << result.err
                                << "; partition tests require ip (iproute2), iptables, nsenter "
                                   "and unshare, and either root or user namespaces");
 }
@@ -52,7 +52,7 @@ Run Network::start_namespace(const std::vector<std::string>& under) const {
   return machine;
 }
 
-std::vector<std::string> Network::inside(const Run& machine) {
+std::vector<std::string> Network::command_prefix(const Run& machine) {
   std::vector<std::string> args{"nsenter", "-t", std::to_string(machine.pid()), "-n"};
   if (!is_root()) args.insert(args.end(), {"-U", "--preserve-credentials"});
   return args;
@@ -60,7 +60,7 @@ std::vector<std::string> Network::inside(const Run& machine) {
 
 Network::Network() {
   namespaces_.push_back(std::make_unique<Run>(start_namespace({})));
-  const std::vector<std::string> servers = among_servers();
+  const std::vector<std::string> servers = on_server_host();
   std::string batch = "link set lo up\n";
   for (std::size_t i = 0; i < kServers; ++i) batch += "addr add " + address(i) + "/32 dev lo\n";
   for (std::size_t host = 0; host < kHosts; ++host) {
@@ -83,25 +83,25 @@ Network::Network() {
 
 Network::~Network() = default;
 
-std::vector<std::string> Network::among_servers() const {
-  return inside(*namespaces_.at(0));
+std::vector<std::string> Network::on_server_host() const {
+  return command_prefix(*namespaces_.at(0));
 }
 std::vector<std::string> Network::on_host(std::size_t host) const {
-  return inside(*namespaces_.at(1 + host));
+  return command_prefix(*namespaces_.at(1 + host));
 }
 
 void Network::cut(std::size_t host, std::size_t server, Cut direction) {
   const auto drop = [&](const std::string& chain, const std::string& interface,
                         const std::string& side) {
-    run_tool(among_servers(), {"iptables", "-w", "-A", chain, interface, veth_name(host), side,
-                               address(server), "-j", "DROP"});
+    run_tool(on_server_host(), {"iptables", "-w", "-A", chain, interface, veth_name(host), side,
+                                address(server), "-j", "DROP"});
   };
   drop("OUTPUT", "-o", "-s");
   if (direction == Cut::both_ways) drop("INPUT", "-i", "-d");
 }
 
 void Network::heal() {
-  run_tool(among_servers(), {"iptables", "-w", "-F"});
+  run_tool(on_server_host(), {"iptables", "-w", "-F"});
 }
 
 }  // namespace redlock::test

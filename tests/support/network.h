@@ -29,7 +29,7 @@ class Network {
   /// The address of a server, the same from every host.
   static std::string address(std::size_t server);
   /// Command prefixes that run a program in the servers' namespace or on a host.
-  std::vector<std::string> among_servers() const;
+  std::vector<std::string> on_server_host() const;
   std::vector<std::string> on_host(std::size_t host) const;
 
   /// Partitions one host from one server. Affects existing and new connections.
@@ -39,7 +39,7 @@ class Network {
 
  private:
   Run start_namespace(const std::vector<std::string>& under) const;
-  static std::vector<std::string> inside(const Run& machine);
+  static std::vector<std::string> command_prefix(const Run& machine);
 
   std::vector<std::unique_ptr<Run>> namespaces_;  ///< the servers' namespace first, then the hosts
 };

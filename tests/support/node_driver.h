@@ -89,10 +89,10 @@ class NodeDriver {
     std::string key = "lock:job";
     std::string run_id = kRunId;
     Duration ttl = Duration::seconds(30);
-    redis::NodeLimits limits = {Duration::seconds(20), Duration::seconds(20)};
+    redis::NodeTimeouts limits = {Duration::seconds(20), Duration::seconds(20)};
     std::int64_t wall_ms = 1'000;
     Duration min_uptime = {};
-    bool several = false;
+    bool multiple_servers = false;
     std::int64_t wait_replicas = 0;
     redis::SentinelCredentials sentinel = {};
     bool password_changes = false;
@@ -112,9 +112,9 @@ class NodeDriver {
       return Token(token_text(attempt.get(), run_id));
     };
     identity_.min_uptime = options.min_uptime;
-    identity_.several = options.several;
+    identity_.multiple_servers = options.multiple_servers;
     identity_.wait_replicas = options.wait_replicas;
-    identity_.wait_limit = Duration::milliseconds(500);
+    identity_.replica_timeout = Duration::milliseconds(500);
     identity_.wall_ms = [wall_ms = options.wall_ms](core::Attempt) { return wall_ms; };
     const redis::Node::Sinks sinks{
         .outcome =
@@ -125,15 +125,16 @@ class NodeDriver {
             },
         .link =
             [this](redis::Node::Link link) {
-              if (link != redis::Node::Link::doubtful)
+              if (link != redis::Node::Link::suspect)
                 links.push_back(link == redis::Node::Link::up);
             },
-        .call =
-            [this](const redis::Node::Call& call) {
-              calls.push_back(call.turns > 0 ? "stand by " + std::to_string(call.turns) : "go");
+        .notification =
+            [this](const redis::Node::Notification& notification) {
+              calls.push_back(
+                  notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             }};
     node_ = std::make_unique<redis::Node>(parsed.value(), options.sentinel, options.limits,
-                                          redis::Outside{.loop = loop_, .lookups = lookup_cache_},
+                                          redis::IoContext{.loop = loop_, .lookups = lookup_cache_},
                                           identity_, sinks);
   }
   NodeDriver(const NodeDriver&) = delete;
@@ -159,8 +160,8 @@ class NodeDriver {
     return send(core::RequestKind::release, attempt);
   }
 
-  core::RequestId queue(std::uint64_t place = 0) {
-    return send({.kind = core::RequestKind::queue, .attempt = core::Attempt(1), .place = place});
+  core::RequestId queue(std::uint64_t ticket = 0) {
+    return send({.kind = core::RequestKind::queue, .attempt = core::Attempt(1), .ticket = ticket});
   }
   /// A release that leaves the wait queue and notifies the next waiter.
   core::RequestId hand_over(std::uint32_t attempt = 1) {
@@ -168,21 +169,21 @@ class NodeDriver {
         {.kind = core::RequestKind::release, .attempt = core::Attempt(attempt), .hand_over = true});
   }
 
-  bool answered(core::RequestId id) const { return outcomes_.contains(id); }
+  bool completed(core::RequestId id) const { return outcomes_.contains(id); }
   /// Runs the loop until the request completes.
   core::Outcome outcome(core::RequestId id) {
-    REQUIRE(turn_until([this, id] { return answered(id); }));
+    REQUIRE(poll_until([this, id] { return completed(id); }));
     return outcomes_.at(id);
   }
-  [[nodiscard]] bool turn_until(const std::function<bool()>& condition) {
+  [[nodiscard]] bool poll_until(const std::function<bool()>& condition) {
     const Stopwatch watch;
     while (!condition()) {
-      if (watch.elapsed() > kPatience) return false;
-      turn();
+      if (watch.elapsed() > kWaitTimeout) return false;
+      poll_once();
     }
     return true;
   }
-  void turn() {
+  void poll_once() {
     loop_.wait_until(now() + Duration::milliseconds(5));
     lookups.complete();
     ++turns;

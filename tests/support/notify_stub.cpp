@@ -28,7 +28,7 @@ NotifyStub::NotifyStub(Kind kind)
   REQUIRE(::setsockopt(socket_.get(), SOL_SOCKET, SO_PASSCRED, &on, sizeof on) == 0);
 }
 
-const std::vector<Notice>& NotifyStub::notices() {
+const std::vector<SystemdNotification>& NotifyStub::notifications() {
   for (;;) {
     std::array<char, 4096> text{};
     alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(ucred))> control{};
@@ -40,7 +40,7 @@ const std::vector<Notice>& NotifyStub::notices() {
     message.msg_controllen = control.size();
     const ssize_t got = ::recvmsg(socket_.get(), &message, MSG_DONTWAIT);
     if (got < 0) return notifications_;
-    Notice notification;
+    SystemdNotification notification;
     notification.text.assign(text.data(), static_cast<std::size_t>(got));
     notification.at = boottime_ns();
     if (const cmsghdr* const head = CMSG_FIRSTHDR(&message)) {
@@ -53,14 +53,14 @@ const std::vector<Notice>& NotifyStub::notices() {
 }
 
 std::size_t NotifyStub::count(const std::string& part) {
-  const auto& all = notices();
+  const auto& all = notifications();
   return static_cast<std::size_t>(
-      std::count_if(all.begin(), all.end(), [&part](const Notice& notification) {
+      std::count_if(all.begin(), all.end(), [&part](const SystemdNotification& notification) {
         return notification.text.find(part) != std::string::npos;
       }));
 }
 
-bool NotifyStub::hears(const std::string& part) {
+bool NotifyStub::wait_for_message(const std::string& part) {
   return wait_until([&] { return count(part) > 0; });
 }
 

@@ -98,7 +98,7 @@ std::map<int, std::string> descriptors(pid_t pid) {
   return open;
 }
 
-std::vector<pid_t> processes_marked(const std::string& entry) {
+std::vector<pid_t> processes_with_env(const std::string& entry) {
   std::vector<pid_t> found;
   for (const ProcessStat& stat : all_processes()) {
     const std::string environment = '\0' + proc_file(stat.pid, "environ");

@@ -35,7 +35,7 @@ std::string proc_link(pid_t pid, const std::string& name);
 std::map<int, std::string> descriptors(pid_t pid);
 /// Running processes that were started with `entry` ("NAME=VALUE") in their environment. A single
 /// scan can miss a process that repeatedly forks and exits.
-std::vector<pid_t> processes_marked(const std::string& entry);
+std::vector<pid_t> processes_with_env(const std::string& entry);
 /// The numeric field `key` of /proc/PID/status; -1 if the process does not exist.
 long status_number(pid_t pid, const std::string& key);
 

@@ -93,8 +93,8 @@ void Proxy::delay(milliseconds duration) {
 void Proxy::freeze() {
   set_mode(Mode::freeze);
 }
-void Proxy::swallow() {
-  set_mode(Mode::swallow);
+void Proxy::drop_all() {
+  set_mode(Mode::drop_all);
 }
 void Proxy::drop_replies() {
   set_mode(Mode::drop_replies);
@@ -135,7 +135,7 @@ void Proxy::apply(const Settings& settings) {
   current_ = settings;
   for (const auto& link : links_) {
     const bool lost_data = link->requests.lost_data || link->replies.lost_data;
-    const bool discarding = current_.mode == Mode::swallow || current_.mode == Mode::drop_replies;
+    const bool discarding = current_.mode == Mode::drop_all || current_.mode == Mode::drop_replies;
     if (current_.mode == Mode::refuse || (lost_data && !discarding)) link->reset();
   }
 }
@@ -149,7 +149,7 @@ void Proxy::accept_client() {
     link->reset();
     return;
   }
-  send_at_once(link->client.get());
+  set_tcp_nodelay(link->client.get());
   links_.push_back(std::move(link));
 }
 
@@ -194,7 +194,7 @@ void Proxy::move(Flow& flow, bool readable, bool is_reply) {
     std::array<char, 65536> bytes;
     const ssize_t got = ::recv(flow.from->get(), bytes.data(), bytes.size(), 0);
     const bool discard =
-        current_.mode == Mode::swallow || (current_.mode == Mode::drop_replies && is_reply);
+        current_.mode == Mode::drop_all || (current_.mode == Mode::drop_replies && is_reply);
     if (got == 0 || (got < 0 && errno != EAGAIN)) {
       flow.source_ended = true;
     } else if (got > 0 && discard) {

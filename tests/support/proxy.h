@@ -35,14 +35,14 @@ class Proxy {
   /// Accepts connections but does not read, like a partition: the data arrives after it ends.
   void freeze();
   /// Accepts connections and discards all data.
-  void swallow();
+  void drop_all();
   /// Forwards requests and discards replies.
   void drop_replies();
   /// Resets existing and new connections.
   void refuse();
 
  private:
-  enum class Mode { pass, delay, freeze, swallow, drop_replies, refuse };
+  enum class Mode { pass, delay, freeze, drop_all, drop_replies, refuse };
   struct Flow;
   struct Link;
   struct Settings {

@@ -41,7 +41,7 @@ std::size_t Quorum::count(const std::string& key, const std::string& value) {
   }));
 }
 
-std::string Quorum::agreed(const std::string& key) {
+std::string Quorum::majority_value(const std::string& key) {
   std::map<std::string, std::size_t> votes;
   for (const auto& value : values(key)) {
     if (value && ++votes[*value] >= majority()) return *value;

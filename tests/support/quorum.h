@@ -31,7 +31,7 @@ class Quorum {
   /// Overrides the URL that clients use for a server, for example to insert a proxy.
   void set_url(std::size_t index, const std::string& url) { urls_[index] = url; }
   /// Leaves --min-uptime at its default.
-  void young_servers_do_not_vote() { min_uptime_ = false; }
+  void use_default_min_uptime() { min_uptime_ = false; }
 
   /// -r for each server, and --min-uptime.
   std::vector<std::string> arguments() const;
@@ -41,7 +41,7 @@ class Quorum {
   /// The number of servers on which `key` equals `value`, or exists if `value` is empty.
   std::size_t count(const std::string& key, const std::string& value = "");
   /// The value of `key` on a majority of the servers; empty if there is no majority.
-  std::string agreed(const std::string& key);
+  std::string majority_value(const std::string& key);
   /// All keys except fencing counters and histories, each prefixed with its server's index.
   std::string keys_left();
   bool only_records_left() { return keys_left().empty(); }

@@ -25,15 +25,15 @@ Run QuorumJob::start(const std::vector<std::string>& options,
   return run;
 }
 
-bool QuorumJob::carries(std::size_t index, const std::string& value) {
+bool QuorumJob::wait_for_token(std::size_t index, const std::string& value) {
   return wait_until([&] { return quorum[index].get(key_) == value; });
 }
 
-bool QuorumJob::all_carry(const std::string& value) {
+bool QuorumJob::wait_for_token_on_all(const std::string& value) {
   return wait_until([&] { return quorum.count(key_, value) == quorum.size(); });
 }
 
-void QuorumJob::see_renewals(std::size_t from, std::size_t to, int rounds) {
+void QuorumJob::wait_for_renewal_rounds(std::size_t from, std::size_t to, int rounds) {
   for (int round = 0; round < rounds; ++round) {
     quorum.each(from, to, [](RedisServer& server) { server.reset_counters(); });
     quorum.each(from, to, [](RedisServer& server) {
@@ -47,19 +47,19 @@ std::size_t QuorumJob::alive() const {
   return static_cast<std::size_t>(std::count_if(pids.begin(), pids.end(), is_running));
 }
 
-void QuorumJob::check_unharmed(Run& run) {
+void QuorumJob::check_completes(Run& run) {
   INFO("stderr: ", run.err());
   REQUIRE(!run.ended());
   CHECK(alive() == 2);
   for (const pid_t pid : children_of(run.command())) ::kill(pid, SIGKILL);
   touch(dir.file("go"));
-  CHECK_ENDING(run.wait(), exit_with(11));
+  CHECK_EXIT(run.wait(), exit_with(11));
   CHECK(count(read_log(log), "enter") == 1);
 }
 
 void QuorumJob::check_lost(Run& run, std::int64_t deadline) {
-  CHECK_ENDING(run.wait(), exit_with(122));
-  CHECK(last_sign_of_life(read_log(log), "job") < deadline);
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK(last_activity_time(read_log(log), "job") < deadline);
   CHECK(alive() == 0);
 }
 

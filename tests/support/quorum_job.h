@@ -10,7 +10,7 @@
 
 namespace redlock::test {
 
-/// The job logs heartbeats until check_unharmed() makes it exit with 11. Its child also logs
+/// The job logs heartbeats until check_completes() makes it exit with 11. Its child also logs
 /// heartbeats, and ignores SIGTERM.
 class QuorumJob {
  public:
@@ -24,17 +24,17 @@ class QuorumJob {
   /// Starts the job and waits until both processes have written to the log.
   Run start(const std::vector<std::string>& options, const std::vector<std::string>& under = {});
   /// The token that a majority of servers has; empty when there is none.
-  std::string token() { return quorum.agreed(key_); }
+  std::string token() { return quorum.majority_value(key_); }
   /// Waits until server `index` has the token `value`.
-  bool carries(std::size_t index, const std::string& value);
+  bool wait_for_token(std::size_t index, const std::string& value);
   /// Waits until every server has the token `value`.
-  bool all_carry(const std::string& value);
+  bool wait_for_token_on_all(const std::string& value);
   /// Waits until each server in [from, to) has handled `rounds` more renewals. The first may
   /// already be in flight.
-  void see_renewals(std::size_t from, std::size_t to, int rounds = 2);
+  void wait_for_renewal_rounds(std::size_t from, std::size_t to, int rounds = 2);
 
   /// Checks that the job is still running, then lets it exit normally.
-  void check_unharmed(Run& run);
+  void check_completes(Run& run);
   /// Checks for exit status 122, and that the whole job was dead by `deadline` (CLOCK_BOOTTIME ns).
   void check_lost(Run& run, std::int64_t deadline);
 

@@ -142,7 +142,7 @@ std::vector<std::string> RedisServer::command_line() const {
   option("unixsocket", directory_.file("socket"));
   option("protected-mode", "no");  // would reject clients in other network namespaces
   option("save", "");
-  option("appendonly", options_.keeps_data ? "yes" : "no");
+  option("appendonly", options_.persistent ? "yes" : "no");
   option("appendfsync", "always");
   option("dir", directory_.path());
   option("logfile", directory_.file("log"));
@@ -190,7 +190,7 @@ bool RedisServer::launch() {
 void RedisServer::terminate(int signal) {
   connection_.reset();
   if (pid_ <= 0) return;
-  note_wait_of(pid_);
+  record_child_delay(pid_);
   ::kill(pid_, signal);
   if (signal != SIGKILL) ::kill(pid_, SIGCONT);
   const auto reaped = [this] { return ::waitpid(pid_, nullptr, WNOHANG) != 0; };
@@ -254,7 +254,7 @@ void RedisServer::pause_clients(milliseconds duration) {
   REQUIRE(command({"CLIENT", "PAUSE", std::to_string(duration.count()), "ALL"}).text == "OK");
 }
 
-void RedisServer::cut_clients() {
+void RedisServer::disconnect_clients() {
   for (const char* type : {"normal", "pubsub"}) {
     REQUIRE(command({"CLIENT", "KILL", "TYPE", type, "SKIPME", "yes"}).kind ==
             Reply::Kind::integer);

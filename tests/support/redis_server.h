@@ -61,7 +61,7 @@ class RedisServer {
     /// If not empty, runs a Sentinel, which stores no keys, with these configuration lines.
     std::vector<std::string> sentinel{};
     /// Persists every write before replying, so that the data survives restart().
-    bool keeps_data = false;
+    bool persistent = false;
   };
 
   RedisServer() : RedisServer(Options()) {}
@@ -94,7 +94,7 @@ class RedisServer {
   /// Suspends all clients for `duration`, including the test's own connection.
   void pause_clients(milliseconds duration);
   /// Closes all connections except the test's own.
-  void cut_clients();
+  void disconnect_clients();
 
   /// Sends a command on the test's own connection, reconnecting if necessary.
   Reply command(const std::vector<std::string>& args);

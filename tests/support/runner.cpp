@@ -44,11 +44,12 @@ struct FailureClassifier : Listener {
   explicit FailureClassifier(const doctest::ContextOptions&) {}
   void test_case_start(const doctest::TestCaseData& test) override {
     test_ = &test;
-    (void)monitor_.longest_wait();
-    (void)waits_of_started();
+    (void)monitor_.take_max_delay();
+    (void)take_child_delays();
   }
   void test_case_end(const doctest::CurrentTestCaseStats& result) override {
-    const std::chrono::milliseconds waited = std::max(monitor_.longest_wait(), waits_of_started());
+    const std::chrono::milliseconds waited =
+        std::max(monitor_.take_max_delay(), take_child_delays());
     if (result.testCaseSuccess) return;
     if (waited < kMaxIdleDelay) {
       failed_on_idle_machine = true;
@@ -59,7 +60,7 @@ struct FailureClassifier : Listener {
   }
 
  private:
-  CpuWatch monitor_;
+  SchedulingMonitor monitor_;
   const doctest::TestCaseData* test_ = nullptr;
 };
 
@@ -99,8 +100,8 @@ int run(int argc, char** argv) {
   const char* const given = std::getenv(kRetriesVariable);
   const int retries = given == nullptr ? 0 : std::atoi(given);
   ::unsetenv(kRetriesVariable);
-  share_machine();
-  std::optional<WholeMachine> exclusive;
+  lock_machine_shared();
+  std::optional<ExclusiveMachineLock> exclusive;
   if (retries > 0) exclusive.emplace();
   const int status = doctest::Context(argc, argv).run();
   if (status == 0 || failed_on_idle_machine || starved_failures.empty()) return status;

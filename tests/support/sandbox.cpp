@@ -65,10 +65,10 @@ Sandbox::~Sandbox() = default;
 
 void Sandbox::install() const {
   const std::string build = std::filesystem::path(binary()).parent_path();
-  const Ending ending = Launch({"cmake", "--install", build, "--prefix", "/usr/local"})
-                            .env("DESTDIR", dir_.path())
-                            .run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0), ending.err);
+  const ProcessResult result = Launch({"cmake", "--install", build, "--prefix", "/usr/local"})
+                                   .env("DESTDIR", dir_.path())
+                                   .run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
 }
 
 RedisServer::Options Sandbox::server_at(const std::string& address) const {
@@ -79,13 +79,13 @@ RedisServer::Options Sandbox::server_at(const std::string& address) const {
   return options;
 }
 
-std::vector<std::string> Sandbox::inside() const {
+std::vector<std::string> Sandbox::command_prefix() const {
   return {"nsenter", "-t",         std::to_string(namespace_->pid()), "--net", "--mount",
           "--root",  "--wdns=/srv"};
 }
 
 Launch Sandbox::launch(const std::vector<std::string>& argv) const {
-  return Launch(argv).under(inside());
+  return Launch(argv).under(command_prefix());
 }
 
 void Sandbox::write(const std::string& path, const std::string& content, int mode) const {
@@ -93,7 +93,7 @@ void Sandbox::write(const std::string& path, const std::string& content, int mod
   dir_.write(path.substr(1), content, mode);
 }
 
-void Sandbox::stand_in(const std::string& path) const {
+void Sandbox::install_stub(const std::string& path) const {
   write(path, kStubScript, 0755);
 }
 

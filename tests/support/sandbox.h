@@ -27,7 +27,7 @@ class Sandbox {
   RedisServer::Options server_at(const std::string& address) const;
 
   /// Command prefix that runs a program in the sandbox.
-  std::vector<std::string> inside() const;
+  std::vector<std::string> command_prefix() const;
   /// Prepares a program or a shell script to run in the sandbox, in /srv.
   Launch launch(const std::vector<std::string>& argv) const;
   Launch shell(const std::string& script) const { return launch({"sh", "-c", script}); }
@@ -37,7 +37,7 @@ class Sandbox {
   std::string read(const std::string& path) const { return read_file(dir_.path() + path); }
   bool exists(const std::string& path) const { return test::exists(dir_.path() + path); }
   /// Installs a stub program that only logs its invocation; see ran().
-  void stand_in(const std::string& path) const;
+  void install_stub(const std::string& path) const;
   /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...".
   std::string ran() const { return read("/srv/ran"); }
   /// All input passed to sendmail.

@@ -86,7 +86,7 @@ void SentinelGroup::set_down_after(milliseconds timeout) {
   }
 }
 
-void SentinelGroup::agree_on(const RedisServer& master) {
+void SentinelGroup::wait_for_agreement(const RedisServer& master) {
   REQUIRE(wait_until([&] {
     return std::all_of(sentinels_.begin(), sentinels_.end(), [&](const auto& sentinel) {
       return reported_master(*sentinel) == master.name();

@@ -36,7 +36,7 @@ class SentinelGroup {
   /// Allows one failover and waits until a server other than `old` has been promoted.
   RedisServer& next_master(const RedisServer& old);
   /// Waits until all Sentinels report `master`.
-  void agree_on(const RedisServer& master);
+  void wait_for_agreement(const RedisServer& master);
 
   /// The master name in the Sentinel configuration.
   static constexpr const char* kName = "locks";

@@ -30,7 +30,7 @@ Run start(const ShellSession::Shell& shell, const Terminal& terminal, const std:
 
 ShellSession::ShellSession(const std::string& wrapper, const Shell& shell)
     : run_(start(shell, terminal_, wrapper, dir_.path())) {
-  sees_prompt(0);
+  expect_prompt(0);
 }
 
 void ShellSession::read_output() {
@@ -39,33 +39,33 @@ void ShellSession::read_output() {
   transcript_ += output;
 }
 
-bool ShellSession::shows(const std::string& text) {
+bool ShellSession::output_contains(const std::string& text) {
   read_output();
   return contains(transcript_, text);
 }
 
-void ShellSession::sees(const std::string& text) {
+void ShellSession::expect_output(const std::string& text) {
   std::size_t at = std::string::npos;
-  waits_for([&] {
+  wait_for([&] {
     read_output();
     return (at = transcript_.find(text, match_end_)) != std::string::npos;
   });
   match_end_ = at + text.size();
 }
 
-void ShellSession::sees_prompt(int status) {
-  sees("[" + std::to_string(status) + kPrompt);
+void ShellSession::expect_prompt(int status) {
+  expect_output("[" + std::to_string(status) + kPrompt);
 }
 
-void ShellSession::runs(const std::string& line, int status) {
+void ShellSession::run_line(const std::string& line, int status) {
   enter(line);
-  sees_prompt(status);
+  expect_prompt(status);
 }
 
-void ShellSession::resumes() {
+void ShellSession::resume_job() {
   enter("fg");
-  sees("fg\n");
-  waits_for([this] {
+  expect_output("fg\n");
+  wait_for([this] {
     const pid_t group = terminal_.foreground();
     if (group == run_.pid()) return false;
     const std::vector<pid_t> all = processes();
@@ -76,8 +76,8 @@ void ShellSession::resumes() {
   });
 }
 
-void ShellSession::waits_for_stop() {
-  waits_for([this] {
+void ShellSession::wait_until_stopped() {
+  wait_for([this] {
     bool any = false;
     for (const pid_t pid : processes()) {
       const auto stat = process_stat(pid);
@@ -89,18 +89,18 @@ void ShellSession::waits_for_stop() {
   });
 }
 
-void ShellSession::waits_for_end(const std::vector<pid_t>& pids) {
-  waits_for([&pids] { return std::none_of(pids.begin(), pids.end(), is_running); });
+void ShellSession::wait_until_exited(const std::vector<pid_t>& pids) {
+  wait_for([&pids] { return std::none_of(pids.begin(), pids.end(), is_running); });
 }
 
-void ShellSession::waits_for(const std::function<bool()>& condition) {
+void ShellSession::wait_for(const std::function<bool()>& condition) {
   const bool satisfied = wait_until(condition);
   read_output();
   REQUIRE_MESSAGE(satisfied, "timed out; last match ended at offset " << match_end_ << " of:\n"
                                                                       << transcript_);
 }
 
-void ShellSession::note(const std::string& text) {
+void ShellSession::append_to_transcript(const std::string& text) {
   read_output();
   transcript_ += "(" + text + ")";
 }
@@ -124,18 +124,19 @@ std::vector<pid_t> ShellSession::processes(const std::string& name) const {
   return found;
 }
 
-std::string locked(const RedisServer& server, const std::vector<std::string>& options) {
+std::string lock_prefix(const RedisServer& server, const std::vector<std::string>& options) {
   std::string prefix = binary() + " -r " + server.url();
   for (const std::string& option : options) prefix += " " + option;
   return prefix + " job --";
 }
 
-void side_by_side(const std::function<void(ShellSession&)>& user,
-                  const std::vector<std::string>& options, const ShellSession::Shell& shell) {
+void check_same_transcript(const std::function<void(ShellSession&)>& user,
+                           const std::vector<std::string>& options,
+                           const ShellSession::Shell& shell) {
   ShellSession direct("", shell);
   user(direct);
   RedisServer server;
-  ShellSession under_lock(locked(server, options), shell);
+  ShellSession under_lock(lock_prefix(server, options), shell);
   user(under_lock);
   CHECK(under_lock.screen() == direct.screen());
 }

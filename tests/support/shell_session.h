@@ -34,24 +34,24 @@ class ShellSession {
   /// Types a line.
   void enter(const std::string& line) const { type(line + "\n"); }
   /// Waits for `text` in the output after the previous match; fails the test on timeout.
-  void sees(const std::string& text);
+  void expect_output(const std::string& text);
   /// Waits for a prompt that shows the exit status `status`.
-  void sees_prompt(int status);
+  void expect_prompt(int status);
   /// Types a line and waits for the prompt.
-  void runs(const std::string& line, int status = 0);
+  void run_line(const std::string& line, int status = 0);
   /// Enters `fg` and waits until the whole job runs in the foreground. It must not exit
   /// immediately.
-  void resumes();
+  void resume_job();
   /// Waits until the shell has descendants in its session and all of them are stopped.
-  void waits_for_stop();
+  void wait_until_stopped();
   /// Waits until all of `pids` have ended.
-  void waits_for_end(const std::vector<pid_t>& pids);
+  void wait_until_exited(const std::vector<pid_t>& pids);
   /// Waits until `condition` is true; on timeout, fails the test and prints the output.
-  void waits_for(const std::function<bool()>& condition);
-  /// Appends text to the transcript, so that side_by_side() also compares invisible state.
-  void note(const std::string& text);
+  void wait_for(const std::function<bool()>& condition);
+  /// Appends text to the transcript, so that check_same_transcript() also compares invisible state.
+  void append_to_transcript(const std::string& text);
   /// Whether `text` occurs anywhere in the output so far; never blocks.
-  bool shows(const std::string& text);
+  bool output_contains(const std::string& text);
 
   /// The transcript without the parts that may vary: pids, redlock-run's messages and the shell's
   /// current-job marker.
@@ -82,11 +82,11 @@ inline const std::string kCtrlD = "\x04";
 
 /// Runs `user` in two sessions, first with $L empty and then with `redlock-run OPTIONS job --`, and
 /// checks that the transcripts are equal.
-void side_by_side(const std::function<void(ShellSession&)>& user,
-                  const std::vector<std::string>& options = {},
-                  const ShellSession::Shell& shell = ShellSession::bash());
+void check_same_transcript(const std::function<void(ShellSession&)>& user,
+                           const std::vector<std::string>& options = {},
+                           const ShellSession::Shell& shell = ShellSession::bash());
 
 /// The value of $L for the lock "job" on `server`.
-std::string locked(const RedisServer& server, const std::vector<std::string>& options = {});
+std::string lock_prefix(const RedisServer& server, const std::vector<std::string>& options = {});
 
 }  // namespace redlock::test

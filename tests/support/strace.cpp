@@ -13,13 +13,13 @@ namespace redlock::test {
 namespace {
 
 /// Returns an empty vector until all traced processes have exited.
-std::vector<Traced> parsed(const std::string& content) {
-  std::vector<Traced> calls;
+std::vector<TracedCall> parsed(const std::string& content) {
+  std::vector<TracedCall> calls;
   std::set<pid_t> alive;
   std::map<pid_t, std::size_t> latest;
   std::istringstream lines(content);
   for (std::string line; std::getline(lines, line);) {
-    Traced call;
+    TracedCall call;
     std::istringstream args(line);
     if (!(args >> call.pid)) continue;
     std::getline(args >> std::ws, call.text);
@@ -31,7 +31,7 @@ std::vector<Traced> parsed(const std::string& content) {
     alive.insert(call.pid);
     const std::size_t resumed = call.text.find(" resumed>");
     if (call.text.rfind("<...", 0) == 0 && resumed != std::string::npos) {
-      Traced& begun = calls[latest[call.pid]];
+      TracedCall& begun = calls[latest[call.pid]];
       begun.text += call.text.substr(resumed + 9);
       begun.unfinished = false;
       continue;
@@ -59,8 +59,8 @@ Launch under_strace(Launch launch, const std::string& log,
   return launch.under(args);
 }
 
-std::vector<Traced> read_strace(const std::string& log) {
-  std::vector<Traced> calls;
+std::vector<TracedCall> read_strace(const std::string& log) {
+  std::vector<TracedCall> calls;
   const bool complete = wait_until([&] {
     calls = parsed(read_file(log));
     return !calls.empty();

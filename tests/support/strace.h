@@ -15,7 +15,7 @@ Launch under_strace(Launch launch, const std::string& log, const std::vector<std
 
 /// A system call or, if `name` is empty, a signal ("--- SIGTERM ...") or an exit ("+++ exited
 /// ...").
-struct Traced {
+struct TracedCall {
   pid_t pid = 0;
   std::string name;
   std::string text;  ///< the line after the pid; a resumed call is merged into its first part
@@ -24,6 +24,6 @@ struct Traced {
 };
 
 /// Waits until all traced processes have exited, then parses `log` (strace -f format).
-std::vector<Traced> read_strace(const std::string& log);
+std::vector<TracedCall> read_strace(const std::string& log);
 
 }  // namespace redlock::test

@@ -61,18 +61,18 @@ inline Driver in_state(State state) {
     case State::running:
       break;
     case State::stopping:
-      static_cast<void>(d.step(StopLineCrossed{}));
+      static_cast<void>(d.step(StopDeadlineReached{}));
       break;
     case State::killing:
       static_cast<void>(d.step(GuardDied{}));
       break;
     case State::releasing:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-      static_cast<void>(d.step(JobOver{}));
+      static_cast<void>(d.step(JobEnded{}));
       break;
     case State::done:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-      static_cast<void>(d.step(JobOver{}));
+      static_cast<void>(d.step(JobEnded{}));
       static_cast<void>(d.step(Released{}));
       break;
   }

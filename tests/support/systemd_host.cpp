@@ -24,8 +24,8 @@ Run boot(const Sandbox& sandbox, const TestCgroup& group) {
   }
   return Launch({"unshare", "--pid", "--fork", "--kill-child", "--mount", "--mount-proc",
                  "--cgroup", "sh", "-c", kBoot, "sh", kUnitPath})
-      .under(sandbox.inside())
-      .under(group.inside())
+      .under(sandbox.command_prefix())
+      .under(group.command_prefix())
       .start();
 }
 
@@ -41,24 +41,26 @@ SystemdHost::SystemdHost(const Sandbox& sandbox)
       }
     }
     return run_.ended() ||
-           (init_ > 0 && shell("systemctl is-active default.target").run().how == exit_with(0));
+           (init_ > 0 &&
+            shell("systemctl is-active default.target").run().termination == exit_with(0));
   });
   REQUIRE_MESSAGE((up && !run_.ended()), "systemd did not start: " << run_.out() << run_.err());
 }
 
-std::vector<std::string> SystemdHost::inside() const {
+std::vector<std::string> SystemdHost::command_prefix() const {
   return {"nsenter", "-t",    std::to_string(init_), "--net", "--mount",
           "--root",  "--pid", "--wdns=/srv"};
 }
 
 Launch SystemdHost::shell(const std::string& script) const {
-  return Launch({"sh", "-c", script}).env("SYSTEMD_UNIT_PATH", kUnitPath).under(inside());
+  return Launch({"sh", "-c", script}).env("SYSTEMD_UNIT_PATH", kUnitPath).under(command_prefix());
 }
 
 std::string SystemdHost::systemctl(const std::string& arguments) const {
-  const Ending ending = shell("systemctl " + arguments).run();
-  REQUIRE_MESSAGE(ending.how == exit_with(0), "systemctl " << arguments << ": " << ending.err);
-  return ending.out;
+  const ProcessResult result = shell("systemctl " + arguments).run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0),
+                  "systemctl " << arguments << ": " << result.err);
+  return result.out;
 }
 
 std::string SystemdHost::property(const std::string& unit, const std::string& name) const {
@@ -66,8 +68,8 @@ std::string SystemdHost::property(const std::string& unit, const std::string& na
   return value.substr(0, value.find('\n'));
 }
 
-void SystemdHost::waits_for(const std::string& unit, const std::string& name,
-                            const std::string& value) const {
+void SystemdHost::wait_for(const std::string& unit, const std::string& name,
+                           const std::string& value) const {
   std::string seen;
   const bool matched = wait_until([&] { return (seen = property(unit, name)).starts_with(value); });
   REQUIRE_MESSAGE(matched, unit << ": " << name << " is '" << seen << "', not '" << value << "'; "

@@ -22,10 +22,10 @@ class SystemdHost {
   std::string systemctl(const std::string& arguments) const;
   std::string property(const std::string& unit, const std::string& name) const;
   /// Waits until a property starts with `value`; fails the test on timeout.
-  void waits_for(const std::string& unit, const std::string& name, const std::string& value) const;
+  void wait_for(const std::string& unit, const std::string& name, const std::string& value) const;
 
  private:
-  std::vector<std::string> inside() const;
+  std::vector<std::string> command_prefix() const;
 
   const TestCgroup group_;
   Run run_;

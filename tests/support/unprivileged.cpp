@@ -33,7 +33,7 @@ std::string Unprivileged::setuid_probe() const {
   return path;
 }
 
-std::string Unprivileged::closed_probe() const {
+std::string Unprivileged::execute_only_probe() const {
   const std::string path = copied(test::probe(), dir_.file("closed-probe"));
   REQUIRE(::chmod(path.c_str(), 0711) == 0);
   return path;

@@ -26,7 +26,7 @@ class Unprivileged {
   /// A setuid-root copy of the probe.
   std::string setuid_probe() const;
   /// An execute-only copy of the probe; other processes cannot inspect it through /proc.
-  std::string closed_probe() const;
+  std::string execute_only_probe() const;
 
   /// Prepares a program to run as that user.
   Launch launch(const std::vector<std::string>& argv) const;

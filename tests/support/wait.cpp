@@ -32,7 +32,7 @@ bool holds_for(milliseconds duration, const std::function<bool()>& condition) {
   return true;
 }
 
-void pace(milliseconds duration) {
+void sleep_for(milliseconds duration) {
   std::this_thread::sleep_for(duration);
 }
 

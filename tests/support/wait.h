@@ -10,17 +10,17 @@ namespace redlock::test {
 using std::chrono::milliseconds;
 
 /// Long enough for a heavily loaded machine.
-constexpr milliseconds kPatience{20'000};
+constexpr milliseconds kWaitTimeout{20'000};
 
 /// Polls every few milliseconds. Returns false if `condition` is not true within `timeout`.
 [[nodiscard]] bool wait_until(const std::function<bool()>& condition,
-                              milliseconds timeout = kPatience);
+                              milliseconds timeout = kWaitTimeout);
 
 /// True if `condition` holds at every poll during `duration`.
 [[nodiscard]] bool holds_for(milliseconds duration, const std::function<bool()>& condition);
 
 /// Sleeps. Use only where the passage of time is part of the scenario.
-void pace(milliseconds duration);
+void sleep_for(milliseconds duration);
 
 /// Nanoseconds on CLOCK_BOOTTIME, the clock of the job log.
 std::int64_t boottime_ns();

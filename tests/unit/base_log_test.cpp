@@ -169,7 +169,7 @@ TEST_CASE("lines above the log level are suppressed") {
     const std::size_t shown = static_cast<std::size_t>(max_level) + 1;
     CHECK(writes == Lines(every.begin(), every.begin() + static_cast<std::ptrdiff_t>(shown)));
     for (const LogLevel level : all)
-      CHECK(Log("p", max_level).shows(level) == (level <= max_level));
+      CHECK(Log("p", max_level).is_enabled(level) == (level <= max_level));
   }
 }
 
@@ -195,7 +195,7 @@ TEST_CASE("JSON lines contain the lock name and remain valid when truncated") {
   for (const std::size_t size : {10U, 4000U, 100'000U}) {
     const std::vector<std::string> writes = writes_of([size] {
       Log log("redlock-run: job", LogLevel::info);
-      log.write_objects("job");
+      log.enable_json("job");
       log.show_status("waiting");
       log.warning(std::string(size, '"'));
     });
@@ -217,7 +217,7 @@ TEST_CASE("logging to a full pipe does not block, and dropped lines are reported
     log.warning("two");
     log.info("three");
     log.debug("not shown, so not dropped");
-    EXPECT_IN_CHILD(log.shows(LogLevel::info));
+    EXPECT_IN_CHILD(log.is_enabled(LogLevel::info));
     pipe.drain();
     log.error("four");
     EXPECT_IN_CHILD(pipe.available() ==

@@ -132,7 +132,7 @@ TEST_CASE("every declared name is unique and selects its option, and a missing v
   std::set<std::string> seen;
   for (const Option& option : all_options()) {
     for (std::string_view names = option.names; !names.empty();) {
-      const std::string name(take_piece(names, ","));
+      const std::string name(take_field(names, ","));
       CAPTURE(name);
       REQUIRE(seen.insert(name).second);
       const CommandLine line = parse_command_line({name});

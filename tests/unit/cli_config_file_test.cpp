@@ -28,7 +28,7 @@ struct Fixture {
                                                               Words args = {}) {
     dir.write("redlock-run.conf", text);
     args.insert(args.end(), {"job", "true"});
-    return parse_options(args, look_up);
+    return parse_options(args, fake_getenv);
   }
   config::Config options(const std::string& text, const Words& args = {}) {
     const auto result = parse(text, args);
@@ -138,7 +138,7 @@ TEST_CASE_FIXTURE(Fixture, "an explicit file must exist and replaces the default
 
 TEST_CASE_FIXTURE(Fixture, "a dangling symlink is reported as an unreadable file") {
   REQUIRE(::symlink("nowhere", dir.file("redlock-run.conf").c_str()) == 0);
-  const auto result = parse_options({"job", "true"}, look_up);
+  const auto result = parse_options({"job", "true"}, fake_getenv);
   REQUIRE(std::holds_alternative<UsageError>(result));
   CHECK(std::get<UsageError>(result).code == 78);
 }

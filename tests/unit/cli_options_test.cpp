@@ -24,7 +24,7 @@ using Outcome = std::variant<config::Config, Information, UsageError>;
 
 Outcome outcome(const Words& args, const Variables& environment = {}) {
   variables = environment;
-  return parse_options(args, look_up);
+  return parse_options(args, fake_getenv);
 }
 
 /// Appends a NAME and a COMMAND.
@@ -339,12 +339,12 @@ TEST_CASE("a password from the environment applies to URLs without one") {
 
 TEST_CASE("the help and version options need no other arguments") {
   const std::vector<std::pair<Words, Information>> all = {
-      {{"--help"}, Information::all_help},
-      {{"-n", "--help", "job", "true"}, Information::all_help},
-      {{"--bogus", "-5", "--help", "--ttl"}, Information::all_help},
+      {{"--help"}, Information::long_help},
+      {{"-n", "--help", "job", "true"}, Information::long_help},
+      {{"--bogus", "-5", "--help", "--ttl"}, Information::long_help},
       {{"-V", "--help"}, Information::version},
-      {{"--status", "job", "-h"}, Information::daily_help},
-      {{"-h"}, Information::daily_help},
+      {{"--status", "job", "-h"}, Information::short_help},
+      {{"-h"}, Information::short_help},
       {{"-V"}, Information::version},
       {{"--version"}, Information::version}};
   for (const auto& [args, wanted] : all) {

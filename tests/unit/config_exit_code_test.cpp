@@ -46,7 +46,7 @@ TEST_CASE("each outcome has its documented exit status") {
   for (const Row& row : rows) {
     CAPTURE(static_cast<int>(row.ending));
     CAPTURE(row.value);
-    const ProcessEnd end = process_end({.ending = row.ending, .value = row.value}, 75);
+    const ProcessExit end = process_exit({.ending = row.ending, .value = row.value}, 75);
     CHECK(end.code == row.code);
     CHECK(end.signal == row.signal);
   }
@@ -54,12 +54,12 @@ TEST_CASE("each outcome has its documented exit status") {
 
 TEST_CASE("every exit status and signal of COMMAND is propagated") {
   for (int status = 0; status <= 255; ++status) {
-    const ProcessEnd end = process_end({.ending = Ending::command_exited, .value = status}, 75);
+    const ProcessExit end = process_exit({.ending = Ending::command_exited, .value = status}, 75);
     CHECK(end.code == status);
     CHECK(end.signal == 0);
   }
   for (int signal = 1; signal <= SIGRTMAX; ++signal) {
-    const ProcessEnd end = process_end({.ending = Ending::command_killed, .value = signal}, 75);
+    const ProcessExit end = process_exit({.ending = Ending::command_killed, .value = signal}, 75);
     CHECK(end.code == 128 + signal);
     CHECK(end.signal == signal);
   }
@@ -68,13 +68,13 @@ TEST_CASE("every exit status and signal of COMMAND is propagated") {
 TEST_CASE("-E applies only to a held lock and to skipped runs") {
   for (const int code : {0, 1, 99, 255}) {
     CAPTURE(code);
-    CHECK(process_end({.ending = Ending::held}, code).code == code);
-    CHECK(process_end({.ending = Ending::command_exited, .value = 75}, code).code == 75);
-    CHECK(process_end({.ending = Ending::unavailable}, code).code == 69);
-    CHECK(process_end({.ending = Ending::lost}, code).code == 122);
-    CHECK(process_end({.ending = Ending::unavailable}, code, true).code == code);
-    CHECK(process_end({.ending = Ending::denied}, code, true).code == code);
-    CHECK(process_end({.ending = Ending::misconfigured}, code, true).code == 78);
+    CHECK(process_exit({.ending = Ending::held}, code).code == code);
+    CHECK(process_exit({.ending = Ending::command_exited, .value = 75}, code).code == 75);
+    CHECK(process_exit({.ending = Ending::unavailable}, code).code == 69);
+    CHECK(process_exit({.ending = Ending::lost}, code).code == 122);
+    CHECK(process_exit({.ending = Ending::unavailable}, code, true).code == code);
+    CHECK(process_exit({.ending = Ending::denied}, code, true).code == code);
+    CHECK(process_exit({.ending = Ending::misconfigured}, code, true).code == 78);
   }
 }
 

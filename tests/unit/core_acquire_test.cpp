@@ -3,12 +3,12 @@
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::GaveUp;
 using core::Granted;
 using core::Lease;
 using core::Outcome;
 using core::Refusal;
+using core::ReplyCode;
 using core::RequestKind;
 
 TEST_CASE("a running holder with a longer TTL blocks the grant even from a minority") {
@@ -17,7 +17,7 @@ TEST_CASE("a running holder with a longer TTL blocks the grant even from a minor
       LeaseDriver d(lease_config(3));
       d.begin();
       Outcome held;
-      held.answer = Answer::held;
+      held.reply_code = ReplyCode::held;
       held.holder = held.holder_id = "contender";
       held.remaining = longer ? ms(5000) : ms(2900);
       held.runs = runs;
@@ -47,13 +47,13 @@ TEST_CASE("a grant too close to its stop deadline for one renewal is released an
   // The stop deadline is at 3000-32-150-750 = 2068 ms; one renewal interval earlier is 1068 ms.
   d.now = d.now + ms(1069);
   CHECK_FALSE(only<Granted>(d.grant(0)));
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  d.say(0, Answer::granted);
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  d.reply(0, ReplyCode::granted);
   d.wake();
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
-  CHECK(d.asked(0)->attempt == core::Attempt(2));
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
+  CHECK(d.pending(0)->attempt == core::Attempt(2));
   d.now = d.now + ms(1068);
   CHECK(only<Granted>(d.grant(0)));
 }
@@ -62,7 +62,7 @@ TEST_CASE("an attempt is rolled back if a wall clock jump uses up its validity")
   LeaseDriver d(lease_config(3, Duration::seconds(20)));
   d.begin();
   d.grant(0);
-  d.step(core::TimeSlipped{ms(1500)});
+  d.step(core::ClockJumped{ms(1500)});
   CHECK_FALSE(only<Granted>(d.grant(1)));
   d.after_stragglers();
   CHECK(d.lease.state() == Lease::State::rolling_back);
@@ -81,11 +81,12 @@ TEST_CASE("without --wait, a held lock is reported after one request and needs n
 }
 
 TEST_CASE("permission and configuration errors end a wait immediately") {
-  for (const auto& [answer, refusal] : {std::pair{Answer::refused, Refusal::denied},
-                                        std::pair{Answer::misconfigured, Refusal::misconfigured}}) {
+  for (const auto& [reply_code, refusal] :
+       {std::pair{ReplyCode::refused, Refusal::denied},
+        std::pair{ReplyCode::misconfigured, Refusal::misconfigured}}) {
     LeaseDriver d(lease_config(1, Duration::infinite()));
     d.begin();
-    const auto gave_up = only<GaveUp>(d.say(0, answer));
+    const auto gave_up = only<GaveUp>(d.reply(0, reply_code));
     REQUIRE(gave_up);
     CHECK(gave_up->why == refusal);
     CHECK(d.sent.size() == 1);
@@ -104,7 +105,7 @@ TEST_CASE("a timed-out acquire is followed by a release before the lease gives u
   const auto gave_up = only<GaveUp>(d.after(ms(150)));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::unavailable);
-  CHECK(d.lease.report(NodeIndex(0)).silent);
+  CHECK(d.lease.report(NodeIndex(0)).overdue);
 }
 
 TEST_CASE("the reply timeout starts when the connection is established") {
@@ -121,8 +122,8 @@ TEST_CASE("a refused connection is retried for 1 s from the first refusal, and n
   LeaseDriver d(lease_config(), false);
   d.begin();
   d.after(ms(5000));
-  while (!only<GaveUp>(d.say(0, Answer::unknown))) {
-    if (!d.asked(0)) d.wake();
+  while (!only<GaveUp>(d.reply(0, ReplyCode::unknown))) {
+    if (!d.pending(0)) d.wake();
   }
   CHECK(d.now - kStart == ms(6000));
   CHECK(d.sent.size() > 3);
@@ -160,10 +161,10 @@ TEST_CASE("an unresponsive server gets the connect timeout, or exactly --wait if
 TEST_CASE("a connection error during an acquire is followed by a release of that attempt") {
   LeaseDriver d(lease_config());
   d.begin();
-  d.say(0, Answer::unknown);
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(d.asked(0)->attempt == core::Attempt(1));
+  d.reply(0, ReplyCode::unknown);
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  CHECK(d.pending(0)->attempt == core::Attempt(1));
 }
 
 TEST_CASE("without --wait, an error reply is retried for 1 s") {
@@ -171,14 +172,14 @@ TEST_CASE("without --wait, an error reply is retried for 1 s") {
   d.begin();
   int attempts = 0;
   for (int i = 0; i < 1000 && d.lease.state() != Lease::State::ended; ++i) {
-    if (!d.asked(0)) {
+    if (!d.pending(0)) {
       d.wake();
       continue;
     }
-    const bool acquire = d.asked(0)->kind == RequestKind::acquire;
+    const bool acquire = d.pending(0)->kind == RequestKind::acquire;
     attempts += acquire ? 1 : 0;
     d.now = d.now + ms(1);
-    d.say(0, acquire ? Answer::failed : Answer::gone);
+    d.reply(0, acquire ? ReplyCode::failed : ReplyCode::gone);
   }
   CHECK(attempts >= 2);
   CHECK(d.lease.state() == Lease::State::ended);
@@ -194,8 +195,8 @@ TEST_CASE("a waiter retries just after the holder's key expires") {
   CHECK(pause >= ms(13));
   CHECK(pause <= ms(32));
   d.wake();
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
 }
 
 TEST_CASE("the poll interval is bounded regardless of the holder's TTL") {
@@ -218,7 +219,7 @@ TEST_CASE("a wait ends at its deadline regardless of the servers") {
   d.begin();
   std::optional<GaveUp> gave_up;
   while (!gave_up && d.now < kStart + Duration::seconds(60)) {
-    const bool replies = d.asked(0) && !(unresponsive && d.now > kStart + ms(1000));
+    const bool replies = d.pending(0) && !(unresponsive && d.now > kStart + ms(1000));
     gave_up = only<GaveUp>(replies ? d.held(0, Duration::seconds(9)) : d.wake());
   }
   REQUIRE(gave_up);
@@ -255,10 +256,10 @@ TEST_CASE("a late grant for an aborted attempt does not count for a later attemp
   // The next acquire is sent only after attempt 1 has been granted and released.
   CHECK_FALSE(only<Granted>(d.grant(0)));
   CHECK(d.sent.size() == 2);
-  d.say(0, Answer::granted);
-  while (!d.asked(0)) d.wake();
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
-  CHECK(d.asked(0)->attempt > core::Attempt(1));
+  d.reply(0, ReplyCode::granted);
+  while (!d.pending(0)) d.wake();
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
+  CHECK(d.pending(0)->attempt > core::Attempt(1));
   CHECK(only<Granted>(d.grant(0)));
 }
 
@@ -285,7 +286,7 @@ TEST_CASE("a majority of held replies ends the attempt immediately and rolls bac
   for (const auto& send : d.sent) releases += send.request.kind == RequestKind::release ? 1 : 0;
   CHECK(releases == 2);
   // The latter is not awaited: its release follows the acquire on the same connection.
-  const auto gave_up = only<GaveUp>(d.say(0, Answer::granted));
+  const auto gave_up = only<GaveUp>(d.reply(0, ReplyCode::granted));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::held);
 }
@@ -295,11 +296,11 @@ TEST_CASE("a split vote is retried after a random delay instead of being reporte
   d.begin();
   d.grant(0);
   d.held(1, ms(900));
-  const auto pause = only<GaveUp>(d.say(0, Answer::granted));
+  const auto pause = only<GaveUp>(d.reply(0, ReplyCode::granted));
   CHECK_FALSE(pause);
   CHECK(d.lease.state() == Lease::State::pausing);
   d.wake();
-  CHECK(d.asked(0)->attempt == core::Attempt(2));
+  CHECK(d.pending(0)->attempt == core::Attempt(2));
 }
 
 TEST_CASE("the fencing token is the largest counter, and the others are raised before the grant") {
@@ -329,8 +330,8 @@ TEST_CASE("a raised counter counts for the requested value, not for a larger one
   CHECK_FALSE(only<Granted>(d.grant(0)));
   CHECK_FALSE(only<Granted>(d.grant(1)));
   // They are raised again, to 9; three servers with that value suffice.
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->fence == FencingToken(9));
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->fence == FencingToken(9));
   CHECK_FALSE(only<Granted>(d.grant(0)));
   const auto granted = only<Granted>(d.grant(1));
   REQUIRE(granted);
@@ -349,10 +350,10 @@ TEST_CASE("a counter that could not be raised does not count") {
 TEST_CASE("a release during an attempt deletes any stored key and reports completion") {
   LeaseDriver d(lease_config(1, Duration::infinite()));
   d.begin();
-  d.step(core::GiveBack{ms(1000)});
+  d.step(core::Release{ms(1000)});
   CHECK(d.pending_count(0) == 2);
   d.grant(0);
-  const auto released = only<core::Released>(d.say(0, Answer::granted));
+  const auto released = only<core::Released>(d.reply(0, ReplyCode::granted));
   REQUIRE(released);
   CHECK(released->everywhere);
   CHECK(d.lease.state() == Lease::State::ended);

@@ -18,9 +18,9 @@ using test::ms;
 TEST_CASE("the default timing is valid for every TTL of at least 500 ms") {
   for (std::int64_t ttl = 500; ttl < 200'000; ttl += 7) {
     CAPTURE(ttl);
-    CHECK(check(Timing::for_ttl(ms(ttl))) == TimingFault::none);
+    CHECK(check(Timing::for_ttl(ms(ttl))) == TimingError::none);
   }
-  CHECK(check(Timing::for_ttl(kMaxTtl)) == TimingFault::none);
+  CHECK(check(Timing::for_ttl(kMaxTtl)) == TimingError::none);
 }
 
 TEST_CASE("the default timing for a TTL of 30 s matches the documentation") {
@@ -47,28 +47,28 @@ TEST_CASE("each timing constraint is enforced at its boundary") {
   Timing timing = Timing::for_ttl(Duration::seconds(6));
   timing.kill_after = Duration();
   SUBCASE("ttl") {
-    CHECK(check(Timing::for_ttl(ms(499))) == TimingFault::ttl_out_of_range);
-    CHECK(check(Timing::for_ttl(kMaxTtl + ms(1))) == TimingFault::ttl_out_of_range);
-    CHECK(check(Timing::for_ttl(Duration::infinite())) == TimingFault::ttl_out_of_range);
+    CHECK(check(Timing::for_ttl(ms(499))) == TimingError::ttl_out_of_range);
+    CHECK(check(Timing::for_ttl(kMaxTtl + ms(1))) == TimingError::ttl_out_of_range);
+    CHECK(check(Timing::for_ttl(Duration::infinite())) == TimingError::ttl_out_of_range);
   }
   SUBCASE("node timeout") {
     timing.kill_margin = Duration();
     timing.node_timeout = timing.renew_interval;
-    CHECK(check(timing) == TimingFault::node_timeout_too_long);
+    CHECK(check(timing) == TimingError::node_timeout_too_long);
     timing.node_timeout = timing.renew_interval - ms(50);
-    CHECK(check(timing) == TimingFault::none);
+    CHECK(check(timing) == TimingError::none);
   }
   SUBCASE("the sum") {
-    timing.kill_after = timing.ttl - least_ttl(timing);
-    CHECK(check(timing) == TimingFault::none);
+    timing.kill_after = timing.ttl - required_ttl(timing);
+    CHECK(check(timing) == TimingError::none);
     timing.kill_after = timing.kill_after + Duration::nanoseconds(1);
-    CHECK(check(timing) == TimingFault::does_not_fit);
+    CHECK(check(timing) == TimingError::does_not_fit);
   }
   SUBCASE("overflow does not hide a sum that exceeds the TTL") {
     timing.kill_after = Duration::infinite();
-    CHECK(check(timing) == TimingFault::does_not_fit);
+    CHECK(check(timing) == TimingError::does_not_fit);
     timing.kill_margin = Duration::infinite();
-    CHECK(check(timing) == TimingFault::does_not_fit);
+    CHECK(check(timing) == TimingError::does_not_fit);
   }
 }
 

@@ -6,12 +6,12 @@ TEST_SUITE_BEGIN("core.heal");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Extended;
 using core::Granted;
 using core::Lease;
 using core::Loss;
 using core::Lost;
+using core::ReplyCode;
 using core::RequestKind;
 
 /// Held by all of `nodes` servers, with the first round of renewals just sent.
@@ -23,26 +23,26 @@ void hold_and_wake(LeaseDriver& d, std::size_t nodes) {
 }
 
 bool has_pending(const LeaseDriver& d, std::size_t node, RequestKind kind) {
-  return d.asked(node) && d.asked(node)->kind == kind;
+  return d.pending(node) && d.pending(node)->kind == kind;
 }
 
 TEST_CASE("a lost key is restored as soon as a quorum of other servers has confirmed the round") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
-  d.say(0, Answer::gone);
-  CHECK_FALSE(d.asked(0));
+  d.reply(0, ReplyCode::gone);
+  CHECK_FALSE(d.pending(0));
   d.grant(1);
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   d.grant(2);
   REQUIRE(has_pending(d, 0, RequestKind::heal));
-  CHECK(d.asked(0)->attempt == core::Attempt(1));
-  CHECK(d.asked(0)->fence == FencingToken(7));
+  CHECK(d.pending(0)->attempt == core::Attempt(1));
+  CHECK(d.pending(0)->fence == FencingToken(7));
 }
 
 TEST_CASE("a healed key is valid from its request and is renewed with the others") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
-  d.say(0, Answer::gone);
+  d.reply(0, ReplyCode::gone);
   d.grant(1);
   d.grant(2);
   d.now = d.now + ms(20);
@@ -59,15 +59,15 @@ TEST_CASE("a healed key is valid from its request and is renewed with the others
 TEST_CASE("no key is restored without a quorum of confirmations") {
   LeaseDriver d(lease_config(5));
   hold_and_wake(d, 5);
-  d.say(0, Answer::gone);
-  d.say(1, Answer::gone);
+  d.reply(0, ReplyCode::gone);
+  d.reply(1, ReplyCode::gone);
   d.grant(2);
   d.grant(3);
-  d.say(4, Answer::unknown);
-  CHECK_FALSE(d.asked(0));
-  CHECK_FALSE(d.asked(1));
+  d.reply(4, ReplyCode::unknown);
+  CHECK_FALSE(d.pending(0));
+  CHECK_FALSE(d.pending(1));
   // The third confirmation comes with the retry, in the same round.
-  while (!d.asked(4)) d.wake();
+  while (!d.pending(4)) d.wake();
   d.grant(4);
   CHECK(has_pending(d, 0, RequestKind::heal));
   CHECK(has_pending(d, 1, RequestKind::heal));
@@ -77,7 +77,7 @@ TEST_CASE("with one or two servers a lost key cannot be healed") {
   for (const std::size_t nodes : {std::size_t{1}, std::size_t{2}}) {
     LeaseDriver d(lease_config(nodes));
     hold_and_wake(d, nodes);
-    const auto lost = only<Lost>(d.say(0, Answer::gone));
+    const auto lost = only<Lost>(d.reply(0, ReplyCode::gone));
     REQUIRE(lost);
     CHECK(lost->why == Loss::gone);
   }
@@ -94,8 +94,8 @@ TEST_CASE("confirmations older than the detected loss do not count, so a round b
   REQUIRE(has_pending(d, 0, RequestKind::renew));
   CHECK(d.now - kStart < ms(2000));
   d.link(0, true);
-  d.say(0, Answer::gone);
-  CHECK_FALSE(d.asked(0));
+  d.reply(0, ReplyCode::gone);
+  CHECK_FALSE(d.pending(0));
   CHECK(has_pending(d, 1, RequestKind::renew));
   CHECK(has_pending(d, 2, RequestKind::renew));
   d.grant(1);
@@ -110,14 +110,14 @@ TEST_CASE("the lease survives key loss on one server at a time, but not on a maj
     for (std::size_t i = 0; i < 3; ++i) {
       if (i != victim) d.grant(i);
     }
-    d.say(victim, Answer::gone);
+    d.reply(victim, ReplyCode::gone);
     REQUIRE(has_pending(d, victim, RequestKind::heal));
     d.grant(victim);
     CHECK(d.lease.state() == Lease::State::held);
     d.wake();
   }
-  d.say(0, Answer::gone);
-  const auto lost = only<Lost>(d.say(1, Answer::gone));
+  d.reply(0, ReplyCode::gone);
+  const auto lost = only<Lost>(d.reply(1, ReplyCode::gone));
   REQUIRE(lost);
   CHECK(lost->why == Loss::gone);
 }
@@ -125,13 +125,13 @@ TEST_CASE("the lease survives key loss on one server at a time, but not on a maj
 TEST_CASE("a heal never overwrites another holder's key, and is retried") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
-  d.say(0, Answer::foreign);
+  d.reply(0, ReplyCode::foreign);
   d.grant(1);
   d.grant(2);
   // A heal sets only a free key; here the other holder's key still exists.
   REQUIRE(has_pending(d, 0, RequestKind::heal));
   CHECK_FALSE(only<Lost>(d.held(0, ms(5000))));
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   // The retry reuses the confirmations of this round.
   d.wake();
   CHECK(has_pending(d, 0, RequestKind::heal));
@@ -143,22 +143,22 @@ TEST_CASE("servers that did not grant are retried early with an acquire, without
   LeaseDriver d(lease_config(5));
   d.begin();
   d.held(3, ms(100));
-  d.say(4, Answer::failed);
+  d.reply(4, ReplyCode::failed);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
-  while (!d.asked(3) || !d.asked(4)) d.wake();
+  while (!d.pending(3) || !d.pending(4)) d.wake();
   CHECK(d.now - kStart <= ms(300));
   CHECK(has_pending(d, 3, RequestKind::acquire));
   CHECK(has_pending(d, 4, RequestKind::acquire));
   // The contender's key remains: retries back off, but are more frequent than rounds.
   std::size_t tries = 0;
-  d.say(4, Answer::failed);
+  d.reply(4, ReplyCode::failed);
   while (d.now - kStart < ms(950)) {
-    if (d.asked(3)) {
+    if (d.pending(3)) {
       ++tries;
       d.held(3, ms(5000));
     }
-    if (d.asked(4)) d.grant(4);
+    if (d.pending(4)) d.grant(4);
     d.wake();
   }
   CHECK(tries >= 2);
@@ -177,9 +177,9 @@ TEST_CASE("a minimal quorum tolerates a failure once a previously held server is
   for (int i = 0; i < 200; ++i) {
     d.wake();
     for (const std::size_t alive : {std::size_t{0}, std::size_t{2}}) {
-      if (d.asked(alive)) d.grant(alive);
+      if (d.pending(alive)) d.grant(alive);
     }
-    if (d.asked(1)) d.say(1, Answer::unknown);
+    if (d.pending(1)) d.reply(1, ReplyCode::unknown);
     REQUIRE(d.lease.state() == Lease::State::held);
   }
 }
@@ -208,7 +208,7 @@ TEST_CASE("an unresponsive server does not block renewals, and its late reply is
   d.grant(1);
   d.grant(2);
   // The late reply reports the key missing; a quorum has confirmed the lease since that request.
-  d.say(0, Answer::gone);
+  d.reply(0, ReplyCode::gone);
   CHECK(has_pending(d, 0, RequestKind::heal));
 }
 
@@ -221,11 +221,11 @@ TEST_CASE("retries to an unreachable server back off to once per round") {
   while (d.now - start < Duration::seconds(60)) {
     d.wake();
     for (const std::size_t i : {std::size_t{1}, std::size_t{2}}) {
-      if (d.asked(i)) d.grant(i);
+      if (d.pending(i)) d.grant(i);
     }
-    if (d.asked(0)) {
+    if (d.pending(0)) {
       ++tries;
-      d.say(0, Answer::unknown);
+      d.reply(0, ReplyCode::unknown);
     }
     REQUIRE(d.lease.state() == Lease::State::held);
   }
@@ -236,16 +236,16 @@ TEST_CASE("retries to an unreachable server back off to once per round") {
 TEST_CASE("with a minimal quorum, one lost key loses the lease immediately") {
   LeaseDriver d(lease_config(5));
   d.begin();
-  for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) d.say(i, Answer::failed);
+  for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) d.reply(i, ReplyCode::failed);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
   while (!has_pending(d, 0, RequestKind::renew)) {
     d.wake();
     for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) {
-      if (d.asked(i)) d.say(i, Answer::failed);
+      if (d.pending(i)) d.reply(i, ReplyCode::failed);
     }
   }
-  const auto lost = only<Lost>(d.say(0, Answer::gone));
+  const auto lost = only<Lost>(d.reply(0, ReplyCode::gone));
   REQUIRE(lost);
   // Not `expired`: the guard's deadlines are still in the future and must be moved earlier.
   CHECK(lost->why == Loss::gone);
@@ -266,11 +266,11 @@ TEST_CASE("a late renewal reply does not revive an expired lease") {
 TEST_CASE("a server below minimum uptime is healed, but only with confirmations") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.say(0, Answer::young);
+  d.reply(0, ReplyCode::below_min_uptime);
   d.grant(1);
   REQUIRE(only<Granted>(d.grant(2)));
-  while (!d.asked(1)) d.wake();
-  CHECK_FALSE(d.asked(0));
+  while (!d.pending(1)) d.wake();
+  CHECK_FALSE(d.pending(0));
   d.grant(1);
   d.grant(2);
   CHECK(has_pending(d, 0, RequestKind::heal));
@@ -285,11 +285,11 @@ TEST_CASE("a server whose restart erased a contender's key is not healed without
   d.wake();
   // An acquire, not a heal, so the server can refuse it after its restart.
   REQUIRE(has_pending(d, 0, RequestKind::acquire));
-  d.say(0, Answer::young);
+  d.reply(0, ReplyCode::below_min_uptime);
   CHECK_FALSE(has_pending(d, 0, RequestKind::heal));
-  while (!d.asked(1)) d.wake();
+  while (!d.pending(1)) d.wake();
   d.grant(1);
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   d.grant(2);
   CHECK(has_pending(d, 0, RequestKind::heal));
 }
@@ -297,7 +297,7 @@ TEST_CASE("a server whose restart erased a contender's key is not healed without
 TEST_CASE("a disconnected server that lost the key gets a renew instead of a heal") {
   LeaseDriver d(lease_config(3));
   hold_and_wake(d, 3);
-  d.say(0, Answer::gone);
+  d.reply(0, ReplyCode::gone);
   d.link(0, false);
   d.grant(1);
   d.grant(2);

@@ -3,12 +3,12 @@
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Extended;
 using core::Lease;
 using core::Loss;
 using core::Lost;
 using core::Released;
+using core::ReplyCode;
 using core::RequestKind;
 
 /// A lease over `nodes` servers, granted by all of them at kStart.
@@ -29,8 +29,8 @@ TEST_CASE("renewals are sent to all servers every third of the TTL") {
       d.wake();
       CHECK(d.now == kStart + ms(1000) * round);
       for (std::size_t i = 0; i < nodes; ++i) {
-        REQUIRE(d.asked(i));
-        CHECK(d.asked(i)->kind == RequestKind::renew);
+        REQUIRE(d.pending(i));
+        CHECK(d.pending(i)->kind == RequestKind::renew);
         d.grant(i);
       }
     }
@@ -58,9 +58,9 @@ TEST_CASE("a failed renewal is retried after short random delays until the lease
   std::optional<Lost> lost;
   int tries = 0;
   while (!lost && tries < 1000) {
-    if (d.asked(0)) {
+    if (d.pending(0)) {
       ++tries;
-      lost = only<Lost>(d.say(0, tries % 2 == 0 ? Answer::failed : Answer::unknown));
+      lost = only<Lost>(d.reply(0, tries % 2 == 0 ? ReplyCode::failed : ReplyCode::unknown));
       if (!lost) {
         const TimePoint before = d.now;
         lost = only<Lost>(d.wake());
@@ -100,16 +100,16 @@ TEST_CASE("a renewal reply after the next round was due triggers the next renewa
 }
 
 TEST_CASE("a foreign or missing key loses the lease immediately and is not released") {
-  for (const auto& [answer, why] :
-       {std::pair{Answer::foreign, Loss::foreign}, std::pair{Answer::gone, Loss::gone}}) {
+  for (const auto& [reply_code, why] :
+       {std::pair{ReplyCode::foreign, Loss::foreign}, std::pair{ReplyCode::gone, Loss::gone}}) {
     LeaseDriver d(lease_config());
     d.begin();
     d.grant(0);
     d.wake();
-    const auto lost = only<Lost>(d.say(0, answer));
+    const auto lost = only<Lost>(d.reply(0, reply_code));
     REQUIRE(lost);
     CHECK(lost->why == why);
-    const auto released = only<Released>(d.step(core::GiveBack{ms(1000)}));
+    const auto released = only<Released>(d.step(core::Release{ms(1000)}));
     REQUIRE(released);
     CHECK(d.sent.back().request.kind == RequestKind::renew);
   }
@@ -128,17 +128,17 @@ TEST_CASE("a lost lease is never extended") {
 }
 
 TEST_CASE("a forward wall clock jump triggers an immediate renewal that verifies the lease") {
-  for (const Answer answer : {Answer::granted, Answer::foreign}) {
+  for (const ReplyCode reply_code : {ReplyCode::granted, ReplyCode::foreign}) {
     LeaseDriver d(lease_config());
     d.begin();
     d.grant(0);
     d.now = d.now + ms(50);
-    d.step(core::TimeSlipped{Duration::seconds(3600)});
-    REQUIRE(d.asked(0));
-    CHECK(d.asked(0)->kind == RequestKind::renew);
+    d.step(core::ClockJumped{Duration::seconds(3600)});
+    REQUIRE(d.pending(0));
+    CHECK(d.pending(0)->kind == RequestKind::renew);
     CHECK(d.lease.state() == Lease::State::held);
-    d.say(0, answer);
-    const bool kept = answer == Answer::granted;
+    d.reply(0, reply_code);
+    const bool kept = reply_code == ReplyCode::granted;
     CHECK(d.lease.state() == (kept ? Lease::State::held : Lease::State::lost));
     if (kept) CHECK(d.lease.valid_until() == kStart + ms(50 + 3000 - 32));
   }
@@ -149,7 +149,7 @@ TEST_CASE("a renewal pending during a wall clock jump is backdated by the jump")
   d.begin();
   d.grant(0);
   d.wake();
-  d.step(core::TimeSlipped{ms(400)});
+  d.step(core::ClockJumped{ms(400)});
   d.grant(0);
   CHECK(d.lease.valid_until() == kStart + ms(1000 - 400 + 3000 - 32));
 }
@@ -159,8 +159,8 @@ TEST_CASE("losing a minority of the servers is not a loss") {
   d.begin();
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);
   d.wake();
-  CHECK_FALSE(only<Lost>(d.say(0, Answer::gone)));
-  CHECK_FALSE(only<Lost>(d.say(1, Answer::foreign)));
+  CHECK_FALSE(only<Lost>(d.reply(0, ReplyCode::gone)));
+  CHECK_FALSE(only<Lost>(d.reply(1, ReplyCode::foreign)));
   for (std::size_t i = 2; i < 5; ++i) d.grant(i);
   CHECK(d.lease.valid_until() == d.now + ms(3000 - 32));
 }
@@ -170,9 +170,9 @@ TEST_CASE("the lease is lost as soon as a quorum becomes impossible") {
   d.begin();
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);
   d.wake();
-  d.say(0, Answer::gone);
-  d.say(1, Answer::gone);
-  const auto lost = only<Lost>(d.say(2, Answer::foreign));
+  d.reply(0, ReplyCode::gone);
+  d.reply(1, ReplyCode::gone);
+  const auto lost = only<Lost>(d.reply(2, ReplyCode::foreign));
   REQUIRE(lost);
   CHECK(lost->why == Loss::foreign);
 }
@@ -200,42 +200,42 @@ TEST_CASE("a server that granted too late for the attempt is renewed with the ot
   d.now = d.now + ms(300);
   d.grant(2, 3);
   d.wake();
-  REQUIRE(d.asked(2));
-  CHECK(d.asked(2)->kind == RequestKind::renew);
-  CHECK(d.asked(2)->fence == FencingToken(7));
+  REQUIRE(d.pending(2));
+  CHECK(d.pending(2)->kind == RequestKind::renew);
+  CHECK(d.pending(2)->fence == FencingToken(7));
 }
 
 TEST_CASE("a release is sent once to every server and completes when all have replied") {
   LeaseDriver d = held_lease(3);
-  d.step(core::GiveBack{ms(2000)});
-  for (std::size_t i = 0; i < 3; ++i) CHECK(d.asked(i)->kind == RequestKind::release);
-  d.say(0, Answer::granted);
-  d.say(1, Answer::granted);
-  const auto released = only<Released>(d.say(2, Answer::granted));
+  d.step(core::Release{ms(2000)});
+  for (std::size_t i = 0; i < 3; ++i) CHECK(d.pending(i)->kind == RequestKind::release);
+  d.reply(0, ReplyCode::granted);
+  d.reply(1, ReplyCode::granted);
+  const auto released = only<Released>(d.reply(2, ReplyCode::granted));
   REQUIRE(released);
   CHECK(released->everywhere);
   CHECK(released->untouched);
 }
 
 TEST_CASE("a key found missing or foreign on release is reported, not restored") {
-  for (const Answer answer : {Answer::gone, Answer::foreign}) {
+  for (const ReplyCode reply_code : {ReplyCode::gone, ReplyCode::foreign}) {
     LeaseDriver d = held_lease();
-    d.step(core::GiveBack{ms(2000)});
-    const auto released = only<Released>(d.say(0, answer));
+    d.step(core::Release{ms(2000)});
+    const auto released = only<Released>(d.reply(0, reply_code));
     REQUIRE(released);
     CHECK_FALSE(released->untouched);
     CHECK(released->everywhere);
-    CHECK(released->loss == (answer == Answer::gone ? Loss::gone : Loss::foreign));
+    CHECK(released->loss == (reply_code == ReplyCode::gone ? Loss::gone : Loss::foreign));
   }
 }
 
 TEST_CASE("a release reports a loss only if less than a quorum still had the key") {
   for (const std::size_t gone : {std::size_t{1}, std::size_t{2}}) {
     LeaseDriver d = held_lease(3);
-    d.step(core::GiveBack{ms(2000)});
+    d.step(core::Release{ms(2000)});
     core::LeaseEffects effects;
     for (std::size_t i = 0; i < 3; ++i)
-      effects = d.say(i, i < gone ? Answer::gone : Answer::granted);
+      effects = d.reply(i, i < gone ? ReplyCode::gone : ReplyCode::granted);
     REQUIRE(only<Released>(effects));
     CHECK(only<Released>(effects)->loss.has_value() == (gone == 2));
   }
@@ -243,16 +243,16 @@ TEST_CASE("a release reports a loss only if less than a quorum still had the key
 
 TEST_CASE("a release is retried after a connection error, but not after a permission error") {
   LeaseDriver d = held_lease();
-  d.step(core::GiveBack{ms(2000)});
+  d.step(core::Release{ms(2000)});
   SUBCASE("connection error") {
-    CHECK_FALSE(only<Released>(d.say(0, Answer::unknown)));
+    CHECK_FALSE(only<Released>(d.reply(0, ReplyCode::unknown)));
     d.wake();
-    REQUIRE(d.asked(0));
-    CHECK(d.asked(0)->kind == RequestKind::release);
-    CHECK(only<Released>(d.say(0, Answer::granted))->everywhere);
+    REQUIRE(d.pending(0));
+    CHECK(d.pending(0)->kind == RequestKind::release);
+    CHECK(only<Released>(d.reply(0, ReplyCode::granted))->everywhere);
   }
   SUBCASE("permission error") {
-    const auto released = only<Released>(d.say(0, Answer::refused));
+    const auto released = only<Released>(d.reply(0, ReplyCode::refused));
     REQUIRE(released);
     CHECK_FALSE(released->everywhere);
   }
@@ -260,7 +260,7 @@ TEST_CASE("a release is retried after a connection error, but not after a permis
 
 TEST_CASE("a release to unresponsive servers ends at its timeout") {
   LeaseDriver d = held_lease();
-  d.step(core::GiveBack{ms(2000)});
+  d.step(core::Release{ms(2000)});
   CHECK_FALSE(only<Released>(d.after(ms(1999))));
   const auto released = only<Released>(d.after(ms(1)));
   REQUIRE(released);
@@ -270,15 +270,15 @@ TEST_CASE("a release to unresponsive servers ends at its timeout") {
 TEST_CASE("a release is pipelined after a pending renewal") {
   LeaseDriver d = held_lease();
   d.wake();
-  d.step(core::GiveBack{ms(2000)});
+  d.step(core::Release{ms(2000)});
   CHECK(d.pending_count(0) == 2);
   d.grant(0);
-  CHECK(only<Released>(d.say(0, Answer::granted))->everywhere);
+  CHECK(only<Released>(d.reply(0, ReplyCode::granted))->everywhere);
 }
 
 TEST_CASE("Abandon ends the lease immediately") {
   LeaseDriver d = held_lease();
-  d.step(core::GiveBack{ms(2000)});
+  d.step(core::Release{ms(2000)});
   const auto released = only<Released>(d.step(core::Abandon{}));
   REQUIRE(released);
   CHECK_FALSE(released->everywhere);
@@ -288,51 +288,51 @@ TEST_CASE("Abandon ends the lease immediately") {
 TEST_CASE("if the job cannot start in time, the lease is released and a new attempt begins") {
   LeaseDriver d = held_lease();
   d.step(core::TryAgain{});
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  d.say(0, Answer::granted);
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  d.reply(0, ReplyCode::granted);
   d.wake();
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
-  CHECK(d.asked(0)->attempt == core::Attempt(2));
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
+  CHECK(d.pending(0)->attempt == core::Attempt(2));
 }
 
 TEST_CASE("a server that lost the key still receives the run's result") {
   LeaseDriver d = held_lease();
   d.wake();
-  d.say(0, Answer::gone);
+  d.reply(0, ReplyCode::gone);
   REQUIRE(d.lease.state() == Lease::State::lost);
   SUBCASE("when COMMAND was run") {
     const core::RunEnd end{.verdict = {.ending = core::Ending::command_exited}, .took = ms(1000)};
-    d.step(core::GiveBack{.limit = ms(1000), .end = end});
-    REQUIRE(d.asked(0));
-    CHECK(d.asked(0)->kind == RequestKind::release);
-    CHECK(d.asked(0)->end->took == ms(1000));
-    CHECK(d.asked(0)->end->lost_lock);
-    CHECK(only<Released>(d.say(0, Answer::gone)));
+    d.step(core::Release{.limit = ms(1000), .end = end});
+    REQUIRE(d.pending(0));
+    CHECK(d.pending(0)->kind == RequestKind::release);
+    CHECK(d.pending(0)->end->took == ms(1000));
+    CHECK(d.pending(0)->end->lost_lock);
+    CHECK(only<Released>(d.reply(0, ReplyCode::gone)));
   }
   SUBCASE("not when nothing was run") {
-    CHECK(only<Released>(d.step(core::GiveBack{ms(1000)})));
+    CHECK(only<Released>(d.step(core::Release{ms(1000)})));
   }
 }
 
 TEST_CASE("with surviving processes the key is kept and only the result is recorded") {
   LeaseDriver d = held_lease();
   const core::RunEnd end{.verdict = {.ending = core::Ending::survivors}, .took = ms(1000)};
-  d.step(core::GiveBack{.limit = ms(1000), .keep_until = TimePoint::never(), .end = end});
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->keep.is_infinite());
-  CHECK(d.asked(0)->end->verdict.ending == core::Ending::survivors);
+  d.step(core::Release{.limit = ms(1000), .keep_until = TimePoint::never(), .end = end});
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->keep.is_infinite());
+  CHECK(d.pending(0)->end->verdict.ending == core::Ending::survivors);
 }
 
 TEST_CASE("once ended, every input is ignored") {
   LeaseDriver d = held_lease();
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
   REQUIRE(d.lease.state() == Lease::State::ended);
   CHECK(d.tick().empty());
   CHECK(d.link(0, false).empty());
-  CHECK(d.step(core::GiveBack{ms(1)}).empty());
+  CHECK(d.step(core::Release{ms(1)}).empty());
   CHECK(d.step(core::Abandon{}).empty());
   CHECK(d.lease.wakeup().is_never());
 }

@@ -31,7 +31,7 @@ TEST_CASE("renewal, loss and expiry do not affect the running job") {
     CHECK(effect_names(d.after(ms(60'000))).empty());
     CHECK(d.s.state() == State::running);
     static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-    static_cast<void>(d.step(JobOver{}));
+    static_cast<void>(d.step(JobEnded{}));
     const auto end = d.step(Released{});
     CHECK(find<Finish>(end)->verdict.ending == Ending::command_exited);
     CHECK(find<Finish>(end)->verdict.value == 3);

@@ -35,8 +35,8 @@ LeaseDriver queued(const LeaseConfig& config, std::uint64_t ahead = 0) {
 }
 
 RequestKind kind(const LeaseDriver& d, std::size_t node = 0) {
-  REQUIRE(d.asked(node));
-  return d.asked(node)->kind;
+  REQUIRE(d.pending(node));
+  return d.pending(node)->kind;
 }
 
 TEST_CASE("a run joins the queue of a held lock only with --wait") {
@@ -49,7 +49,7 @@ TEST_CASE("a run joins the queue of a held lock only with --wait") {
 
 TEST_CASE("a notification triggers an attempt immediately") {
   LeaseDriver d = queued(waiting());
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   d.notify(0);
   CHECK(kind(d) == RequestKind::acquire);
   CHECK(only<Granted>(d.grant(0)));
@@ -58,9 +58,9 @@ TEST_CASE("a notification triggers an attempt immediately") {
 TEST_CASE("a standby waiter delays its attempt by 0.2 s for each waiter notified ahead of it") {
   LeaseDriver d = queued(waiting(), 1);
   d.notify(0, true);
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   d.after(ms(199));
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   d.after(ms(1));
   CHECK(kind(d) == RequestKind::acquire);
   LeaseDriver third = queued(waiting(), 2);
@@ -75,18 +75,18 @@ TEST_CASE("with one server, the release after a timed-out acquire notifies the n
   REQUIRE(d.pending_count(0) == 2);
   d.grant(0);
   CHECK(kind(d) == RequestKind::release);
-  CHECK(d.asked(0)->hand_over);
+  CHECK(d.pending(0)->hand_over);
 }
 
 TEST_CASE("an attempt starts once a quorum has notified, or shortly after a single notification") {
   LeaseDriver d = queued(waiting(5));
   d.notify(0);
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
   SUBCASE("a majority") {
     d.notify(1);
-    CHECK_FALSE(d.asked(0));
+    CHECK_FALSE(d.pending(0));
     d.notify(1);
-    CHECK_FALSE(d.asked(0));
+    CHECK_FALSE(d.pending(0));
     d.notify(4);
   }
   SUBCASE("a single server") {
@@ -107,12 +107,12 @@ TEST_CASE("a notification received during an attempt is ignored") {
 
 TEST_CASE("a waiter keeps its ticket when it rejoins the queue") {
   LeaseDriver d = refused(waiting());
-  CHECK(d.asked(0)->place == 0);
+  CHECK(d.pending(0)->ticket == 0);
   d.queue(0, kLongTtl, 7);
   d.notify(0);
   d.held(0, kLongTtl);
   CHECK(kind(d) == RequestKind::queue);
-  CHECK(d.asked(0)->place == 107);
+  CHECK(d.pending(0)->ticket == 107);
 }
 
 TEST_CASE("a final attempt is made just before the wait expires") {
@@ -152,9 +152,9 @@ TEST_CASE("a waiter that cannot be notified falls back to polling") {
   SUBCASE("the holder sends no notifications") {
     LeaseDriver d = refused(waiting());
     Outcome outcome;
-    outcome.answer = Answer::held;
+    outcome.reply_code = ReplyCode::held;
     outcome.remaining = kLongTtl;
-    outcome.standing = {.place = 1, .ahead = 0, .listening = true};
+    outcome.queue_entry = {.ticket = 1, .ahead = 0, .subscribed = true};
     d.reply(0, outcome);
     CHECK(d.lease.wakeup() - d.now <= ms(450));
   }
@@ -188,7 +188,7 @@ TEST_CASE("a lock released before we queued is tried immediately unless a waiter
   SUBCASE("a notified waiter is ahead") {
     d.queue(0, Duration(), 1);
     d.tick();
-    CHECK_FALSE(d.asked(0));
+    CHECK_FALSE(d.pending(0));
     CHECK(d.lease.wakeup() - d.now <= ms(300));
   }
 }
@@ -212,17 +212,17 @@ TEST_CASE("a waiter leaves the queue on timeout, on a signal and on suspension")
     d.tick();
   }
   SUBCASE("a signal") {
-    d.step(GiveBack{ms(1000)});
+    d.step(Release{ms(1000)});
   }
   SUBCASE("suspended") {
     d.step(Suspend{ms(1000)});
   }
   CHECK(kind(d) == RequestKind::release);
-  CHECK(d.asked(0)->hand_over);
+  CHECK(d.pending(0)->hand_over);
   const Lease::State before = d.lease.state();
-  d.say(0, Answer::foreign);
+  d.reply(0, ReplyCode::foreign);
   CHECK(d.lease.state() != before);
-  CHECK_FALSE(d.asked(0));
+  CHECK_FALSE(d.pending(0));
 }
 
 TEST_CASE("leaving the queue has a short timeout") {
@@ -254,7 +254,7 @@ TEST_CASE("a waiter that gives up reports the current holder") {
   d.now = kStart + ms(3000);
   d.tick();
   Outcome outcome;
-  outcome.answer = Answer::foreign;
+  outcome.reply_code = ReplyCode::foreign;
   outcome.holder = "new holder";
   outcome.remaining = ms(7);
   CHECK(only<GaveUp>(d.reply(0, outcome)));
@@ -270,14 +270,14 @@ TEST_CASE("releasing a lease notifies the next waiter; rolling back a lost vote 
   SUBCASE("held") {
     d.grant(2);
     REQUIRE(d.lease.state() == Lease::State::held);
-    d.step(GiveBack{ms(1000)});
+    d.step(Release{ms(1000)});
     CHECK(kind(d) == RequestKind::release);
-    CHECK(d.asked(0)->hand_over);
+    CHECK(d.pending(0)->hand_over);
   }
   SUBCASE("lost") {
     d.held(2, kLongTtl);
     CHECK(kind(d) == RequestKind::release);
-    CHECK_FALSE(d.asked(0)->hand_over);
+    CHECK_FALSE(d.pending(0)->hand_over);
   }
 }
 
@@ -290,7 +290,7 @@ TEST_CASE("a connection error drops the queue entry") {
     CHECK(kind(d) == RequestKind::acquire);
   }
   SUBCASE("no request is needed to leave the queue") {
-    CHECK(only<Released>(d.step(GiveBack{ms(1000)})));
+    CHECK(only<Released>(d.step(Release{ms(1000)})));
   }
 }
 
@@ -302,7 +302,7 @@ TEST_CASE("after a grant that came too late, the run joins the queue and stays q
   d.grant(0);
   d.grant(1);
   d.held(2, kLongTtl);
-  for (std::size_t i = 0; i < 2; ++i) d.say(i, Answer::granted);
+  for (std::size_t i = 0; i < 2; ++i) d.reply(i, ReplyCode::granted);
   REQUIRE(d.lease.state() == Lease::State::pausing);
   REQUIRE(kind(d, 2) == RequestKind::queue);
   d.tick();

@@ -6,18 +6,18 @@ TEST_SUITE_BEGIN("core.quorum");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::GaveUp;
 using core::Granted;
 using core::Lease;
 using core::Outcome;
 using core::Refusal;
 using core::Released;
+using core::ReplyCode;
 using core::RequestKind;
 
 Outcome granted_by(const std::string& server) {
   Outcome outcome;
-  outcome.answer = Answer::granted;
+  outcome.reply_code = ReplyCode::granted;
   outcome.fence = FencingToken(7);
   outcome.server = server;
   return outcome;
@@ -25,7 +25,7 @@ Outcome granted_by(const std::string& server) {
 
 Outcome held_by(const std::string& holder) {
   Outcome outcome;
-  outcome.answer = Answer::held;
+  outcome.reply_code = ReplyCode::held;
   outcome.remaining = ms(5000);
   outcome.holder = holder;
   outcome.holder_id = holder;
@@ -45,10 +45,10 @@ std::optional<GaveUp> until_given_up(LeaseDriver& d, std::size_t nodes, ReplyFor
   for (int turns = 0; !gave_up && turns < 1000; ++turns) {
     bool any = false;
     for (std::size_t i = 0; i < nodes && !gave_up; ++i) {
-      if (!d.asked(i)) continue;
+      if (!d.pending(i)) continue;
       any = true;
-      const bool release = d.asked(i)->kind == RequestKind::release;
-      gave_up = only<GaveUp>(release ? d.say(i, Answer::granted) : d.reply(i, reply(i)));
+      const bool release = d.pending(i)->kind == RequestKind::release;
+      gave_up = only<GaveUp>(release ? d.reply(i, ReplyCode::granted) : d.reply(i, reply(i)));
     }
     if (!any && !gave_up) gave_up = only<GaveUp>(d.wake());
   }
@@ -85,13 +85,13 @@ TEST_CASE("under contention, a partial holder limits connecting to the reply tim
     d.reply(1, held_by("other"));
     d.wake();
     CHECK(d.now == kStart + ms(150));
-    REQUIRE(d.asked(0));
-    CHECK(d.asked(0)->kind == RequestKind::release);
+    REQUIRE(d.pending(0));
+    CHECK(d.pending(0)->kind == RequestKind::release);
   }
   SUBCASE("without a contender") {
     d.after(ms(400));
     CHECK(d.lease.state() == Lease::State::acquiring);
-    CHECK_FALSE(d.asked(0));
+    CHECK_FALSE(d.pending(0));
   }
 }
 
@@ -112,9 +112,9 @@ TEST_CASE("a duplicate server ends a wait, regardless of the order of the replie
     d.reply(0, granted_by("one"));
     if (!duplicate_first) d.reply(1, granted_by("two"));
     static_cast<void>(d.reply(4, granted_by("one")));
-    REQUIRE(d.lease.report(NodeIndex(0)).twin);
-    CHECK(*d.lease.report(NodeIndex(0)).twin == NodeIndex(4));
-    CHECK(*d.lease.report(NodeIndex(4)).twin == NodeIndex(0));
+    REQUIRE(d.lease.report(NodeIndex(0)).duplicate_of);
+    CHECK(*d.lease.report(NodeIndex(0)).duplicate_of == NodeIndex(4));
+    CHECK(*d.lease.report(NodeIndex(4)).duplicate_of == NodeIndex(0));
     const auto gave_up = until_given_up(d, 5, [](std::size_t) { return granted_by(""); });
     REQUIRE(gave_up);
     CHECK(gave_up->why == Refusal::misconfigured);
@@ -129,11 +129,11 @@ TEST_CASE("a duplicate detected while the lease is held gets no vote and no sepa
   REQUIRE(only<Granted>(d.after_stragglers()));
   const TimePoint until = d.lease.valid_until();
   d.reply(2, granted_by("one"));
-  CHECK(d.lease.report(NodeIndex(2)).twin);
+  CHECK(d.lease.report(NodeIndex(2)).duplicate_of);
   CHECK(d.lease.valid_until() == until);
   d.wake();
-  CHECK_FALSE(d.asked(2));
-  d.step(core::GiveBack{ms(1000)});
+  CHECK_FALSE(d.pending(2));
+  d.step(core::Release{ms(1000)});
   CHECK(count_sent(d, RequestKind::release) == 2);
 }
 
@@ -148,17 +148,18 @@ TEST_CASE("servers that report no identity are not duplicates") {
 TEST_CASE("a Sentinel in the server list ends the run even if a majority grants") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.say(2, Answer::misplaced);
+  d.reply(2, ReplyCode::is_sentinel);
   const auto gave_up = until_given_up(d, 3, [](std::size_t) { return granted_by(""); });
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::misconfigured);
 }
 
 TEST_CASE("permission, configuration or uptime errors on a minority do not prevent the grant") {
-  for (const Answer answer : {Answer::refused, Answer::misconfigured, Answer::young}) {
+  for (const ReplyCode reply_code :
+       {ReplyCode::refused, ReplyCode::misconfigured, ReplyCode::below_min_uptime}) {
     LeaseDriver d(lease_config(3));
     d.begin();
-    d.say(0, answer);
+    d.reply(0, reply_code);
     d.grant(1);
     CHECK(only<Granted>(d.grant(2)));
   }
@@ -167,9 +168,9 @@ TEST_CASE("permission, configuration or uptime errors on a minority do not preve
 TEST_CASE("servers below minimum uptime do not vote, and get no release or retry without --wait") {
   LeaseDriver d(lease_config(3));
   d.begin();
-  d.say(0, Answer::young);
+  d.reply(0, ReplyCode::below_min_uptime);
   // A quorum is now impossible. The only release follows the third server's pending acquire.
-  const auto gave_up = only<GaveUp>(d.say(1, Answer::young));
+  const auto gave_up = only<GaveUp>(d.reply(1, ReplyCode::below_min_uptime));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::unavailable);
   CHECK(count_sent(d, RequestKind::release) == 1);
@@ -179,7 +180,7 @@ TEST_CASE("servers below minimum uptime do not vote, and get no release or retry
 TEST_CASE("with --wait, servers below minimum uptime are retried") {
   LeaseDriver d(lease_config(3, Duration::seconds(60)));
   d.begin();
-  for (std::size_t i = 0; i < 3; ++i) d.say(i, Answer::young);
+  for (std::size_t i = 0; i < 3; ++i) d.reply(i, ReplyCode::below_min_uptime);
   CHECK(d.lease.state() == Lease::State::pausing);
   d.wake();
   d.grant(0);
@@ -231,10 +232,10 @@ TEST_CASE("the release after a short job does not wait for a minority that never
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.after_stragglers();
   REQUIRE(d.lease.state() == Lease::State::held);
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
-  d.say(1, Answer::granted);
-  d.say(2, Answer::granted);
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
+  d.reply(1, ReplyCode::granted);
+  d.reply(2, ReplyCode::granted);
   // A tenth of the time since the beginning.
   const TimePoint end = d.now;
   const auto released = only<Released>(d.wake());
@@ -254,13 +255,13 @@ TEST_CASE("the release after a long job waits for a minority up to the node time
   for (int round = 0; round < 5; ++round) {
     d.wake();
     for (std::size_t i = 0; i < 2; ++i) {
-      if (d.asked(i)) d.grant(i);
+      if (d.pending(i)) d.grant(i);
     }
   }
   const TimePoint end = d.now;
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
-  CHECK_FALSE(only<Released>(d.say(1, Answer::granted)));
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
+  CHECK_FALSE(only<Released>(d.reply(1, ReplyCode::granted)));
   std::optional<Released> released;
   while (!released) released = only<Released>(d.wake());
   CHECK(released->free);
@@ -275,9 +276,9 @@ TEST_CASE("a server that hangs during the lease delays the release by at most 20
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.now = d.now + ms(9'000);
   const TimePoint end = d.now;
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
-  d.say(1, Answer::granted);
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
+  d.reply(1, ReplyCode::granted);
   std::optional<Released> released;
   while (!released) released = only<Released>(d.wake());
   CHECK(released->free);
@@ -289,11 +290,11 @@ TEST_CASE("the release waits for a reconnect to a server that has the key") {
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.link(2, false);
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
-  CHECK_FALSE(only<Released>(d.say(1, Answer::granted)));
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
+  CHECK_FALSE(only<Released>(d.reply(1, ReplyCode::granted)));
   d.link(2, true);
-  const auto released = only<Released>(d.say(2, Answer::granted));
+  const auto released = only<Released>(d.reply(2, ReplyCode::granted));
   REQUIRE(released);
   CHECK(released->everywhere);
 }
@@ -303,15 +304,15 @@ TEST_CASE("a failed release is retried between attempts") {
   d.begin();
   std::size_t in_pauses = 0;
   for (int turns = 0; turns < 500 && in_pauses == 0; ++turns) {
-    if (!d.asked(0)) d.wake();
+    if (!d.pending(0)) d.wake();
     const bool pausing = d.lease.state() == Lease::State::pausing;
     for (const std::size_t i : {std::size_t{1}, std::size_t{2}}) {
-      if (d.asked(i)) d.held(i, ms(5000));
+      if (d.pending(i)) d.held(i, ms(5000));
     }
-    if (!d.asked(0)) continue;
-    const bool release = d.asked(0)->kind == RequestKind::release;
+    if (!d.pending(0)) continue;
+    const bool release = d.pending(0)->kind == RequestKind::release;
     if (release && pausing) ++in_pauses;
-    release ? d.say(0, Answer::unknown) : d.grant(0);
+    release ? d.reply(0, ReplyCode::unknown) : d.grant(0);
   }
   CHECK(in_pauses > 0);
 }
@@ -322,21 +323,21 @@ TEST_CASE("a server with a pending release is acquired after it, and released at
   d.grant(0);
   d.held(1, ms(20));
   d.held(2, ms(20));
-  REQUIRE(d.asked(0)->kind == RequestKind::release);  // for attempt 1; the reply is delayed
+  REQUIRE(d.pending(0)->kind == RequestKind::release);  // for attempt 1; the reply is delayed
   while (d.lease.state() != Lease::State::acquiring) d.wake();
   d.grant(1);
   d.grant(2);
   REQUIRE(d.lease.state() == Lease::State::held);
   d.after(ms(400));
   CHECK(d.pending_count(0) == 1);
-  d.say(0, Answer::granted);
-  while (!d.asked(0)) d.wake();
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
+  d.reply(0, ReplyCode::granted);
+  while (!d.pending(0)) d.wake();
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
   d.grant(0);
-  d.step(core::GiveBack{ms(2000)});
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(d.asked(0)->attempt > core::Attempt(1));
+  d.step(core::Release{ms(2000)});
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  CHECK(d.pending(0)->attempt > core::Attempt(1));
 }
 
 TEST_CASE("a renewal reply for an earlier attempt does not affect a later attempt") {
@@ -348,36 +349,36 @@ TEST_CASE("a renewal reply for an earlier attempt does not affect a later attemp
   d.grant(2);
   // The job could not be started in time; a renewal is still pending on server 0.
   d.step(core::TryAgain{});
-  d.say(1, Answer::granted);
-  d.say(2, Answer::granted);
+  d.reply(1, ReplyCode::granted);
+  d.reply(2, ReplyCode::granted);
   while (d.lease.state() != Lease::State::acquiring) d.wake();
   d.grant(1);
   d.grant(2);
   d.after_stragglers();
   REQUIRE(d.lease.state() == Lease::State::held);
-  d.say(0, Answer::gone);
-  CHECK(d.lease.report(NodeIndex(0)).answer != Answer::gone);
+  d.reply(0, ReplyCode::gone);
+  CHECK(d.lease.report(NodeIndex(0)).reply_code != ReplyCode::gone);
   CHECK(d.lease.state() == Lease::State::held);
 }
 
 TEST_CASE("an unsent acquire does not cancel the release of an earlier attempt") {
   LeaseDriver d(lease_config(1, Duration::seconds(20)));
   d.begin();
-  d.say(0, Answer::unknown);  // connection error: the key may have been stored
+  d.reply(0, ReplyCode::unknown);  // connection error: the key may have been stored
   d.link(0, false);
-  d.say(0, Answer::unknown);  // the release fails too
-  while (!(d.asked(0) && d.asked(0)->kind == RequestKind::acquire)) {
-    if (d.asked(0)) {
-      d.say(0, Answer::unknown);
+  d.reply(0, ReplyCode::unknown);  // the release fails too
+  while (!(d.pending(0) && d.pending(0)->kind == RequestKind::acquire)) {
+    if (d.pending(0)) {
+      d.reply(0, ReplyCode::unknown);
     } else {
       d.wake();
     }
   }
-  CHECK(d.asked(0)->attempt == core::Attempt(2));
-  d.say(0, Answer::unknown);  // connection refused: nothing was sent
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(d.asked(0)->attempt == core::Attempt(1));
+  CHECK(d.pending(0)->attempt == core::Attempt(2));
+  d.reply(0, ReplyCode::unknown);  // connection refused: nothing was sent
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  CHECK(d.pending(0)->attempt == core::Attempt(1));
 }
 
 TEST_CASE("a kept key on a minority proves that the job has run, so it is not a split vote") {

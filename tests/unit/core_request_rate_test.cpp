@@ -15,20 +15,21 @@ TEST_SUITE_BEGIN("core.request_rate");
 namespace redlock::core {
 namespace {
 
-constexpr Answer kReplyCodes[] = {
-    Answer::granted, Answer::held,    Answer::foreign,       Answer::gone,      Answer::young,
-    Answer::failed,  Answer::refused, Answer::misconfigured, Answer::misplaced, Answer::unknown};
+constexpr ReplyCode kReplyCodes[] = {
+    ReplyCode::granted,          ReplyCode::held,   ReplyCode::foreign, ReplyCode::gone,
+    ReplyCode::below_min_uptime, ReplyCode::failed, ReplyCode::refused, ReplyCode::misconfigured,
+    ReplyCode::is_sentinel,      ReplyCode::unknown};
 constexpr Duration kSpan = Duration::seconds(10);
 /// Requests per second and server, averaged over kSpan.
 constexpr std::int64_t kMaxRequestRate = 40;
 
-using ReplyPolicy = std::function<Answer(RequestKind)>;
+using ReplyPolicy = std::function<ReplyCode(RequestKind)>;
 
-Outcome outcome_of(Answer answer) {
+Outcome outcome_of(ReplyCode reply_code) {
   Outcome outcome;
-  outcome.answer = answer;
+  outcome.reply_code = reply_code;
   outcome.reason = "test";
-  outcome.holder = outcome.holder_id = answer == Answer::held ? "other" : "";
+  outcome.holder = outcome.holder_id = reply_code == ReplyCode::held ? "other" : "";
   outcome.slots.assign(3, "");
   return outcome;
 }
@@ -53,12 +54,12 @@ std::int64_t requests(const LeaseConfig& config, const ReplyPolicy& policy) {
       const LeaseInput input = inputs[next];
       for (const LeaseEffect& effect : lease.step(now, input)) {
         if (std::holds_alternative<Lost>(effect))
-          inputs.emplace_back(GiveBack{Duration::seconds(1)});
+          inputs.emplace_back(Release{Duration::seconds(1)});
         const auto* const send = std::get_if<Send>(&effect);
         if (send == nullptr) continue;
         ++count;
-        const Answer answer = policy(send->request.kind);
-        inputs.emplace_back(NodeAnswer{send->node, send->request.id, outcome_of(answer)});
+        const ReplyCode reply_code = policy(send->request.kind);
+        inputs.emplace_back(NodeReply{send->node, send->request.id, outcome_of(reply_code)});
       }
     }
     inputs = {Tick{}};
@@ -71,9 +72,9 @@ TEST_CASE("the request rate is bounded for every combination of fixed replies") 
   for (const std::size_t nodes : {std::size_t{1}, std::size_t{3}}) {
     for (const std::uint32_t slots : {1U, 3U}) {
       for (const Duration wait : {Duration(), Duration::infinite()}) {
-        for (const Answer acquire : kReplyCodes) {
-          for (const Answer release : kReplyCodes) {
-            for (const Answer other : kReplyCodes) {
+        for (const ReplyCode acquire : kReplyCodes) {
+          for (const ReplyCode release : kReplyCodes) {
+            for (const ReplyCode other : kReplyCodes) {
               LeaseConfig config;
               config.nodes = nodes;
               config.slots = slots;

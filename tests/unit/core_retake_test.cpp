@@ -6,11 +6,11 @@ TEST_SUITE_BEGIN("core.retake");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Extended;
 using core::Lease;
 using core::Loss;
 using core::Lost;
+using core::ReplyCode;
 using core::RequestKind;
 using core::Retaken;
 
@@ -20,7 +20,7 @@ void lose_key(LeaseDriver& d, std::size_t nodes) {
   for (std::size_t i = 0; i < nodes; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
   d.wake();
-  for (std::size_t i = 0; i <= nodes / 2; ++i) CHECK_FALSE(only<Lost>(d.say(i, Answer::gone)));
+  for (std::size_t i = 0; i <= nodes / 2; ++i) CHECK_FALSE(only<Lost>(d.reply(i, ReplyCode::gone)));
 }
 
 core::LeaseConfig retaking(std::size_t nodes) {
@@ -36,9 +36,9 @@ TEST_CASE("a lost key is reacquired with a larger fencing token") {
     lose_key(d, nodes);
     std::size_t retaken = 0;
     for (std::size_t i = 0; i <= nodes / 2; ++i) {
-      REQUIRE(d.asked(i));
-      CHECK(d.asked(i)->kind == RequestKind::heal);
-      CHECK(d.asked(i)->fence == FencingToken(8));
+      REQUIRE(d.pending(i));
+      CHECK(d.pending(i)->kind == RequestKind::heal);
+      CHECK(d.pending(i)->fence == FencingToken(8));
       const auto effects = d.grant(i, 8);
       if (!only<Retaken>(effects)) continue;
       ++retaken;
@@ -55,19 +55,19 @@ TEST_CASE("a server that never had the key gets an acquire, so minimum uptime ap
   LeaseDriver d(retaking(3));
   d.begin();
   d.grant(0);
-  d.say(2, Answer::failed);
+  d.reply(2, ReplyCode::failed);
   d.grant(1);
   d.after_stragglers();
   REQUIRE(d.lease.state() == Lease::State::held);
-  while (!d.asked(0) || !d.asked(1)) {
-    if (d.asked(2)) d.say(2, Answer::failed);
+  while (!d.pending(0) || !d.pending(1)) {
+    if (d.pending(2)) d.reply(2, ReplyCode::failed);
     d.wake();
   }
-  CHECK_FALSE(only<Lost>(d.say(0, Answer::gone)));
-  CHECK_FALSE(only<Lost>(d.say(1, Answer::gone)));
-  CHECK(d.asked(0)->kind == RequestKind::heal);
-  while (!d.asked(2)) d.wake();
-  CHECK(d.asked(2)->kind == RequestKind::acquire);
+  CHECK_FALSE(only<Lost>(d.reply(0, ReplyCode::gone)));
+  CHECK_FALSE(only<Lost>(d.reply(1, ReplyCode::gone)));
+  CHECK(d.pending(0)->kind == RequestKind::heal);
+  while (!d.pending(2)) d.wake();
+  CHECK(d.pending(2)->kind == RequestKind::acquire);
 }
 
 TEST_CASE("the lease is lost if another run acquired the key first") {
@@ -83,7 +83,7 @@ TEST_CASE("a key that the renewal finds foreign is not retaken") {
   d.begin();
   d.grant(0);
   d.wake();
-  const auto lost = only<Lost>(d.say(0, Answer::foreign));
+  const auto lost = only<Lost>(d.reply(0, ReplyCode::foreign));
   REQUIRE(lost);
   CHECK(lost->why == Loss::foreign);
 }
@@ -94,8 +94,8 @@ TEST_CASE("a retake retries errors only within the previous validity") {
   const TimePoint end = kStart + ms(3000 - 32);
   std::size_t tries = 0;
   while (d.lease.state() == Lease::State::held && d.now <= end) {
-    if (d.asked(0)) {
-      d.say(0, Answer::failed);
+    if (d.pending(0)) {
+      d.reply(0, ReplyCode::failed);
       ++tries;
     }
     if (d.lease.state() == Lease::State::held) d.wake();
@@ -112,8 +112,8 @@ TEST_CASE("an expired lease is not retaken") {
   d.grant(0);
   d.wake();
   d.now = kStart + ms(3000);
-  REQUIRE(d.asked(0));
-  const auto lost = only<Lost>(d.say(0, Answer::gone));
+  REQUIRE(d.pending(0));
+  const auto lost = only<Lost>(d.reply(0, ReplyCode::gone));
   REQUIRE(lost);
   CHECK(lost->why == Loss::expired);
 }
@@ -121,12 +121,12 @@ TEST_CASE("an expired lease is not retaken") {
 TEST_CASE("a release during a retake deletes the reacquired key") {
   LeaseDriver d(retaking(1));
   lose_key(d, 1);
-  REQUIRE(d.asked(0)->kind == RequestKind::heal);
-  d.step(core::GiveBack{ms(2000)});
+  REQUIRE(d.pending(0)->kind == RequestKind::heal);
+  d.step(core::Release{ms(2000)});
   d.grant(0);
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(only<core::Released>(d.say(0, Answer::granted)));
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  CHECK(only<core::Released>(d.reply(0, ReplyCode::granted)));
 }
 
 }  // namespace

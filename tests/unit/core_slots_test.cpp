@@ -6,13 +6,13 @@ TEST_SUITE_BEGIN("core.slots");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Attempt;
 using core::GaveUp;
 using core::Granted;
 using core::Lease;
 using core::Outcome;
 using core::Refusal;
+using core::ReplyCode;
 using core::RequestKind;
 
 constexpr std::uint32_t kSlots = 3;
@@ -24,15 +24,15 @@ core::LeaseConfig slots_config(std::size_t nodes = 1, Duration wait = Duration()
 }
 
 std::uint32_t requested_slot(const LeaseDriver& d, std::size_t node = 0) {
-  REQUIRE(d.asked(node));
-  return core::slot_of(d.asked(node)->attempt, kSlots);
+  REQUIRE(d.pending(node));
+  return core::slot_of(d.pending(node)->attempt, kSlots);
 }
 
 /// `node` replies held and lists the holder of each slot; an empty string is a free slot.
 core::LeaseEffects taken_by(LeaseDriver& d, std::size_t node,
                             const std::vector<std::string>& holders) {
   Outcome outcome;
-  outcome.answer = Answer::held;
+  outcome.reply_code = ReplyCode::held;
   outcome.remaining = ms(5000);
   outcome.slots = holders;
   outcome.holder_id = holders[requested_slot(d, node)];
@@ -77,12 +77,13 @@ TEST_CASE("an error on the free slot is reported instead of held") {
   LeaseDriver d(slots_config());
   core::LeaseEffects effects = d.begin();
   while (!only<GaveUp>(effects)) {
-    if (!d.asked(0)) {
+    if (!d.pending(0)) {
       effects = d.wake();
-    } else if (d.asked(0)->kind == RequestKind::release) {
-      effects = d.say(0, Answer::gone);
+    } else if (d.pending(0)->kind == RequestKind::release) {
+      effects = d.reply(0, ReplyCode::gone);
     } else {
-      effects = requested_slot(d) == 1 ? d.say(0, Answer::failed) : taken_by(d, 0, {"a", "", "c"});
+      effects =
+          requested_slot(d) == 1 ? d.reply(0, ReplyCode::failed) : taken_by(d, 0, {"a", "", "c"});
     }
   }
   CHECK(only<GaveUp>(effects)->why == Refusal::unavailable);
@@ -112,7 +113,7 @@ TEST_CASE("a notification selects the slot of the next attempt") {
     d.begin();
     taken_by(d, 0, {"a", "b", "c"});
     d.queue(0, ms(5000));
-    d.step(core::Called{NodeIndex(0), 0, slot});
+    d.step(core::Notified{NodeIndex(0), 0, slot});
     d.tick();
     CHECK(requested_slot(d) == slot);
   }
@@ -121,27 +122,27 @@ TEST_CASE("a notification selects the slot of the next attempt") {
 TEST_CASE("a key possibly stored in one slot is released before another slot is acquired") {
   LeaseDriver d(slots_config(3, Duration::seconds(60)));
   d.begin();
-  const Attempt first = d.asked(2)->attempt;
+  const Attempt first = d.pending(2)->attempt;
   std::vector<std::string> holders{"a", "b", "c"};
   const std::uint32_t free = (core::slot_of(first, kSlots) + 1) % kSlots;
   holders[free].clear();
   taken_by(d, 0, holders);
   taken_by(d, 1, holders);
   // The third server's connection fails, so it may or may not have set the key.
-  d.say(2, Answer::unknown);
-  REQUIRE(d.asked(2)->kind == RequestKind::release);
-  d.say(2, Answer::unknown);
+  d.reply(2, ReplyCode::unknown);
+  REQUIRE(d.pending(2)->kind == RequestKind::release);
+  d.reply(2, ReplyCode::unknown);
   // An attempt for another slot has begun, without this server.
   REQUIRE(requested_slot(d, 0) == free);
-  CHECK_FALSE(d.asked(2));
+  CHECK_FALSE(d.pending(2));
   taken_by(d, 0, {"a", "b", "c"});
   taken_by(d, 1, {"a", "b", "c"});
-  while (!d.asked(2)) d.wake();
-  CHECK(d.asked(2)->kind == RequestKind::release);
-  CHECK(d.asked(2)->attempt == first);
-  d.say(2, Answer::granted);
-  while (!d.asked(2)) d.wake();
-  CHECK(d.asked(2)->kind == RequestKind::acquire);
+  while (!d.pending(2)) d.wake();
+  CHECK(d.pending(2)->kind == RequestKind::release);
+  CHECK(d.pending(2)->attempt == first);
+  d.reply(2, ReplyCode::granted);
+  while (!d.pending(2)) d.wake();
+  CHECK(d.pending(2)->kind == RequestKind::acquire);
 }
 
 TEST_CASE("a server gets the acquire immediately after releasing the previous slot") {
@@ -153,15 +154,15 @@ TEST_CASE("a server gets the acquire immediately after releasing the previous sl
   d.grant(2, 1);
   taken_by(d, 0, holders);
   taken_by(d, 1, holders);
-  while (!d.asked(0)) d.wake();
-  REQUIRE(d.asked(2)->kind == RequestKind::release);
+  while (!d.pending(0)) d.wake();
+  REQUIRE(d.pending(2)->kind == RequestKind::release);
   d.grant(0, 2);
   REQUIRE(only<Granted>(d.grant(1, 2)));
   // The lease has a minimal quorum: two of three servers.
   const TimePoint granted = d.now;
-  d.say(2, Answer::granted);
-  REQUIRE(d.asked(2));
-  CHECK(d.asked(2)->kind == RequestKind::acquire);
+  d.reply(2, ReplyCode::granted);
+  REQUIRE(d.pending(2));
+  CHECK(d.pending(2)->kind == RequestKind::acquire);
   CHECK(requested_slot(d, 2) == free);
   CHECK(d.now == granted);
 }

@@ -27,7 +27,7 @@ TEST_CASE("nothing happens before the stop deadline") {
 
 TEST_CASE("the tree is signalled once at the stop deadline and killed from the kill deadline") {
   StopSchedule f = schedule();
-  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_line, E::signal_tree});
+  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.stop + ms(1), GuardTick{kLater}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill);
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::kill_tree});
@@ -36,24 +36,24 @@ TEST_CASE("the tree is signalled once at the stop deadline and killed from the k
     now = f.wakeup(kLater);
     CHECK(f.step(now, GuardTick{kLater}) == Effects{E::kill_tree});
   }
-  CHECK(f.step(now, Census{true, true, true}) == Effects{E::finish});
+  CHECK(f.step(now, TreeStatus{true, true, true}) == Effects{E::finish});
   CHECK(f.wakeup(kLater).is_never());
 }
 
 TEST_CASE("the next round of SIGKILL is delayed by the duration of the previous one") {
   StopSchedule f = schedule();
-  CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::report_stop_line, E::kill_tree});
-  CHECK(f.step(kLater.kill + ms(30), Census{true, false, false}).empty());
+  CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::kill_tree});
+  CHECK(f.step(kLater.kill + ms(30), TreeStatus{true, false, false}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill + ms(60));
   // A second status report does not add to the delay.
-  CHECK(f.step(kLater.kill + ms(50), Census{true, false, false}).empty());
+  CHECK(f.step(kLater.kill + ms(50), TreeStatus{true, false, false}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill + ms(60));
 }
 
 TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
   StopSchedule f = schedule();
-  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_line, E::signal_tree});
-  CHECK(f.step(kLater.stop, Crowd{ms(700)}).empty());
+  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
+  CHECK(f.step(kLater.stop, KillLeadTime{ms(700)}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill - ms(700));
   CHECK(f.step(kLater.kill - ms(700), GuardTick{kLater}) == Effects{E::kill_tree});
   TimePoint now = kLater.kill;
@@ -69,7 +69,7 @@ TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
 TEST_CASE("a guard that wakes after the kill deadline kills immediately") {
   StopSchedule f = schedule();
   CHECK(f.step(kLater.kill + ms(5), GuardTick{kLater}) ==
-        Effects{E::report_stop_line, E::kill_tree});
+        Effects{E::report_stop_deadline, E::kill_tree});
 }
 
 TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevents the kill") {
@@ -77,7 +77,7 @@ TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevent
   static_cast<void>(f.step(kLater.stop, GuardTick{kLater}));
   const Deadlines renewed{.stop = kLater.stop + Duration::seconds(60),
                           .kill = kLater.kill + Duration::seconds(60)};
-  CHECK(f.step(kLater.stop + ms(1), Census{true, true, false}).empty());
+  CHECK(f.step(kLater.stop + ms(1), TreeStatus{true, true, false}).empty());
   CHECK(f.wakeup(renewed) == kLater.kill);
   CHECK(f.step(kLater.kill, GuardTick{renewed}) == Effects{E::kill_tree});
 }
@@ -86,7 +86,7 @@ TEST_CASE("an earlier kill deadline overrides a longer grace period") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kLater.stop);
-  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_line, E::signal_tree});
+  CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
@@ -101,9 +101,9 @@ TEST_CASE("a further stop request never postpones the kill") {
 TEST_CASE("after a stop request, a non-empty tree is killed when the grace period ends") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
-  CHECK(f.step(kT0 + ms(100), Census{true, true, false}).empty());
+  CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
-  CHECK_FALSE(f.past_stop_line());
+  CHECK_FALSE(f.past_stop_deadline());
 }
 
 TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
@@ -132,16 +132,17 @@ TEST_CASE("if the runner dies, the tree is signalled and then killed by the earl
     StopSchedule f = schedule();
     const Deadlines soon{.stop = kT0 + ms(100), .kill = kT0 + ms(200)};
     CHECK(f.step(kT0, RunnerGone{}) == Effects{E::signal_tree});
-    CHECK(f.step(kT0 + ms(100), GuardTick{soon}) == Effects{E::report_stop_line, E::signal_tree});
+    CHECK(f.step(kT0 + ms(100), GuardTick{soon}) ==
+          Effects{E::report_stop_deadline, E::signal_tree});
     CHECK(f.step(kT0 + ms(200), GuardTick{soon}) == Effects{E::kill_tree});
   }
 }
 
 TEST_CASE("a normal exit waits for the job, but not for processes that left it") {
   StopSchedule f = schedule();
-  CHECK(f.step(kT0, Census{false, false, false}).empty());
-  CHECK(f.step(kT0, Census{true, false, false}).empty());
-  CHECK(f.step(kT0, Census{true, true, false}) == Effects{E::finish});
+  CHECK(f.step(kT0, TreeStatus{false, false, false}).empty());
+  CHECK(f.step(kT0, TreeStatus{true, false, false}).empty());
+  CHECK(f.step(kT0, TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("processes that survive SIGKILL are reported after the kill timeout") {
@@ -154,21 +155,21 @@ TEST_CASE("processes that survive SIGKILL are reported after the kill timeout") 
 }
 
 /// COMMAND has exited, but another process of the job remains.
-constexpr Census kLeftovers{.main_ended = true};
+constexpr TreeStatus kLeftovers{.main_ended = true};
 
 TEST_CASE("waiting for leftovers is reported once, after one second") {
   StopSchedule f = schedule();
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(999), kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(1000), kLeftovers) == Effects{E::report_left});
+  CHECK(f.step(kT0 + ms(1000), kLeftovers) == Effects{E::report_leftovers});
   CHECK(f.step(kT0 + ms(1500), kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(1600), Census{true, true, false}) == Effects{E::finish});
+  CHECK(f.step(kT0 + ms(1600), TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the grace period") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   CHECK(f.step(kT0, kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left, E::signal_job});
+  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_job});
   CHECK(f.wakeup(kLater) == kT0 + ms(510));
   CHECK(f.step(kT0 + ms(509), GuardTick{kLater}).empty());
   CHECK(f.step(kT0 + ms(510), GuardTick{kLater}) == Effects{E::kill_job});
@@ -177,7 +178,7 @@ TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the 
   CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_job});
   CHECK(f.ends_job_only());
   // Daemons may keep running.
-  CHECK(f.step(kT0 + ms(520), Census{true, true, false}) == Effects{E::finish});
+  CHECK(f.step(kT0 + ms(520), TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
@@ -187,17 +188,17 @@ TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
   CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_job});
   CHECK(f.step(kT0 + ms(6), EndLeftovers{}).empty());
   CHECK(f.state() == StopSchedule::State::ending_leftovers);
-  CHECK(f.step(kT0 + ms(7), Census{true, true, false}) == Effects{E::finish});
+  CHECK(f.step(kT0 + ms(7), TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("leftovers that exit in the grace period are not killed; zero grace skips the signal") {
   StopSchedule f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
-  CHECK(f.step(kT0 + ms(100), Census{true, true, true}) == Effects{E::finish});
+  CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, true}) == Effects{E::finish});
   StopSchedule no_grace(Duration(), ms(2000), Leftover::kill);
   static_cast<void>(no_grace.step(kT0, kLeftovers));
-  CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left});
+  CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers});
   CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_job});
 }
 
@@ -215,15 +216,15 @@ TEST_CASE("the whole tree is killed if the lease ends while leftovers are being 
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   const Deadlines now{.stop = kT0 + ms(20), .kill = kT0 + ms(120)};
-  CHECK(f.step(kT0 + ms(20), GuardTick{now}) == Effects{E::report_stop_line, E::signal_tree});
-  CHECK(f.step(kT0 + ms(30), Census{true, true, false}).empty());
+  CHECK(f.step(kT0 + ms(20), GuardTick{now}) == Effects{E::report_stop_deadline, E::signal_tree});
+  CHECK(f.step(kT0 + ms(30), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(120), GuardTick{now}) == Effects{E::kill_tree});
 }
 
 TEST_CASE("Leftover::release does not wait for leftovers") {
   StopSchedule f(ms(500), ms(2000), Leftover::release);
   CHECK(f.step(kT0, kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_left, E::finish});
+  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::finish});
 }
 
 TEST_CASE("the stop schedule follows its transition table for every state and input") {
@@ -243,7 +244,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
         static_cast<void>(f.step(kT0, GuardTick{{.stop = kT0, .kill = kT0}}));
         break;
       case StopSchedule::State::over:
-        static_cast<void>(f.step(kT0, Census{true, true, true}));
+        static_cast<void>(f.step(kT0, TreeStatus{true, true, true}));
         break;
     }
     REQUIRE(f.state() == state);
@@ -254,10 +255,10 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
                                          GuardTick{{.stop = kT0, .kill = kT0}},
                                          StopJob{.kill = kT0 + ms(10)},
                                          RunnerGone{},
-                                         Census{false, false, false},
-                                         Census{true, false, false},
-                                         Census{true, true, false},
-                                         Census{true, true, true}};
+                                         TreeStatus{false, false, false},
+                                         TreeStatus{true, false, false},
+                                         TreeStatus{true, true, false},
+                                         TreeStatus{true, true, true}};
   using S = StopSchedule::State;
   // The next state for each input. Rows: guarding, ending_leftovers, stopping, killing, over.
   const std::vector<std::vector<S>> after = {

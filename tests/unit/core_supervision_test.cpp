@@ -51,10 +51,10 @@ TEST_CASE("supervision follows its transition table for every state and input") 
        CommandEnded{{.value = 3}},
        {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"job ended",
-       JobOver{},
+       JobEnded{},
        {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
       {"stop deadline",
-       StopLineCrossed{},
+       StopDeadlineReached{},
        {{kW, ""}, {kS, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"unkillable",
        Unkillable{},
@@ -95,7 +95,7 @@ TEST_CASE("the result of a normal run is COMMAND's status") {
         CommandStatus{.signalled = true, .value = SIGSEGV, .dumped_core = true}}) {
     Driver d = running();
     static_cast<void>(d.step(CommandEnded{status}));
-    CHECK(find<GiveBack>(d.step(JobOver{}))->limit == kValid - kT0);
+    CHECK(find<Release>(d.step(JobEnded{}))->limit == kValid - kT0);
     const auto effects = d.step(Released{});
     const Verdict verdict = find<Finish>(effects)->verdict;
     CHECK(verdict.ending == (status.signalled ? Ending::command_killed : Ending::command_exited));
@@ -106,7 +106,7 @@ TEST_CASE("the result of a normal run is COMMAND's status") {
 
 Verdict end_of(Driver& d) {
   static_cast<void>(d.step(CommandEnded{{.value = 0}}));
-  static_cast<void>(d.step(JobOver{}));
+  static_cast<void>(d.step(JobEnded{}));
   const auto effects = d.step(Released{});
   return find<Finish>(effects)->verdict;
 }
@@ -120,7 +120,7 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
   SUBCASE("stop deadline reached after COMMAND exited, with leftovers running") {
     Driver d = running();
     static_cast<void>(d.step(CommandEnded{{.value = 0}}));
-    static_cast<void>(d.step(StopLineCrossed{}));
+    static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(end_of(d).ending == Ending::lost);
   }
   SUBCASE("max-run and loss") {
@@ -128,7 +128,7 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
     c.max_run = ms(100);
     Driver d = running(c);
     CHECK(find<StopJob>(d.after(ms(100))));
-    static_cast<void>(d.step(StopLineCrossed{}));
+    static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(end_of(d).ending == Ending::lost);
   }
   SUBCASE("the guard died") {
@@ -140,7 +140,7 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
     Driver d = running();
     static_cast<void>(d.step(Lost{Loss::gone}));
     const auto effects = d.step(Unkillable{});
-    CHECK(find<GiveBack>(effects)->keep_until.is_never());
+    CHECK(find<Release>(effects)->keep_until.is_never());
     CHECK(find<Finish>(d.step(Released{}))->verdict.ending == Ending::survivors);
   }
 }
@@ -222,7 +222,7 @@ TEST_CASE("signal forwarding depends on the sender and on whether the terminal i
     Driver d = running(with);
     const auto effects = d.step(SignalArrived{.number = c.number,
                                               .from_kernel = c.kernel,
-                                              .command_has_it = c.delivered,
+                                              .delivered_to_command = c.delivered,
                                               .from_tree = c.tree});
     CHECK(effect_names(effects) == c.effects);
     if (const Forward* forward = find<Forward>(effects)) {
@@ -250,7 +250,7 @@ TEST_CASE("a repeated TERM does not escalate to KILL, but an explicit --kill-aft
 TEST_CASE("a signal cancels the wait, and a later grant does not start COMMAND") {
   for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGALRM, SIGUSR1}) {
     Driver d;
-    CHECK(find<GiveBack>(d.step(SignalArrived{.number = number}))->limit == Duration::seconds(1));
+    CHECK(find<Release>(d.step(SignalArrived{.number = number}))->limit == Duration::seconds(1));
     CHECK(effect_names(d.step(granted())).empty());
     const auto effects = d.step(Released{});
     CHECK(find<Finish>(effects)->verdict.ending == Ending::interrupted);
@@ -349,12 +349,12 @@ TEST_CASE("a termination signal between spawn and a declined exec ends the run")
 TEST_CASE("a lease lost before COMMAND started does not affect the next lease") {
   Driver d;
   static_cast<void>(d.step(granted()));
-  static_cast<void>(d.step(StopLineCrossed{}));
+  static_cast<void>(d.step(StopDeadlineReached{}));
   CHECK(effect_names(d.step(StartDeclined{})) == "retry");
   CHECK(effect_names(d.step(granted())) == "spawn");
   static_cast<void>(d.step(Started{}));
   static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-  CHECK(effect_names(d.step(JobOver{})) == "release");
+  CHECK(effect_names(d.step(JobEnded{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::command_exited);
 }
@@ -372,7 +372,7 @@ TEST_CASE("a guard that hangs before exec is killed at the stop deadline, which 
   static_cast<void>(d.step(granted()));
   check_guard_killed_at(d, deadlines_for(kValid, config().timing).stop);
   CHECK(effect_names(d.step(GuardDied{})) == "kill");
-  CHECK(effect_names(d.step(JobOver{})) == "release");
+  CHECK(effect_names(d.step(JobEnded{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::lost);
 }

@@ -59,14 +59,14 @@ TEST_CASE("a suspension can be cancelled while it waits for the renewal") {
   SUBCASE("stop deadline reached") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
-    static_cast<void>(d.step(StopLineCrossed{}));
+    static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(effect_names(d.after(ms(200))).empty());
   }
   SUBCASE("job ended") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
     static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGKILL}}));
-    CHECK(effect_names(d.step(JobOver{})) == "release");
+    CHECK(effect_names(d.step(JobEnded{})) == "release");
     CHECK(effect_names(d.after(ms(200))).empty());
     CHECK(d.s.wakeup().is_never());
   }
@@ -126,15 +126,15 @@ TEST_CASE("a suspended lease has released its keys and sends no requests") {
   CHECK_FALSE(only<Suspended>(d.step(Suspend{ms(1000)})));
   CHECK(d.pending_count(0) == 2);
   d.grant(0);  // late: the lock was free
-  CHECK(d.asked(0)->kind == RequestKind::release);
-  CHECK(only<Suspended>(d.say(0, Answer::granted)));
+  CHECK(d.pending(0)->kind == RequestKind::release);
+  CHECK(only<Suspended>(d.reply(0, ReplyCode::granted)));
   CHECK(d.lease.wakeup().is_never());
   d.after(Duration::seconds(100));
   CHECK(d.pending_count(0) == 0);
   d.step(TryAgain{});
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::acquire);
-  CHECK(d.asked(0)->attempt == Attempt(2));
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::acquire);
+  CHECK(d.pending(0)->attempt == Attempt(2));
 }
 
 TEST_CASE("suspension between two attempts completes immediately") {
@@ -182,8 +182,8 @@ TEST_CASE("RenewNow renews immediately, subject to the minimum interval between 
   d.after(ms(500));
   CHECK(d.pending_count(0) == 0);
   d.step(RenewNow{});
-  REQUIRE(d.asked(0));
-  CHECK(d.asked(0)->kind == RequestKind::renew);
+  REQUIRE(d.pending(0));
+  CHECK(d.pending(0)->kind == RequestKind::renew);
   CHECK(only<Extended>(d.grant(0)));
   d.step(RenewNow{});
   CHECK(d.pending_count(0) == 0);

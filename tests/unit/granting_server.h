@@ -11,7 +11,7 @@ namespace redlock::test {
 inline const std::string kGranted =
     resp::array({resp::integer(1), resp::bulk("1"), resp::bulk("")});
 
-inline Reaction grant(const FakeRedis::Command& /*command*/) {
+inline FakeResponse grant(const FakeRedis::Command& /*command*/) {
   return {kGranted};
 }
 

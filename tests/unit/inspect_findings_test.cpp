@@ -41,7 +41,8 @@ std::vector<std::string> faults(const ServerFacts& facts,
                                 const config::Config& config = default_config()) {
   std::vector<std::string> texts;
   for (const Finding& finding : findings_of(facts, config, kNow)) {
-    if (finding.tone != report::Tone::good) texts.push_back(finding.category + ": " + finding.text);
+    if (finding.tone != report::Severity::good)
+      texts.push_back(finding.category + ": " + finding.text);
   }
   return texts;
 }
@@ -75,7 +76,7 @@ TEST_CASE("each fault produces exactly one finding") {
                  f.failures["subscribe"] = "NOPERM No permissions to access a channel";
                },
                "rights: without &{lock:*: waiters poll"},
-           Row{"certificate", [](ServerFacts& f) { f.certificate_ends = kNow + 259'200; },
+           Row{"certificate", [](ServerFacts& f) { f.certificate_expiry = kNow + 259'200; },
                "certificate: expires in 3 days"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
                "clock: 1m30s behind this host"},

@@ -17,12 +17,12 @@ Duration seconds(std::int64_t count) {
 }
 
 /// A run on a host with a correct clock. It has ended if `took` is set.
-redis::PastRun run_of(const std::string& id, std::int64_t began_ago,
-                      std::optional<std::int64_t> took = {}) {
-  redis::PastRun run;
+redis::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
+                           std::optional<std::int64_t> took = {}) {
+  redis::HistoryEntry run;
   run.id = id;
-  run.who = {.host = "host-" + id, .pid = 1, .since = kToday - began_ago};
-  run.ago = seconds(began_ago - took.value_or(0));
+  run.origin = {.host = "host-" + id, .pid = 1, .since = kToday - began_ago};
+  run.age = seconds(began_ago - took.value_or(0));
   if (took) run.took = seconds(*took);
   run.outcome = took ? "success" : "running";
   return run;
@@ -41,9 +41,9 @@ redis::LockStatus free_lock(std::uint64_t fence = 0) {
   return lock;
 }
 
-JobRecord record(std::vector<redis::PastRun> runs, redis::LockStatus lock = free_lock(),
+JobRecord record(std::vector<redis::HistoryEntry> runs, redis::LockStatus lock = free_lock(),
                  std::uint64_t fence = 1) {
-  return {.history = {.fence = fence, .success_ago = {}, .runs = std::move(runs)},
+  return {.history = {.fence = fence, .success_age = {}, .runs = std::move(runs)},
           .locks = {std::move(lock)}};
 }
 
@@ -55,7 +55,7 @@ std::string shown(const JobHistory& job) {
 }
 
 TEST_CASE("a run without a recorded end is running while it holds the lock, then unknown") {
-  const redis::PastRun run = run_of("aaaaaaaa", 5);
+  const redis::HistoryEntry run = run_of("aaaaaaaa", 5);
   CHECK(shown(merge_history({record({run}, lock_of("aaaaaaaa", kToday - 5))}, 1, 0, kToday)) ==
         "aaaaaaaa running;");
   CHECK(shown(merge_history({record({run}, lock_of("bbbbbbbb", kToday))}, 1, 0, kToday)) ==
@@ -83,11 +83,11 @@ TEST_CASE("an attempt on a minority of servers is omitted, unless other servers 
 }
 
 TEST_CASE("the start time is corrected for a wrong host clock, but not for a late record") {
-  const auto started = [](redis::PastRun run, std::int64_t ahead) {
-    run.who.since += ahead;
+  const auto started = [](redis::HistoryEntry run, std::int64_t ahead) {
+    run.origin.since += ahead;
     return merge_history({record({run})}, 1, 0, kToday).runs[0].started;
   };
-  const redis::PastRun ended = run_of("aaaaaaaa", 60, 10);
+  const redis::HistoryEntry ended = run_of("aaaaaaaa", 60, 10);
   CHECK(started(ended, 2) == kToday - 58);
   CHECK(started(ended, 3600) == kToday - 60);
   CHECK(started(ended, -3600) == kToday - 60);
@@ -98,29 +98,29 @@ TEST_CASE("the start time is corrected for a wrong host clock, but not for a lat
 
 TEST_CASE("a success that one server recorded late gets its time from the others") {
   JobRecord late = record({run_of("aaaaaaaa", 12, 10)});
-  late.history.success_ago = seconds(2);
+  late.history.success_age = seconds(2);
   JobRecord other = record({run_of("aaaaaaaa", 60, 10)});
-  other.history.success_ago = seconds(50);
-  CHECK(merge_history({late, other, other}, 3, 0, kToday).success_ago == seconds(50));
+  other.history.success_age = seconds(50);
+  CHECK(merge_history({late, other, other}, 3, 0, kToday).success_age == seconds(50));
 }
 
 TEST_CASE("the age of a reply is added to the times in it") {
   JobRecord early = record({run_of("aaaaaaaa", 60, 10)});
-  early.history.success_ago = seconds(50);
+  early.history.success_age = seconds(50);
   early.reply_age = seconds(7);
   const JobHistory job = merge_history({early}, 1, 0, kToday);
-  CHECK(job.runs[0].ago == seconds(57));
-  CHECK(job.success_ago == seconds(57));
+  CHECK(job.runs[0].age == seconds(57));
+  CHECK(job.success_age == seconds(57));
 }
 
 TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   const auto counter = static_cast<std::uint64_t>(kToday - 60) * 1000;
-  const redis::PastRun before = run_of("aaaaaaaa", 900, 10);
+  const redis::HistoryEntry before = run_of("aaaaaaaa", 900, 10);
   SUBCASE("while it runs") {
     const auto job =
         merge_history({record({before}, lock_of("bbbbbbbb", kToday - 60))}, 1, 0, kToday);
     CHECK(shown(job) == "bbbbbbbb running;aaaaaaaa success;");
-    CHECK(job.runs[0].who.host == "old");
+    CHECK(job.runs[0].origin.host == "old");
   }
   SUBCASE("while its lock is retained") {
     const auto job =
@@ -132,7 +132,7 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
         merge_history({record({before}, free_lock(counter), counter - 9)}, 1, 0, kToday);
     CHECK(shown(job) == " unrecorded;aaaaaaaa success;");
     CHECK(job.runs[0].started == kToday - 60);
-    CHECK(job.runs[0].who.host.empty());
+    CHECK(job.runs[0].origin.host.empty());
   }
   SUBCASE("not if the token belongs to a recorded run") {
     CHECK(shown(merge_history({record({before}, free_lock(counter), counter)}, 1, 0, kToday)) ==
@@ -156,7 +156,7 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
 
 TEST_CASE("a success counts from its end, and a later unrecorded run makes the result unknown") {
   JobRecord known = record({run_of("aaaaaaaa", 900, 10)});
-  known.history.success_ago = seconds(890);
+  known.history.success_age = seconds(890);
   const JobHistory job = merge_history({known, record({})}, 2, 0, kToday);
   CHECK(has_succeeded(job, seconds(890)) == Succeeded::yes);
   CHECK(has_succeeded(job, seconds(889)) == Succeeded::no);

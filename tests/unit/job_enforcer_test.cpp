@@ -22,7 +22,7 @@ TEST_SUITE_BEGIN("job.enforcer");
 namespace redlock::job {
 namespace {
 
-using test::fork_off;
+using test::fork_and_run;
 using test::in_child;
 using test::wait_until;
 
@@ -39,7 +39,7 @@ struct SharedState {
 /// Records the callbacks in order.
 class Listener : public EnforcerListener {
  public:
-  void on_ended(const os::ChildEnd& end) override {
+  void on_ended(const os::ChildExit& end) override {
     events += end.signalled ? "signal " : "exit ";
     events += std::to_string(end.value) + ";";
   }
@@ -91,7 +91,7 @@ void enforce(const Command& command, const Body& body,
   const test::Shared<SharedState> shared;
   shared_state = &*shared;
   in_child([&] {
-    const pid_t main = fork_off(command);
+    const pid_t main = fork_and_run(command);
     Listener listener;
     Enforcer enforcer({.main = main}, SIGTERM,
                       core::StopSchedule(kGrace, kUnkillableTimeout, leftover), listener, nullptr,
@@ -127,7 +127,7 @@ TEST_CASE("COMMAND's exit is always reported before the end of the job") {
   in_child([] {
     for (int i = 0; i < 500; ++i) {
       Listener listener;
-      Enforcer enforcer({.main = fork_off([] { ::_exit(3); })}, SIGTERM,
+      Enforcer enforcer({.main = fork_and_run([] { ::_exit(3); })}, SIGTERM,
                         core::StopSchedule(kGrace, kUnkillableTimeout, core::Leftover::wait),
                         listener);
       while (!enforcer.finished()) enforcer.on_children(os::boot_now());
@@ -139,7 +139,7 @@ TEST_CASE("COMMAND's exit is always reported before the end of the job") {
 TEST_CASE("leftovers in COMMAND's session are reported once and waited for") {
   enforce(
       [] {
-        fork_off([] { sleep_forever(0); });
+        fork_and_run([] { sleep_forever(0); });
         test::wait_or_exit([] { return shared_state->pids[0] > 0; });
       },
       [](Enforcer& enforcer, Listener& listener, TimePoint now) {
@@ -162,8 +162,8 @@ TEST_CASE("leftovers in COMMAND's session are reported once and waited for") {
 TEST_CASE("--leftover kill signals and then kills leftovers, but not daemons") {
   enforce(
       [] {
-        fork_off([] { count_sigterm(0); });
-        fork_off([] {
+        fork_and_run([] { count_sigterm(0); });
+        fork_and_run([] {
           ::setsid();
           sleep_forever(1);
         });
@@ -187,7 +187,7 @@ TEST_CASE("--leftover kill signals and then kills leftovers, but not daemons") {
 TEST_CASE("--leftover release reports leftovers and leaves them running") {
   enforce(
       [] {
-        fork_off([] { sleep_forever(0); });
+        fork_and_run([] { sleep_forever(0); });
         test::wait_or_exit([] { return shared_state->pids[0] > 0; });
       },
       [](Enforcer& enforcer, Listener& listener, TimePoint) {
@@ -204,7 +204,7 @@ TEST_CASE("--leftover release reports leftovers and leaves them running") {
 TEST_CASE("a daemon that left the session is not waited for after a normal exit") {
   enforce(
       [] {
-        fork_off([] {
+        fork_and_run([] {
           ::setsid();
           sleep_forever(0);
         });
@@ -224,8 +224,8 @@ TEST_CASE("a daemon that left the session is not waited for after a normal exit"
 TEST_CASE("leftovers are polled with exponential backoff up to 500 ms") {
   enforce(
       [] {
-        fork_off([] {
-          fork_off([] { sleep_forever(0); });
+        fork_and_run([] {
+          fork_and_run([] { sleep_forever(0); });
           sleep_forever(1);
         });
         test::wait_or_exit([] { return shared_state->pids[0] > 0 && shared_state->pids[1] > 0; });
@@ -258,7 +258,7 @@ TEST_CASE("leftovers are polled with exponential backoff up to 500 ms") {
 TEST_CASE("the job is signalled at the stop deadline and killed at the kill deadline") {
   enforce(
       [] {
-        fork_off([] {
+        fork_and_run([] {
           ::setsid();
           count_sigterm(1);
         });
@@ -297,7 +297,7 @@ TEST_CASE("the job is signalled at the stop deadline and killed at the kill dead
 TEST_CASE("after the stop deadline, descendants are killed even if COMMAND exits") {
   enforce(
       [] {
-        fork_off([] {
+        fork_and_run([] {
           ::setsid();
           count_sigterm(0);
         });
@@ -337,7 +337,7 @@ TEST_CASE("if the runner dies, the job is signalled and then killed after the gr
 TEST_CASE("a stop request signals the whole tree and continues a stopped job") {
   enforce(
       [] {
-        fork_off([] {
+        fork_and_run([] {
           ::setsid();
           count_sigterm(1);
         });

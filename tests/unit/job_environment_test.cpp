@@ -38,8 +38,9 @@ class Block {
   std::vector<char*> pointers_;
 };
 
-const config::LockFacts kFacts{LockName("night ly"), LockKey("lock:night ly"), Token("id.1@h:2:3"),
-                               FencingToken(18'446'744'073'709'551'615U), Duration::seconds(30)};
+const config::LeaseDetails kFacts{LockName("night ly"), LockKey("lock:night ly"),
+                                  Token("id.1@h:2:3"), FencingToken(18'446'744'073'709'551'615U),
+                                  Duration::seconds(30)};
 
 const Words kExpectedLockVariables = {"REDLOCK_NAME=night ly", "REDLOCK_KEY=lock:night ly",
                                       "REDLOCK_TOKEN=id.1@h:2:3",
@@ -73,7 +74,7 @@ TEST_CASE("COMMAND inherits unrelated variables unchanged and in order") {
 
 TEST_CASE("the lock variables include the slot only if there are several") {
   CHECK(lock_environment(kFacts) == kExpectedLockVariables);
-  config::LockFacts with_slot = kFacts;
+  config::LeaseDetails with_slot = kFacts;
   with_slot.slot = 3;
   CHECK(lock_environment(with_slot).back() == "REDLOCK_SLOT=3");
 }
@@ -184,7 +185,7 @@ TEST_CASE("passwords in the environment are overwritten, but COMMAND inherits RE
   Block arguments({"redlock-run"});
   Block environment({"REDLOCK_RUN_PASSWORD=secret", "REDLOCK_RUN_REDIS=redis://u:pw@h redis://h2",
                      "REDISCLI_AUTH=theirs", "X=redis://u:pw@h", "PATH=/bin"});
-  const KeptEnvironment for_command =
+  const SavedEnvironment for_command =
       hide_passwords(arguments.count(), arguments.pointers(), environment.pointers());
   CHECK(environment.words() == Words{"REDLOCK_RUN_PASSWORD="s + std::string(6, '\0'),
                                      "REDLOCK_RUN_REDIS=redis://u:**@h redis://h2",

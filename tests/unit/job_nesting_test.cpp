@@ -34,19 +34,19 @@ config::Config config_for(const std::string& key) {
 
 TEST_CASE("an outer lease is found at any nesting level") {
   cli::variables.clear();
-  CHECK(find_outer_leases(config_for("lock:a").lock, cli::look_up).empty());
+  CHECK(find_outer_leases(config_for("lock:a").lock, cli::fake_getenv).empty());
   set_outer_lock("lock:c");
   set_outer_lock("lock:b", "_OUTER");
   set_outer_lock("lock:a", "_OUTER_OUTER");
   for (const char* key : {"lock:a", "lock:b", "lock:c"}) {
-    const auto outer = find_outer_leases(config_for(key).lock, cli::look_up);
+    const auto outer = find_outer_leases(config_for(key).lock, cli::fake_getenv);
     REQUIRE(outer.size() == 1);
     CHECK(outer[0].key.get() == key);
     CHECK(outer[0].token.get() == kToken);
     CHECK(outer[0].fence == FencingToken(12));
     CHECK(outer[0].ttl == Duration::seconds(60));
   }
-  CHECK(find_outer_leases(config_for("lock:d").lock, cli::look_up).empty());
+  CHECK(find_outer_leases(config_for("lock:d").lock, cli::fake_getenv).empty());
 }
 
 TEST_CASE("invalid or missing lock variables yield no outer lease") {
@@ -58,11 +58,11 @@ TEST_CASE("invalid or missing lock variables yield no outer lease") {
     CAPTURE(std::string(name) + "=" + value);
     cli::variables.clear();
     set_outer_lock("lock:a");
-    REQUIRE(!find_outer_leases(config_for("lock:a").lock, cli::look_up).empty());
+    REQUIRE(!find_outer_leases(config_for("lock:a").lock, cli::fake_getenv).empty());
     cli::variables[name] = value;
-    CHECK(find_outer_leases(config_for("lock:a").lock, cli::look_up).empty());
+    CHECK(find_outer_leases(config_for("lock:a").lock, cli::fake_getenv).empty());
     cli::variables.erase(name);
-    CHECK(find_outer_leases(config_for("lock:a").lock, cli::look_up).empty());
+    CHECK(find_outer_leases(config_for("lock:a").lock, cli::fake_getenv).empty());
   }
 }
 
@@ -73,15 +73,15 @@ TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it 
   config.lock.min_hold = Duration::seconds(9);
   config.job.kill_after_given = true;
   config.lock.timing.kill_after = Duration::seconds(2);
-  const auto outer = find_outer_leases(config.lock, cli::look_up);
+  const auto outer = find_outer_leases(config.lock, cli::fake_getenv);
   REQUIRE(outer.size() == 1);
-  config::Config joined = joining(config, outer[0]);
+  config::Config joined = joined_config(config, outer[0]);
   CHECK(joined.lock.timing.ttl == Duration::seconds(60));
   CHECK(joined.lock.timing.kill_after == Duration::seconds(2));
   CHECK(joined.lock.min_hold == Duration());
   config.lock.timing.kill_after = Duration::seconds(600);
-  joined = joining(config, outer[0]);
-  CHECK(core::check(joined.lock.timing) == core::TimingFault::none);
+  joined = joined_config(config, outer[0]);
+  CHECK(core::check(joined.lock.timing) == core::TimingError::none);
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ using Variables = std::map<std::string, std::string>;
 inline Variables variables;
 
 /// getenv(3) for the fake environment.
-inline const char* look_up(const char* name) {
+inline const char* fake_getenv(const char* name) {
   const auto found = variables.find(name);
   return found == variables.end() ? nullptr : found->second.c_str();
 }
@@ -29,7 +29,7 @@ inline UsageError usage_error(const Words& args, const Variables& environment = 
   for (const std::string& word : args) command_line.append("'").append(word).append("' ");
   CAPTURE(command_line);
   variables = environment;
-  const auto result = parse_options(args, look_up);
+  const auto result = parse_options(args, fake_getenv);
   REQUIRE(std::holds_alternative<UsageError>(result));
   const UsageError error = std::get<UsageError>(result);
   CHECK(!error.message.empty());

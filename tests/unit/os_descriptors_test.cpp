@@ -63,7 +63,7 @@ TEST_CASE("closed standard descriptors are reserved and open ones are unchanged"
       for (int fd = 0; fd <= 2; ++fd) {
         if ((closed >> fd & 1U) != 0) ::close(fd);
       }
-      occupy_standard_descriptors();
+      reserve_standard_descriptors();
       for (int fd = 0; fd <= 2; ++fd) {
         EXPECT_IN_CHILD(is_open(fd));
         if ((closed >> fd & 1U) != 0) {
@@ -116,7 +116,7 @@ TEST_CASE("close_all_except keeps only the listed and the standard descriptors")
       ::dup3(high_one, places[0], O_CLOEXEC);
       ::dup3(high_other, places[1], O_CLOEXEC);
       std::array<int, 3> kept{places[0], -1, places[1]};
-      close_all_but(kept);
+      close_all_except(kept);
       EXPECT_IN_CHILD(same_file(stat_of_fd(places[0]), of_one));
       EXPECT_IN_CHILD(same_file(stat_of_fd(places[1]), of_other));
       for (int fd = 3; fd < 1024; ++fd) {
@@ -136,7 +136,7 @@ TEST_CASE("detaching redirects stdin, stdout and optionally stderr, and changes 
       const UniqueFd file(::open("file", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
       for (int fd = 0; fd <= 2; ++fd) ::dup2(file.get(), fd);
       const int free_before = next_descriptor();
-      let_go_of_surroundings(include_stderr);
+      detach_stdio_and_cwd(include_stderr);
       EXPECT_IN_CHILD(is_null(0));
       EXPECT_IN_CHILD(is_null(1));
       EXPECT_IN_CHILD(is_null(2) == include_stderr);

@@ -150,7 +150,7 @@ TEST_CASE("a callback can safely remove its own watch") {
   const std::string long_enough_for_the_heap(100, 'x');
   std::string seen;
   loop.watch(event.fd(), kRead, [&loop, &event, &seen, text = long_enough_for_the_heap](Readiness) {
-    loop.forget(event.fd());
+    loop.unwatch(event.fd());
     seen = text;  // the captures must still be valid
   });
   loop.wait_until(later());
@@ -168,7 +168,7 @@ TEST_CASE("a callback can remove a watch that is ready in the same iteration") {
   std::string order;
   loop.watch(first.fd(), kRead, [&](Readiness) {
     order += '1';
-    loop.forget(second.fd());
+    loop.unwatch(second.fd());
   });
   loop.watch(second.fd(), kRead, [&](Readiness) { order += '2'; });
   loop.watch(third.fd(), kRead, [&](Readiness) { order += '3'; });
@@ -195,8 +195,8 @@ TEST_CASE("watches added or replaced by a callback take effect in the next itera
 
 TEST_CASE("removing an unknown watch does nothing") {
   EventLoop loop;
-  loop.forget(0);
-  loop.forget(12345);
+  loop.unwatch(0);
+  loop.unwatch(12345);
   loop.wait_until(TimePoint::past());
 }
 
@@ -247,12 +247,12 @@ TEST_CASE("a deadline can be rescheduled and cancelled") {
   const SocketPair pair;
   loop.watch(pair.theirs.get(), kWrite, [](Readiness) {});
   loop.wait_until(boot_now() + Duration::milliseconds(30));
-  loop.forget(pair.theirs.get());
+  loop.unwatch(pair.theirs.get());
   test::in_child([&loop, &pair] {
     const TimePoint start = boot_now();
     if (::fork() == 0) {
       // Well after the cancelled deadline.
-      test::pace(test::milliseconds(200));
+      test::sleep_for(test::milliseconds(200));
       static_cast<void>(::write(pair.theirs.get(), "x", 1));
       ::_exit(0);
     }

@@ -18,7 +18,7 @@ TEST_SUITE_BEGIN("os.foreign_children");
 namespace redlock::os {
 namespace {
 
-using test::fork_off;
+using test::fork_and_run;
 using test::in_child;
 using test::wait_until;
 
@@ -35,8 +35,8 @@ TEST_CASE("a process started without children has no foreign children") {
   in_child([] {
     ForeignChildren foreign_children;
     EXPECT_IN_CHILD(!foreign_children.possible());
-    const pid_t child = fork_off(sleep_forever);
-    foreign_children.note({}, always);
+    const pid_t child = fork_and_run(sleep_forever);
+    foreign_children.refresh({}, always);
     EXPECT_IN_CHILD(!foreign_children.contains(child) && foreign_children.empty());
     ::kill(child, SIGKILL);
     foreign_children.reap({});
@@ -46,17 +46,17 @@ TEST_CASE("a process started without children has no foreign children") {
 
 TEST_CASE("inherited children and unknown later children are foreign") {
   in_child([] {
-    const pid_t before = fork_off(sleep_forever);
+    const pid_t before = fork_and_run(sleep_forever);
     ForeignChildren foreign_children;
     EXPECT_IN_CHILD(foreign_children.possible());
-    const std::array ours{fork_off(sleep_forever)};
-    foreign_children.note(ours, always);
+    const std::array ours{fork_and_run(sleep_forever)};
+    foreign_children.refresh(ours, always);
     EXPECT_IN_CHILD(foreign_children.contains(before) && !foreign_children.contains(ours[0]));
-    const pid_t later = fork_off(sleep_forever);
+    const pid_t later = fork_and_run(sleep_forever);
     EXPECT_IN_CHILD(!foreign_children.contains(later));
-    foreign_children.note(ours, [] { return false; });
+    foreign_children.refresh(ours, [] { return false; });
     EXPECT_IN_CHILD(!foreign_children.contains(later));
-    foreign_children.note(ours, always);
+    foreign_children.refresh(ours, always);
     EXPECT_IN_CHILD(foreign_children.contains(later) && foreign_children.contains(before));
     end(before);
     end(later);
@@ -66,10 +66,10 @@ TEST_CASE("inherited children and unknown later children are foreign") {
 
 TEST_CASE("only foreign children are reaped") {
   in_child([] {
-    const pid_t before = fork_off(sleep_forever);
+    const pid_t before = fork_and_run(sleep_forever);
     ForeignChildren foreign_children;
-    const std::array ours{fork_off([] {})};
-    foreign_children.note(ours, always);
+    const std::array ours{fork_and_run([] {})};
+    foreign_children.refresh(ours, always);
     foreign_children.reap(ours);
     EXPECT_IN_CHILD(!is_gone(before));
     ::kill(before, SIGKILL);
@@ -86,21 +86,21 @@ TEST_CASE("ProcessTree neither counts nor kills foreign children and their desce
   for (const Listing listing : {Listing::by_kernel, Listing::by_scan}) {
     in_child([listing] {
       const test::Shared<std::atomic<pid_t>> grandchild;
-      const pid_t before = fork_off([&] {
-        *grandchild = fork_off(sleep_forever);
+      const pid_t before = fork_and_run([&] {
+        *grandchild = fork_and_run(sleep_forever);
         sleep_forever();
       });
       EXPECT_IN_CHILD(wait_until([&] { return grandchild->load() > 0; }));
       ForeignChildren foreign_children;
-      foreign_children.note({}, always);
-      const pid_t member = fork_off(sleep_forever);
+      foreign_children.refresh({}, always);
+      const pid_t member = fork_and_run(sleep_forever);
       ProcessTree tree({.foreign_children = &foreign_children, .listing = listing});
-      EXPECT_IN_CHILD(!tree.census().tree_empty);
+      EXPECT_IN_CHILD(!tree.tree_status().tree_empty);
       std::array<pid_t, 4> alive{};
-      EXPECT_IN_CHILD(tree.living(alive.data(), alive.size()) == 1 && alive[0] == member);
+      EXPECT_IN_CHILD(tree.list_alive(alive.data(), alive.size()) == 1 && alive[0] == member);
       EXPECT_IN_CHILD(wait_until([&] {
         tree.kill_all();
-        return tree.census().tree_empty;
+        return tree.tree_status().tree_empty;
       }));
       EXPECT_IN_CHILD(is_gone(member));
       EXPECT_IN_CHILD(!is_gone(before) && !is_gone(*grandchild));

@@ -21,10 +21,10 @@ TEST_CASE("each message is sent as one datagram to a path or abstract address") 
     REQUIRE(socket.exists());
     socket.send("READY=1\nSTATUS=well");
     socket.send("WATCHDOG=1");
-    REQUIRE(manager.notices().size() == 2);
-    CHECK(manager.notices()[0].text == "READY=1\nSTATUS=well");
-    CHECK(manager.notices()[1].text == "WATCHDOG=1");
-    CHECK(manager.notices()[0].sender == ::getpid());
+    REQUIRE(manager.notifications().size() == 2);
+    CHECK(manager.notifications()[0].text == "READY=1\nSTATUS=well");
+    CHECK(manager.notifications()[1].text == "WATCHDOG=1");
+    CHECK(manager.notifications()[0].sender == ::getpid());
   }
 }
 

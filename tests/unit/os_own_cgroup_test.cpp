@@ -66,7 +66,7 @@ TEST_CASE("a v1 controller is matched by its exact name") {
 }
 
 TEST_CASE("the cgroup found for this process, if any, exists") {
-  const auto location = find_own_cgroup(CgroupTexts::of_self());
+  const auto location = find_own_cgroup(CgroupProcFiles::of_self());
   if (location) CHECK(test::exists(location->directory() + "/cgroup.procs"));
 }
 
@@ -80,7 +80,7 @@ struct FakeCgroup {
     ::close(::creat((location.directory() + "/cgroup.procs").c_str(), 0644));
   }
   test::TempDir dir;
-  CgroupPlace location;
+  CgroupLocation location;
 };
 
 constexpr bool kRoot = true;

@@ -19,7 +19,7 @@ TEST_SUITE_BEGIN("os.process_signal");
 namespace redlock::os {
 namespace {
 
-using test::fork_off;
+using test::fork_and_run;
 using test::in_child;
 using test::wait_until;
 
@@ -53,17 +53,17 @@ void count_signals(Member& self) {
 }
 
 pid_t start_members(Members& members, bool own_group) {
-  const pid_t main = fork_off([&] {
+  const pid_t main = fork_and_run([&] {
     if (own_group) ::setpgid(0, 0);
-    fork_off([&] {
-      fork_off([&] { count_signals(members[kGrandchild]); });
+    fork_and_run([&] {
+      fork_and_run([&] { count_signals(members[kGrandchild]); });
       count_signals(members[kChild]);
     });
-    fork_off([&] {
+    fork_and_run([&] {
       ::setpgid(0, 0);
       count_signals(members[kOtherGroup]);
     });
-    fork_off([&] {
+    fork_and_run([&] {
       ::setsid();
       count_signals(members[kOtherSession]);
     });
@@ -97,7 +97,7 @@ std::string counts(Members& members) {
 void end_all(ProcessTree& tree) {
   EXPECT_IN_CHILD(wait_until([&tree] {
     tree.kill_all();
-    return tree.census().tree_empty;
+    return tree.tree_status().tree_empty;
   }));
 }
 
@@ -154,7 +154,7 @@ TEST_CASE("signal_job still works after the main process has exited") {
     ProcessTree tree({.main = start_members(*members, false)});
     (*members)[kMain].last = 1;  // it is killed and cannot acknowledge
     tree.signal_main(SIGKILL);
-    EXPECT_IN_CHILD(wait_until([&] { return tree.census().main_ended; }));
+    EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
     tree.signal_job(kCounted);
     EXPECT_IN_CHILD(counts(*members) == "01101");
     end_all(tree);
@@ -181,7 +181,7 @@ TEST_CASE("nothing outside the tree gets a signal") {
 
 TEST_CASE("each stop and continuation of the main process is reported once") {
   in_child([] {
-    const pid_t main = fork_off([] {
+    const pid_t main = fork_and_run([] {
       for (;;) ::pause();
     });
     ProcessTree tree({.main = main});
@@ -195,16 +195,16 @@ TEST_CASE("each stop and continuation of the main process is reported once") {
     EXPECT_IN_CHILD(wait_until(changed));
     EXPECT_IN_CHILD(change == SIGSTOP);
     EXPECT_IN_CHILD(!changed());
-    EXPECT_IN_CHILD(!tree.census().main_ended);
+    EXPECT_IN_CHILD(!tree.tree_status().main_ended);
     ::kill(main, SIGCONT);
     EXPECT_IN_CHILD(wait_until(changed));
     EXPECT_IN_CHILD(change == 0);
     EXPECT_IN_CHILD(!changed());
     ::kill(main, SIGKILL);
-    EXPECT_IN_CHILD(wait_until([&] { return tree.census().main_ended; }));
+    EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
     EXPECT_IN_CHILD(!changed());
     // Polling for stops must not consume the exit status.
-    EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == SIGKILL);
+    EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == SIGKILL);
   });
 }
 

@@ -12,7 +12,7 @@ TEST_SUITE_BEGIN("os.process_tree");
 namespace redlock::os {
 namespace {
 
-using test::fork_off;
+using test::fork_and_run;
 using test::in_child;
 using test::wait_or_exit;
 using test::wait_until;
@@ -36,9 +36,9 @@ TEST_CASE("fork-and-exit loops that change sessions are killed") {
     in_child([own_group] {
       const test::Shared<TreeState> state;
       const TimePoint end = boot_now() + Duration::seconds(15);
-      const pid_t main = fork_off([&] {
+      const pid_t main = fork_and_run([&] {
         if (own_group) ::setpgid(0, 0);
-        for (int i = 0; i < 8; ++i) fork_off([&] { storm(*state, end); });
+        for (int i = 0; i < 8; ++i) fork_and_run([&] { storm(*state, end); });
         state->go = true;
         sleep_forever();
       });
@@ -57,12 +57,12 @@ TEST_CASE("fork-and-exit loops that change sessions are killed") {
 /// Forks a main process that exits, leaving more zombies than fit in one listing, followed by one
 /// live child.
 pid_t fork_zombies_and_orphan(TreeState& state) {
-  return fork_off([&state] {
+  return fork_and_run([&state] {
     // vfork keeps this fast.
     for (int i = 0; i < 10'000; ++i) {
       if (::vfork() == 0) ::_exit(0);
     }
-    fork_off([&state] { register_and_sleep(state, 0); });
+    fork_and_run([&state] { register_and_sleep(state, 0); });
     wait_or_exit([&state] { return state.pids[0] > 0; });
   });
 }
@@ -78,7 +78,7 @@ TEST_CASE("a live process listed after thousands of zombies is counted") {
     ProcessTree tree({.main = fork_zombies_and_orphan(*state)});
     EXPECT_IN_CHILD(wait_until([&] { return is_adopted(state->pids[0]); }));
     for (int i = 0; i < 20; ++i) {
-      const TreeCensus status = tree.census();
+      const TreeStatus status = tree.tree_status();
       EXPECT_IN_CHILD(status.main_ended && !status.job_empty && !status.tree_empty);
     }
     EXPECT_IN_CHILD(kill_until_empty(tree));
@@ -88,9 +88,9 @@ TEST_CASE("a live process listed after thousands of zombies is counted") {
 TEST_CASE("1500 daemons do not count as part of the job") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&state] {
+    const pid_t main = fork_and_run([&state] {
       for (int i = 0; i < 1'500; ++i) {
-        fork_off([&state] {
+        fork_and_run([&state] {
           ::setsid();
           ++state->forks;
           sleep_forever();
@@ -100,7 +100,7 @@ TEST_CASE("1500 daemons do not count as part of the job") {
     });
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-    const TreeCensus status = tree.census();
+    const TreeStatus status = tree.tree_status();
     EXPECT_IN_CHILD(status.job_empty && !status.tree_empty);
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
@@ -120,9 +120,9 @@ TEST_CASE("a live process listed after thousands of zombies is killed in the fir
 TEST_CASE("tree_status returns while processes that left the job keep forking") {
   in_child([] {
     const test::Shared<TreeState> state;
-    ProcessTree tree({.main = fork_off([&] {
+    ProcessTree tree({.main = fork_and_run([&] {
                         for (int i = 0; i < 8; ++i) {
-                          fork_off([&] {
+                          fork_and_run([&] {
                             ::setsid();
                             storm(*state, boot_now() + Duration::seconds(15));
                           });
@@ -131,7 +131,7 @@ TEST_CASE("tree_status returns while processes that left the job keep forking") 
                       })});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     const test::Stopwatch watch;
-    for (int i = 0; i < 20; ++i) EXPECT_IN_CHILD(!tree.census().tree_empty);
+    for (int i = 0; i < 20; ++i) EXPECT_IN_CHILD(!tree.tree_status().tree_empty);
     EXPECT_IN_CHILD(watch.elapsed() < test::milliseconds(5000));
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });

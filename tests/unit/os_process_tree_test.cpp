@@ -19,7 +19,7 @@ TEST_SUITE_BEGIN("os.process_tree");
 namespace redlock::os {
 namespace {
 
-using test::fork_off;
+using test::fork_and_run;
 using test::in_child;
 using test::wait_or_exit;
 using test::wait_until;
@@ -55,30 +55,30 @@ TEST_CASE("every kind of descendant is killed with either listing method") {
     in_child([own_group, listing] {
       const test::Shared<TreeState> shared;
       TreeState& state = *shared;
-      const pid_t main = fork_off([&] {
+      const pid_t main = fork_and_run([&] {
         if (own_group) ::setpgid(0, 0);
-        fork_off([&] { register_and_sleep(state, 0); });
-        fork_off([&] {  // a new session
+        fork_and_run([&] { register_and_sleep(state, 0); });
+        fork_and_run([&] {  // a new session
           ::setsid();
           register_and_sleep(state, 1);
         });
-        const pid_t middle = fork_off([&] {  // a double-forked daemon
+        const pid_t middle = fork_and_run([&] {  // a double-forked daemon
           ::setsid();
-          fork_off([&] { register_and_sleep(state, 2); });
+          fork_and_run([&] { register_and_sleep(state, 2); });
         });
         ::waitpid(middle, nullptr, 0);
-        const pid_t stopped = fork_off([&] { register_and_sleep(state, 3); });
-        fork_off([&] {  // ignores signals
+        const pid_t stopped = fork_and_run([&] { register_and_sleep(state, 3); });
+        fork_and_run([&] {  // ignores signals
           for (int signal = 1; signal <= SIGRTMAX; ++signal) {
             if (signal != SIGALRM) ::signal(signal, SIG_IGN);  // SIGALRM is the test timeout
           }
           register_and_sleep(state, 4);
         });
-        fork_off([&] {  // nested process groups
+        fork_and_run([&] {  // nested process groups
           ::setpgid(0, 0);
-          fork_off([&] {
+          fork_and_run([&] {
             ::setpgid(0, 0);
-            fork_off([&] { register_and_sleep(state, 5); });
+            fork_and_run([&] { register_and_sleep(state, 5); });
             register_and_sleep(state, 6);
           });
           register_and_sleep(state, 7);
@@ -89,13 +89,13 @@ TEST_CASE("every kind of descendant is killed with either listing method") {
       });
       EXPECT_IN_CHILD(wait_until([&] { return state.all_started(9); }));
       ProcessTree tree({.main = main, .own_group = own_group, .listing = listing});
-      const std::set<pid_t> alive = living(tree);
+      const std::set<pid_t> alive = list_alive(tree);
       EXPECT_IN_CHILD(alive.size() == 9);
       for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(alive.contains(state.pids[i]));
       EXPECT_IN_CHILD(kill_until_empty(tree));
       for (std::size_t i = 0; i < 9; ++i) EXPECT_IN_CHILD(is_gone(state.pids[i]));
       EXPECT_IN_CHILD(has_no_children());
-      EXPECT_IN_CHILD(living(tree).empty());
+      EXPECT_IN_CHILD(list_alive(tree).empty());
       EXPECT_IN_CHILD(tree.main_reaped());
     });
   });
@@ -105,22 +105,22 @@ TEST_CASE("the exit status or signal of the main process is reported") {
   for (const int code : {0, 1, 71, 128, 143, 255}) {
     CAPTURE(code);
     in_child([code] {
-      ProcessTree tree({.main = fork_off([code] { ::_exit(code); })});
-      EXPECT_IN_CHILD(!tree.main_end());
+      ProcessTree tree({.main = fork_and_run([code] { ::_exit(code); })});
+      EXPECT_IN_CHILD(!tree.main_exit());
       EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-      EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->signalled);
-      EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == code);
-      EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->dumped_core);
+      EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->signalled);
+      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == code);
+      EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->dumped_core);
     });
   }
   for (const int signal : {SIGHUP, SIGKILL, SIGTERM, SIGRTMAX}) {
     CAPTURE(signal);
     in_child([signal] {
-      ProcessTree tree({.main = fork_off(sleep_forever)});
+      ProcessTree tree({.main = fork_and_run(sleep_forever)});
       tree.signal_main(signal);
       EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-      EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->signalled);
-      EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == signal);
+      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->signalled);
+      EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == signal);
     });
   }
 }
@@ -128,7 +128,7 @@ TEST_CASE("the exit status or signal of the main process is reported") {
 TEST_CASE("a core dump of the main process is reported") {
   const test::TempDir dir;
   in_child([&dir] {
-    const pid_t main = fork_off([&dir] {
+    const pid_t main = fork_and_run([&dir] {
       const rlimit unlimited{RLIM_INFINITY, RLIM_INFINITY};
       if (::chdir(dir.path().c_str()) == 0) ::setrlimit(RLIMIT_CORE, &unlimited);
       ::prctl(PR_SET_DUMPABLE, 1, 0, 0, 0);
@@ -137,31 +137,32 @@ TEST_CASE("a core dump of the main process is reported") {
     });
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(
-        wait_until([&tree] { return tree.note_main_end(), tree.main_end().has_value(); }));
+        wait_until([&tree] { return tree.poll_main_exit(), tree.main_exit().has_value(); }));
     // Whether a core is dumped depends on the host.
     siginfo_t end{};
     ::waitid(P_PID, static_cast<id_t>(main), &end, WEXITED | WNOWAIT);
-    EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->dumped_core == (end.si_code == CLD_DUMPED));
+    EXPECT_IN_CHILD(tree.main_exit() &&
+                    tree.main_exit()->dumped_core == (end.si_code == CLD_DUMPED));
   });
 }
 
 TEST_CASE("neither job nor tree is empty while the main process runs") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&] {
-      state->pids[0] = fork_off([] {});
+    const pid_t main = fork_and_run([&] {
+      state->pids[0] = fork_and_run([] {});
       register_and_sleep(*state, 1);
     });
-    const pid_t other = fork_off([] {});
+    const pid_t other = fork_and_run([] {});
     EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
     ProcessTree tree({.main = main});
     // Polling also reaps the other child.
     EXPECT_IN_CHILD(wait_until([&] {
-      const TreeCensus status = tree.census();
+      const TreeStatus status = tree.tree_status();
       EXPECT_IN_CHILD(!status.main_ended && !status.job_empty && !status.tree_empty);
       return is_gone(other);
     }));
-    EXPECT_IN_CHILD(!tree.main_end());
+    EXPECT_IN_CHILD(!tree.main_exit());
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
@@ -169,9 +170,9 @@ TEST_CASE("neither job nor tree is empty while the main process runs") {
 TEST_CASE("the main process is not reaped while other descendants are alive") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&] {
+    const pid_t main = fork_and_run([&] {
       ::setpgid(0, 0);
-      fork_off([&] {
+      fork_and_run([&] {
         ::setsid();
         register_and_sleep(*state, 0);
       });
@@ -181,28 +182,28 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
     ProcessTree tree({.main = main, .own_group = true});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
     for (int i = 0; i < 10; ++i) {
-      const TreeCensus status = tree.census();
+      const TreeStatus status = tree.tree_status();
       // A process in a session of its own has left the job, not the tree.
       EXPECT_IN_CHILD(status.main_ended && status.job_empty && !status.tree_empty);
     }
     EXPECT_IN_CHILD(!tree.main_reaped());
     const auto stat = test::process_stat(main);
     EXPECT_IN_CHILD(stat && stat->state == 'Z');
-    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{state->pids[0]});
+    EXPECT_IN_CHILD(list_alive(tree) == std::set<pid_t>{state->pids[0]});
     ::kill(state->pids[0], SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_reaped() && is_gone(main));
     // The exit status remains available after reaping.
-    EXPECT_IN_CHILD(tree.main_end() && tree.main_end()->value == 5);
+    EXPECT_IN_CHILD(tree.main_exit() && tree.main_exit()->value == 5);
   });
 }
 
 TEST_CASE("the job is not empty while a child or grandchild of the main process is alive") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&] {
-      fork_off([&] {
-        fork_off([&] { register_and_sleep(*state, 0); });
+    const pid_t main = fork_and_run([&] {
+      fork_and_run([&] {
+        fork_and_run([&] { register_and_sleep(*state, 0); });
         register_and_sleep(*state, 1);
       });
       wait_or_exit([&] { return state->all_started(2); });
@@ -211,17 +212,17 @@ TEST_CASE("the job is not empty while a child or grandchild of the main process 
     const auto main_over = [](const auto& c) { return c.main_ended; };
     EXPECT_IN_CHILD(wait_for_status(tree, main_over));
     // The child has been reparented to this process; the grandchild has not.
-    const TreeCensus both = tree.census();
+    const TreeStatus both = tree.tree_status();
     EXPECT_IN_CHILD(!both.job_empty && !both.tree_empty);
     ::kill(state->pids[1], SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] {
-      const TreeCensus adopted = tree.census();
+      const TreeStatus adopted = tree.tree_status();
       EXPECT_IN_CHILD(!adopted.job_empty && !adopted.tree_empty);
       return is_gone(state->pids[1]);
     }));
     ::kill(state->pids[0], SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
-    const TreeCensus none = tree.census();
+    const TreeStatus none = tree.tree_status();
     EXPECT_IN_CHILD(none.main_ended && none.job_empty && none.tree_empty);
   });
 }
@@ -229,12 +230,12 @@ TEST_CASE("the job is not empty while a child or grandchild of the main process 
 TEST_CASE("a session created by the main process belongs to the job") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&] {
+    const pid_t main = fork_and_run([&] {
       state->pids[2] = ::getpid();
       wait_or_exit([&] { return state->go.load(); });
       ::setsid();
-      fork_off([&] { register_and_sleep(*state, 0); });
-      fork_off([&] {
+      fork_and_run([&] { register_and_sleep(*state, 0); });
+      fork_and_run([&] {
         ::setsid();
         register_and_sleep(*state, 1);
       });
@@ -243,7 +244,7 @@ TEST_CASE("a session created by the main process belongs to the job") {
     ProcessTree tree({.main = main});
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-    EXPECT_IN_CHILD(!tree.census().job_empty);
+    EXPECT_IN_CHILD(!tree.tree_status().job_empty);
     tree.signal_job(SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.job_empty; }));
     EXPECT_IN_CHILD(is_gone(state->pids[0]));
@@ -254,15 +255,15 @@ TEST_CASE("a session created by the main process belongs to the job") {
 
 TEST_CASE("a tree without a main process can be listed and killed") {
   in_child([] {
-    fork_off(sleep_forever);
-    fork_off(sleep_forever);
+    fork_and_run(sleep_forever);
+    fork_and_run(sleep_forever);
     ProcessTree tree({});
-    const TreeCensus status = tree.census();
+    const TreeStatus status = tree.tree_status();
     EXPECT_IN_CHILD(status.main_ended && !status.tree_empty);
     tree.signal_main(SIGKILL);
-    EXPECT_IN_CHILD(living(tree).size() == 2);
+    EXPECT_IN_CHILD(list_alive(tree).size() == 2);
     EXPECT_IN_CHILD(kill_until_empty(tree));
-    EXPECT_IN_CHILD(!tree.main_end());
+    EXPECT_IN_CHILD(!tree.main_exit());
     EXPECT_IN_CHILD(has_no_children());
   });
 }
@@ -270,8 +271,8 @@ TEST_CASE("a tree without a main process can be listed and killed") {
 TEST_CASE("signalling an empty tree does nothing") {
   in_child([] {
     ProcessTree tree({});
-    EXPECT_IN_CHILD(tree.census().tree_empty);
-    EXPECT_IN_CHILD(tree.census().job_empty);
+    EXPECT_IN_CHILD(tree.tree_status().tree_empty);
+    EXPECT_IN_CHILD(tree.tree_status().job_empty);
     tree.signal_job(SIGKILL);
     tree.signal_all(SIGKILL);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
@@ -280,7 +281,7 @@ TEST_CASE("signalling an empty tree does nothing") {
 
 TEST_CASE("the main process and its group are not signalled after it is reaped") {
   in_child([] {
-    ProcessTree tree({.main = fork_off([] { ::setpgid(0, 0); }), .own_group = true});
+    ProcessTree tree({.main = fork_and_run([] { ::setpgid(0, 0); }), .own_group = true});
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     EXPECT_IN_CHILD(tree.main_reaped());
     // An accidental kill(-1) or kill(0) would kill the test.
@@ -292,12 +293,12 @@ TEST_CASE("the main process and its group are not signalled after it is reaped")
 
 TEST_CASE("list_alive respects the capacity") {
   in_child([] {
-    for (int i = 0; i < 5; ++i) fork_off(sleep_forever);
+    for (int i = 0; i < 5; ++i) fork_and_run(sleep_forever);
     ProcessTree tree({});
     std::array<pid_t, 8> list{};
-    EXPECT_IN_CHILD(tree.living(list.data(), 3) == 3);
+    EXPECT_IN_CHILD(tree.list_alive(list.data(), 3) == 3);
     EXPECT_IN_CHILD(list[2] > 0 && list[3] == 0);
-    EXPECT_IN_CHILD(tree.living(list.data(), list.size()) == 5);
+    EXPECT_IN_CHILD(tree.list_alive(list.data(), list.size()) == 5);
     EXPECT_IN_CHILD(kill_until_empty(tree));
   });
 }
@@ -309,8 +310,8 @@ TEST_CASE("processes that cannot be killed (EPERM) are counted and reported as a
   }
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t main = fork_off([&] {
-      fork_off([&] {
+    const pid_t main = fork_and_run([&] {
+      fork_and_run([&] {
         state->pids[0] = ::getpid();
         wait_or_exit([&] { return state->go.load(); });
       });
@@ -321,22 +322,22 @@ TEST_CASE("processes that cannot be killed (EPERM) are counted and reported as a
     EXPECT_IN_CHILD(::setresuid(65534, 65534, 65534) == 0);
     ProcessTree tree({.main = main});
     EXPECT_IN_CHILD(tree.kill_all() == 2);
-    EXPECT_IN_CHILD(!tree.census().main_ended);
-    EXPECT_IN_CHILD(living(tree) == std::set<pid_t>{state->pids[0], state->pids[1]});
+    EXPECT_IN_CHILD(!tree.tree_status().main_ended);
+    EXPECT_IN_CHILD(list_alive(tree) == std::set<pid_t>{state->pids[0], state->pids[1]});
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
-    EXPECT_IN_CHILD(tree.main_end() && !tree.main_end()->signalled);
+    EXPECT_IN_CHILD(tree.main_exit() && !tree.main_exit()->signalled);
   });
 }
 
 TEST_CASE("descends_from is true only for the process itself and its ancestors") {
   in_child([] {
     const test::Shared<TreeState> state;
-    const pid_t child = fork_off([&] {
-      fork_off([&] { register_and_sleep(*state, 0); });
+    const pid_t child = fork_and_run([&] {
+      fork_and_run([&] { register_and_sleep(*state, 0); });
       register_and_sleep(*state, 1);
     });
-    const pid_t other = fork_off(sleep_forever);
+    const pid_t other = fork_and_run(sleep_forever);
     EXPECT_IN_CHILD(wait_until([&] { return state->all_started(2); }));
     const pid_t grandchild = state->pids[0];
     EXPECT_IN_CHILD(descends_from(grandchild, child));

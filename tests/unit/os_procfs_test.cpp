@@ -29,7 +29,7 @@ namespace {
 /// A child that does nothing until it is killed.
 class Sleeper {
  public:
-  Sleeper() : pid_(test::fork_off(sleep_forever)) {}
+  Sleeper() : pid_(test::fork_and_run(sleep_forever)) {}
   Sleeper(const Sleeper&) = delete;
   Sleeper& operator=(const Sleeper&) = delete;
   ~Sleeper() { end(); }
@@ -97,7 +97,7 @@ TEST_CASE("process names with spaces, parentheses and newlines are parsed correc
         std::string(") R 1 1 1 1 1"), std::string("x\ny"), std::string("123456789012345")}) {
     CAPTURE(name);
     const test::Shared<std::atomic<bool>> named;
-    const pid_t pid = test::fork_off([&] {
+    const pid_t pid = test::fork_and_run([&] {
       ::prctl(PR_SET_NAME, name.c_str());
       *named = true;
       sleep_forever();
@@ -137,12 +137,12 @@ TEST_CASE("a child that a second thread forked is listed") {
     std::atomic<pid_t> forked{0};
     std::atomic<bool> over{false};
     std::thread other([&] {
-      forked = test::fork_off(sleep_forever);
+      forked = test::fork_and_run(sleep_forever);
       // If this thread exited, its children would be reparented to another thread.
-      while (!over) test::pace(test::milliseconds(1));
+      while (!over) test::sleep_for(test::milliseconds(1));
     });
     EXPECT_IN_CHILD(test::wait_until([&] { return forked.load() > 0; }));
-    const pid_t own = test::fork_off(sleep_forever);
+    const pid_t own = test::fork_and_run(sleep_forever);
     EXPECT_IN_CHILD(children(::getpid()) == std::set<pid_t>{forked.load(), own});
     over = true;
     other.join();
@@ -192,7 +192,7 @@ TEST_CASE("every process is visited, and none is listed twice") {
 
 TEST_CASE("/proc is used if it belongs to this PID namespace") {
   CHECK(prepare_procfs());
-  CHECK(own_procfs() == -1);
+  CHECK(private_procfs_fd() == -1);
 }
 
 TEST_CASE("a reaped process has no children") {

@@ -9,7 +9,7 @@
 
 #include <cstddef>
 
-#include "os/forbidden_calls.h"
+#include "os/seccomp.h"
 
 TEST_SUITE_BEGIN("os.seccomp");
 
@@ -39,12 +39,12 @@ TEST_CASE("a call that is fatal under seccomp is detected in a child process") {
   const pid_t child = ::fork();
   if (child == 0) {
     forbid_locking();
-    ::_exit(!survives(lock_memory) && survives(do_nothing) ? 7 : 1);
+    ::_exit(!is_seccomp_safe(lock_memory) && is_seccomp_safe(do_nothing) ? 7 : 1);
   }
   int status = 0;
   REQUIRE(::waitpid(child, &status, 0) == child);
   CHECK(WEXITSTATUS(status) == 7);
-  CHECK(survives(do_nothing));
+  CHECK(is_seccomp_safe(do_nothing));
 }
 
 }  // namespace

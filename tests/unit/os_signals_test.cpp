@@ -84,7 +84,7 @@ TEST_CASE("an ignored SIGCHLD is reset to the default and restored in a child") 
     const InheritedSignals inherited = block_signals();
     EXPECT_IN_CHILD(!is_ignored(SIGCHLD));
     EXPECT_IN_CHILD(inherited.sigchld_ignored);
-    const pid_t child = test::fork_off([&inherited] {
+    const pid_t child = test::fork_and_run([&inherited] {
       restore_signals(inherited);
       ::_exit(is_ignored(SIGCHLD) ? 5 : 6);
     });
@@ -105,7 +105,7 @@ TEST_CASE("signals are coalesced and read with their sender, lowest number first
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     EXPECT_IN_CHILD(!reader.next());
     ::kill(::getpid(), SIGTERM);
     ::kill(::getpid(), SIGTERM);
@@ -123,9 +123,9 @@ TEST_CASE("the sender is the sending process, or 0 for the kernel") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     const pid_t parent = ::getpid();
-    const pid_t child = test::fork_off([parent] { ::kill(parent, SIGUSR2); });
+    const pid_t child = test::fork_and_run([parent] { ::kill(parent, SIGUSR2); });
     int status = 0;
     EXPECT_IN_CHILD(::waitpid(child, &status, 0) == child);
     const std::optional<Signal> usr2 = reader.next();
@@ -139,7 +139,7 @@ TEST_CASE("the sender of a sigqueue signal is reported") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     ::sigqueue(::getpid(), SIGUSR1, sigval{});
     const std::optional<Signal> usr1 = reader.next();
     EXPECT_IN_CHILD(usr1 && !usr1->from_kernel && usr1->sender == ::getpid());
@@ -150,7 +150,7 @@ TEST_CASE("signals that were ignored are not read, except SIGCHLD") {
   test::in_child([] {
     start_with({}, {SIGHUP, SIGINT, SIGCHLD});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     ::kill(::getpid(), SIGHUP);
     ::kill(::getpid(), SIGINT);
     ::kill(::getpid(), SIGCHLD);
@@ -167,7 +167,7 @@ TEST_CASE("SIGXFSZ is blocked and never read") {
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     ::kill(::getpid(), SIGXFSZ);
     EXPECT_IN_CHILD(!reader.next());
   });
@@ -177,7 +177,7 @@ TEST_CASE("the sender is reported for signals that usually come from the kernel"
   test::in_child([] {
     start_with({}, {});
     block_signals();
-    SignalInbox reader;
+    SignalReader reader;
     for (const int signal : {SIGTTIN, SIGTTOU, SIGPIPE, SIGURG}) {
       ::kill(::getpid(), signal);
       const std::optional<Signal> read = reader.next();
@@ -189,7 +189,7 @@ TEST_CASE("the sender is reported for signals that usually come from the kernel"
 TEST_CASE("the signalfd is close-on-exec") {
   test::in_child([] {
     block_signals();
-    const SignalInbox reader;
+    const SignalReader reader;
     EXPECT_IN_CHILD((::fcntl(reader.fd(), F_GETFD) & FD_CLOEXEC) != 0);
   });
 }
@@ -229,12 +229,12 @@ TEST_CASE("stop_with_signal works for an ignored signal and restores the signal 
     CAPTURE(signal);
     const std::string expected = "stopped " + std::to_string(signal);
     test::in_child([&] {
-      const pid_t child = test::fork_off([signal] {
+      const pid_t child = test::fork_and_run([signal] {
         ::setpgid(0, 0);  // not orphaned: the parent is in another group of the same session
         start_with({}, {signal});
         block_signals();
         const sigset_t before = current_mask();
-        stop_by(signal);
+        stop_with_signal(signal);
         const sigset_t after = current_mask();
         for (int each = 1; each <= SIGRTMAX; ++each) {
           if (::sigismember(&before, each) != ::sigismember(&after, each)) ::_exit(8);
@@ -251,11 +251,11 @@ TEST_CASE("stop_with_signal works for an ignored signal and restores the signal 
 TEST_CASE("stop_with_signal returns immediately in an orphaned process group") {
   test::in_child([] {
     for (const int signal : {SIGTSTP, SIGTTIN, SIGTTOU}) {
-      const pid_t child = test::fork_off([signal] {
+      const pid_t child = test::fork_and_run([signal] {
         ::setsid();  // creates an orphaned process group
         start_with({}, {});
         block_signals();
-        stop_by(signal);
+        stop_with_signal(signal);
         ::_exit(7);
       });
       EXPECT_IN_CHILD(next_change(child) == "exit 7");
@@ -271,7 +271,7 @@ TEST_CASE("exit_with_signal works for blocked and ignored signals") {
           start_with({}, {});
           ::signal(signal, SIG_IGN);
           block_signals();
-          die_by(signal);
+          exit_with_signal(signal);
         },
         "signal " + std::to_string(signal));
   }
@@ -293,11 +293,11 @@ TEST_CASE("exit_with_signal does not dump core") {
         [&] {
           allow_cores();
           block_signals();
-          die_by(signal);
+          exit_with_signal(signal);
         },
         "signal " + std::to_string(signal));
   }
-  const std::string otherwise = test::findings_of([&] {
+  const std::string otherwise = test::child_failures_of([&] {
     allow_cores();
     ::raise(SIGQUIT);
   });

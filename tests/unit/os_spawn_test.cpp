@@ -235,9 +235,9 @@ TEST_CASE("the child leads neither group nor session, so that setsid() works for
 
 TEST_CASE("a leaderless process group can be joined and exists while it has members") {
   test::in_child([] {
-    const pid_t group = found_group();
+    const pid_t group = create_leaderless_group();
     EXPECT_IN_CHILD(group > 1 && group != ::getpgrp());
-    const pid_t member = test::fork_off([group] {
+    const pid_t member = test::fork_and_run([group] {
       if (::setpgid(0, group) != 0) ::_exit(1);
       ::raise(SIGSTOP);
       ::_exit(::getpgrp() == group && ::setsid() == ::getpid() ? 0 : 2);
@@ -253,7 +253,7 @@ TEST_CASE("a leaderless process group can be joined and exists while it has memb
 TEST_CASE("the child dies with the process that started it") {
   test::in_child([] {
     const test::Shared<std::atomic<pid_t>> command;
-    const pid_t starter = test::fork_off([&command] {
+    const pid_t starter = test::fork_and_run([&command] {
       *command = start({"sleep", "60"}).pid;
       for (;;) ::pause();
     });

@@ -12,10 +12,10 @@ TEST_SUITE_BEGIN("redis.cluster");
 namespace redlock::redis {
 namespace {
 
-using core::Answer;
+using core::ReplyCode;
 using test::FakeRedis;
+using test::FakeResponse;
 using test::NodeDriver;
-using test::Reaction;
 
 const Endpoint kFrom{.host = "seed.example", .port = 7000};
 
@@ -60,13 +60,13 @@ std::string listed(const std::vector<Endpoint>& nodes) {
 
 TEST_CASE("an unresolvable redirect target is reported instead of a redirect loop") {
   FakeRedis seed([](const FakeRedis::Command& command) {
-    if (command[0] == "EVAL") return Reaction{test::resp::error("MOVED 1 node-2.example:6379")};
-    return Reaction{test::resp::ok()};
+    if (command[0] == "EVAL") return FakeResponse{test::resp::error("MOVED 1 node-2.example:6379")};
+    return FakeResponse{test::resp::ok()};
   });
   NodeDriver driver("redis+cluster://127.0.0.1:" + std::to_string(seed.port()));
   driver.lookups.results.emplace("node-2.example", Error{"no such host"});
   const core::Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::unknown);
+  CHECK(outcome.reply_code == ReplyCode::unknown);
   CHECK(outcome.reason == "node-2.example:6379: no such host");
 }
 
@@ -104,13 +104,13 @@ std::string cluster_url(const FakeRedis& server) {
 /// Replies OK to every command except EVAL.
 FakeRedis::Script node(const FakeRedis::Script& script) {
   return [script](const FakeRedis::Command& command) {
-    return command[0] == "EVAL" ? script(command) : Reaction{test::resp::ok()};
+    return command[0] == "EVAL" ? script(command) : FakeResponse{test::resp::ok()};
   };
 }
 
 FakeRedis::Script grants() {
   return node([](const FakeRedis::Command&) {
-    return Reaction{
+    return FakeResponse{
         test::resp::array({test::resp::integer(1), test::resp::bulk("7"), test::resp::bulk("")})};
   });
 }
@@ -119,7 +119,7 @@ TEST_CASE("a redirect loop fails after a bounded number of redirects") {
   std::string ports[2];
   const auto sends_to = [&ports](int other) {
     return node([&ports, other](const FakeRedis::Command&) {
-      return Reaction{test::resp::error("MOVED 1 127.0.0.1:" + ports[other])};
+      return FakeResponse{test::resp::error("MOVED 1 127.0.0.1:" + ports[other])};
     });
   };
   FakeRedis first(sends_to(1));
@@ -129,8 +129,8 @@ TEST_CASE("a redirect loop fails after a bounded number of redirects") {
   NodeDriver driver(cluster_url(first));
   const core::RequestId acquire = driver.acquire();
   const core::RequestId release = driver.release();
-  CHECK(driver.outcome(acquire).answer == Answer::failed);
-  CHECK(driver.outcome(release).answer == Answer::failed);
+  CHECK(driver.outcome(acquire).reply_code == ReplyCode::failed);
+  CHECK(driver.outcome(release).reply_code == ReplyCode::failed);
   CHECK(first.connections() + second.connections() <= 7);
 }
 
@@ -142,57 +142,57 @@ TEST_CASE("a redirect without a host is resolved with CLUSTER SLOTS") {
   FakeRedis owner(grants());
   using namespace test::resp;
   FakeRedis other([&owner](const FakeRedis::Command& command) {
-    if (command[0] == "EVAL") return Reaction{error("MOVED 866 ?:1")};
-    if (command[0] != "CLUSTER") return Reaction{ok()};
-    const std::string place = array(
+    if (command[0] == "EVAL") return FakeResponse{error("MOVED 866 ?:1")};
+    if (command[0] != "CLUSTER") return FakeResponse{ok()};
+    const std::string ticket = array(
         {bulk("?"), integer(owner.port()), bulk("id"), array({bulk("ip"), bulk("127.0.0.1")})});
-    return Reaction{array({array({integer(0), integer(16383), place})})};
+    return FakeResponse{array({array({integer(0), integer(16383), ticket})})};
   });
   NodeDriver driver(cluster_url(other));
   const core::Outcome outcome = driver.outcome(driver.acquire());
-  CHECK_MESSAGE(outcome.answer == Answer::granted, outcome.reason);
+  CHECK_MESSAGE(outcome.reply_code == ReplyCode::granted, outcome.reason);
 }
 
 TEST_CASE("a user without permission for the history can release during a slot migration") {
   FakeRedis owner(node([](const FakeRedis::Command& command) {
     using namespace test::resp;
     if (command[4].find("history") != std::string::npos) {
-      return Reaction{error("NOPERM No permissions to access a key")};
+      return FakeResponse{error("NOPERM No permissions to access a key")};
     }
     if (command.size() == 10 && command[5].find("fence") != std::string::npos) {
-      return Reaction{array({integer(1), bulk("7"), bulk("")})};
+      return FakeResponse{array({integer(1), bulk("7"), bulk("")})};
     }
-    if (command[2] == "3") return Reaction{error("TRYAGAIN Multiple keys request")};
-    return Reaction{array({integer(1)})};
+    if (command[2] == "3") return FakeResponse{error("TRYAGAIN Multiple keys request")};
+    return FakeResponse{array({integer(1)})};
   }));
   NodeDriver driver(cluster_url(owner));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(driver.outcome(driver.hand_over()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.hand_over()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("requests behind a redirected request follow it in order") {
   std::string port;
   FakeRedis owner(node([](const FakeRedis::Command& command) {
-    if (command[2] != "3") return Reaction{test::resp::array({test::resp::integer(1)})};
-    return Reaction{
+    if (command[2] != "3") return FakeResponse{test::resp::array({test::resp::integer(1)})};
+    return FakeResponse{
         test::resp::array({test::resp::integer(1), test::resp::bulk("7"), test::resp::bulk("")})};
   }));
   port = std::to_string(owner.port());
   FakeRedis other(node([&port](const FakeRedis::Command&) {
-    return Reaction{test::resp::error("MOVED 1 :" + port)};  // the same host
+    return FakeResponse{test::resp::error("MOVED 1 :" + port)};  // the same host
   }));
   NodeDriver driver(cluster_url(other));
   const core::RequestId acquire = driver.acquire();
   const core::RequestId release = driver.release();
-  CHECK(driver.outcome(acquire).answer == Answer::granted);
-  CHECK(driver.outcome(release).answer == Answer::granted);
+  CHECK(driver.outcome(acquire).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(release).reply_code == ReplyCode::granted);
   REQUIRE(owner.commands().size() == 4);
   CHECK(owner.commands()[0][0] == "ASKING");
   CHECK(owner.commands()[1][0] == "READWRITE");
   CHECK(owner.commands()[2][2] == "3");  // acquire has three keys
   CHECK(owner.commands()[3][2] == "2");
   // Later requests go directly to the owner.
-  CHECK(driver.outcome(driver.release()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
   CHECK(other.commands().size() == 4);
 }
 
@@ -202,17 +202,17 @@ std::string cluster_url(const FakeRedis& first, const FakeRedis& second) {
 
 TEST_CASE("the next node is tried if one is unresponsive, partitioned or denies access") {
   const std::vector<FakeRedis::Script> failing = {
-      [](const FakeRedis::Command&) { return Reaction{""}; },
+      [](const FakeRedis::Command&) { return FakeResponse{""}; },
       node([](const FakeRedis::Command&) {
-        return Reaction{test::resp::error("CLUSTERDOWN The cluster is down")};
+        return FakeResponse{test::resp::error("CLUSTERDOWN The cluster is down")};
       }),
       node([](const FakeRedis::Command&) {
-        return Reaction{
+        return FakeResponse{
             test::resp::error("ERR Script attempted to execute a write command while the cluster "
                               "is down and readonly")};
       }),
-      [](const FakeRedis::Command&) { return Reaction{test::resp::error("NOAUTH no")}; },
-      [](const FakeRedis::Command&) { return Reaction{"", true}; },
+      [](const FakeRedis::Command&) { return FakeResponse{test::resp::error("NOAUTH no")}; },
+      [](const FakeRedis::Command&) { return FakeResponse{"", true}; },
   };
   for (const FakeRedis::Script& script : failing) {
     FakeRedis first(script);
@@ -220,29 +220,29 @@ TEST_CASE("the next node is tried if one is unresponsive, partitioned or denies 
     NodeDriver::Options options;
     options.limits = {Duration::milliseconds(2'000), Duration::milliseconds(2'000)};
     NodeDriver driver(cluster_url(first, second), options);
-    CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+    CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   }
 }
 
 TEST_CASE("CLUSTERDOWN is reported if all nodes return it") {
   const auto down = node([](const FakeRedis::Command&) {
-    return Reaction{test::resp::error("CLUSTERDOWN The cluster is down")};
+    return FakeResponse{test::resp::error("CLUSTERDOWN The cluster is down")};
   });
   FakeRedis first(down);
   FakeRedis second(down);
   NodeDriver driver(cluster_url(first, second));
   const core::Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::failed);
+  CHECK(outcome.reply_code == ReplyCode::failed);
   CHECK(outcome.reason.starts_with("CLUSTERDOWN"));
 }
 
 TEST_CASE("a server without cluster mode is rejected, because two of them could grant one lock") {
   FakeRedis single([](const FakeRedis::Command&) {
-    return Reaction{test::resp::error("ERR This instance has cluster support disabled")};
+    return FakeResponse{test::resp::error("ERR This instance has cluster support disabled")};
   });
   NodeDriver driver(cluster_url(single));
   const core::Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::misconfigured);
+  CHECK(outcome.reply_code == ReplyCode::misconfigured);
   CHECK(outcome.reason.find("use redis://") != std::string::npos);
 }
 

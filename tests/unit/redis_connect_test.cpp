@@ -17,8 +17,8 @@ TEST_SUITE_BEGIN("redis.connect");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestId;
 
 redis::Address address_of(const char* ip, std::uint16_t port) {
@@ -39,7 +39,7 @@ TEST_CASE("a refused connection yields unknown with the system error, on every a
     const RequestId first = driver.acquire();
     const RequestId second = driver.release();
     for (const RequestId request : {first, second}) {
-      CHECK(driver.outcome(request).answer == Answer::unknown);
+      CHECK(driver.outcome(request).reply_code == ReplyCode::unknown);
       CHECK(driver.outcome(request).reason == "connection refused");
     }
   }
@@ -49,8 +49,8 @@ TEST_CASE("a refused connection yields unknown with the system error, on every a
 TEST_CASE("an unreachable Unix socket is reported immediately") {
   NodeDriver driver("unix:///nonexistent/redis.sock");
   const RequestId request = driver.acquire();
-  CHECK(driver.answered(request));
-  CHECK(driver.outcome(request).answer == Answer::unknown);
+  CHECK(driver.completed(request));
+  CHECK(driver.outcome(request).reply_code == ReplyCode::unknown);
   CHECK(driver.outcome(request).reason == "no such file or directory");
   CHECK(driver.node().name() == "unix:/nonexistent/redis.sock");
 }
@@ -58,22 +58,22 @@ TEST_CASE("an unreachable Unix socket is reported immediately") {
 TEST_CASE("localhost needs no resolver") {
   FakeRedis server(grant);
   NodeDriver driver("redis://LocalHost:" + std::to_string(server.port()));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(driver.lookups.resolve_count == 0);
 }
 
 TEST_CASE("names are resolved again for every connection") {
   FakeRedis first([](const FakeRedis::Command&) {
-    return Reaction{resp::error("READONLY You can't write against a read only replica.")};
+    return FakeResponse{resp::error("READONLY You can't write against a read only replica.")};
   });
   FakeRedis second(grant);
   NodeDriver driver("redis://db.example:1");
   driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", first.port())});
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::failed);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::failed);
   driver.lookups.results.clear();
   driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", second.port())});
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(driver.lookups.resolve_count == 2);
 }
 
@@ -81,29 +81,29 @@ TEST_CASE("when DNS fails, renewals use the cached address but acquires do not")
   std::size_t renewals = 0;  // by the server's thread only
   FakeRedis server([&renewals](const FakeRedis::Command& command) {
     const bool renews = command[0] == "EVAL" && command[1].find("PEXPIRE") != std::string::npos;
-    if (!renews) return Reaction{kGranted};
-    return Reaction{resp::array({resp::integer(1), resp::integer(0)}), ++renewals == 1};
+    if (!renews) return FakeResponse{kGranted};
+    return FakeResponse{resp::array({resp::integer(1), resp::integer(0)}), ++renewals == 1};
   });
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(600), kLong));
   driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   driver.outcome(driver.renew());
-  REQUIRE(driver.turn_until([&driver] { return driver.links.back() == false; }));
+  REQUIRE(driver.poll_until([&driver] { return driver.links.back() == false; }));
   SUBCASE("silent") {
     driver.lookups.results.clear();
   }
   SUBCASE("failing") {
     driver.lookups.results.insert_or_assign("db.example", Error{"no such host"});
   }
-  CHECK(driver.outcome(driver.acquire(2)).answer == Answer::unknown);
-  CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire(2)).reply_code == ReplyCode::unknown);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("an unresolvable name yields unknown with the resolver's error") {
   NodeDriver driver("redis://db.example");
   driver.lookups.results.emplace("db.example", Error{"db.example: no such host"});
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::unknown);
+  CHECK(outcome.reply_code == ReplyCode::unknown);
   CHECK(outcome.reason == "db.example: no such host");
   CHECK(driver.node().name() == "db.example:6379");
 }
@@ -117,7 +117,7 @@ TEST_CASE("all addresses of a name are tried within the connect timeout") {
       "db.example",
       std::vector{address_of("127.0.0.1", refusing.number()),
                   address_of("127.0.0.1", hanging.port()), address_of("127.0.0.1", server.port())});
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("the error of the first address is reported") {
@@ -134,7 +134,7 @@ TEST_CASE("the connect timeout covers resolving, connecting and the setup comman
   std::string url;
   std::string reason = "connected, but no reply within 200ms";
   const FullListener hanging;
-  FakeRedis silent([](const FakeRedis::Command&) { return Reaction{}; });
+  FakeRedis silent([](const FakeRedis::Command&) { return FakeResponse{}; });
   SUBCASE("resolving") {
     url = "redis://never.answered";
     reason = redis::dns_timeout_text("never.answered");
@@ -155,7 +155,7 @@ TEST_CASE("the connect timeout covers resolving, connecting and the setup comman
   const RequestId second = driver.release();
   CHECK(driver.wakeup() <= NodeDriver::now() + kShort);
   for (const RequestId request : {first, second}) {
-    CHECK(driver.outcome(request).answer == Answer::unknown);
+    CHECK(driver.outcome(request).reply_code == ReplyCode::unknown);
     CHECK(driver.outcome(request).reason == reason);
     CHECK(driver.outcome(request).transient);
   }
@@ -167,13 +167,13 @@ TEST_CASE("the connect timeout covers resolving, connecting and the setup comman
 TEST_CASE("a lookup that exceeds the connect timeout is used by the next connection") {
   FakeRedis server(grant);
   NodeDriver driver("redis://db.example", limits(Duration::milliseconds(900), kLong));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::unknown);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::unknown);
   driver.lookups.results.emplace("db.example", std::vector{address_of("127.0.0.1", server.port())});
   SUBCASE("still running") {}
   SUBCASE("finished in between") {
-    driver.turn();
+    driver.poll_once();
   }
-  CHECK(driver.outcome(driver.acquire(2)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire(2)).reply_code == ReplyCode::granted);
   CHECK(driver.lookups.resolve_count == 1);
 }
 

@@ -19,9 +19,9 @@ Reply history_reply(const std::string& text, std::int64_t ago_ms = 0) {
 }
 
 std::string formatted_end(core::Ending ending, int value, bool lost_lock = false) {
-  return note_of({.verdict = {.ending = ending, .value = value},
-                  .took = Duration::seconds(4),
-                  .lost_lock = lost_lock});
+  return format_run_end({.verdict = {.ending = ending, .value = value},
+                         .took = Duration::seconds(4),
+                         .lost_lock = lost_lock});
 }
 
 TEST_CASE("the end of a run is formatted as duration, outcome and optional value") {
@@ -39,19 +39,19 @@ TEST_CASE("ages are computed from the history's clock and its remaining TTL") {
                     500));
   REQUIRE(history);
   CHECK(history->fence == 17);
-  CHECK(history->success_ago == Duration::milliseconds(4500));
+  CHECK(history->success_age == Duration::milliseconds(4500));
   REQUIRE(history->runs.size() == 2);
-  const PastRun& run = history->runs[0];
+  const HistoryEntry& run = history->runs[0];
   CHECK(run.id == "0a1b2c3d");
   CHECK(run.slot == 4);
-  CHECK(run.ago == Duration::milliseconds(1500));
+  CHECK(run.age == Duration::milliseconds(1500));
   CHECK(run.took == Duration::seconds(4));
   CHECK(run.outcome == "failure");
   CHECK(run.value == 3);
   CHECK(run.lost_lock);
-  CHECK(run.who.host == "web 07");
-  CHECK(run.who.pid == 4242);
-  CHECK(run.who.since == 1'700'000'000);
+  CHECK(run.origin.host == "web 07");
+  CHECK(run.origin.pid == 4242);
+  CHECK(run.origin.since == 1'700'000'000);
   CHECK(history->runs[1].slot == 0);
 }
 
@@ -60,7 +60,7 @@ TEST_CASE("a run without an end has no duration") {
   REQUIRE(history->runs.size() == 1);
   CHECK(!history->runs[0].took);
   CHECK(history->runs[0].outcome == "running");
-  CHECK(!history->success_ago);
+  CHECK(!history->success_age);
 }
 
 TEST_CASE("a missing or invalid history is empty, and malformed entries are skipped") {
@@ -79,7 +79,7 @@ TEST_CASE("control characters and invalid UTF-8 in a history are escaped") {
   REQUIRE(history->runs.size() == 1);
   CHECK(history->runs[0].id == "a\\x1b[2J");
   CHECK(history->runs[0].outcome == "\\x1b]0;x");
-  CHECK(history->runs[0].who.host == "we\\x07b\\xff");
+  CHECK(history->runs[0].origin.host == "we\\x07b\\xff");
 }
 
 }  // namespace

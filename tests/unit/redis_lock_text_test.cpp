@@ -28,11 +28,11 @@ TEST_CASE("the key is prefix and name, byte for byte") {
 }
 
 TEST_CASE("a reservation is distinguished from a holder's token") {
-  CHECK(is_kept_for_next(std::string(kRun) + ".0"));
+  CHECK(is_reservation(std::string(kRun) + ".0"));
   const Holder holder{.host = "a", .pid = 1, .since = 1};
-  CHECK_FALSE(is_kept_for_next(make_token(kRun, core::Attempt(0), holder).get()));
-  CHECK_FALSE(is_kept_for_next(std::string(kRun) + ".1"));
-  CHECK_FALSE(is_kept_for_next("1.0"));
+  CHECK_FALSE(is_reservation(make_token(kRun, core::Attempt(0), holder).get()));
+  CHECK_FALSE(is_reservation(std::string(kRun) + ".1"));
+  CHECK_FALSE(is_reservation("1.0"));
 }
 
 TEST_CASE("the fencing counter shares the lock's hash slot") {
@@ -106,7 +106,7 @@ TEST_CASE("no valid lock key equals the counter key or history key of another lo
 
 TEST_CASE("counter keys and history keys map back to their lock") {
   const auto owner = [](const std::string& key) {
-    return lock_beside(key).value_or(LockKey("none")).get();
+    return lock_of_auxiliary_key(key).value_or(LockKey("none")).get();
   };
   for (const char* key : {"lock:job", "lock:{a}b", "{lock:job}#1", "a{b", "lock:a#2"}) {
     CHECK(owner(fence_of(key)) == key);

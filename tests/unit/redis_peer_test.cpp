@@ -13,27 +13,27 @@ namespace {
 
 TEST_CASE("peers with the same address may be the same server only if the ports match") {
   const Peer local{"10.0.0.1", 6379, false};
-  CHECK(may_be_one(local, local));
-  CHECK(!may_be_one(local, {"10.0.0.1", 6380, false}));
-  CHECK(!may_be_one(local, {"10.0.0.2", 6379, false}));
+  CHECK(may_be_same_server(local, local));
+  CHECK(!may_be_same_server(local, {"10.0.0.1", 6380, false}));
+  CHECK(!may_be_same_server(local, {"10.0.0.2", 6379, false}));
 }
 
 TEST_CASE("two local addresses may be the same server if the ports match") {
   const Peer v4{"127.0.0.1", 6379, true};
-  CHECK(may_be_one(v4, {"::1", 6379, true}));
-  CHECK(!may_be_one(v4, {"::1", 6380, true}));
-  CHECK(!may_be_one(v4, {"10.0.0.2", 6379, false}));
+  CHECK(may_be_same_server(v4, {"::1", 6379, true}));
+  CHECK(!may_be_same_server(v4, {"::1", 6380, true}));
+  CHECK(!may_be_same_server(v4, {"10.0.0.2", 6379, false}));
 }
 
 TEST_CASE("a Unix socket may be the same server as any local port") {
   const Peer socket{"/run/redis.sock", 0, true};
-  CHECK(may_be_one(socket, {"127.0.0.1", 6379, true}));
-  CHECK(may_be_one(socket, {"/run/other.sock", 0, true}));
-  CHECK(!may_be_one(socket, {"10.0.0.2", 6379, false}));
+  CHECK(may_be_same_server(socket, {"127.0.0.1", 6379, true}));
+  CHECK(may_be_same_server(socket, {"/run/other.sock", 0, true}));
+  CHECK(!may_be_same_server(socket, {"10.0.0.2", 6379, false}));
 }
 
 TEST_CASE("an unknown peer is never a duplicate") {
-  CHECK(!may_be_one({}, {}));
+  CHECK(!may_be_same_server({}, {}));
   CHECK(peer_of(-1).address.empty());
 }
 

@@ -15,8 +15,8 @@ TEST_SUITE_BEGIN("redis.reply");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestKind;
 
 constexpr RequestKind kKinds[] = {RequestKind::acquire, RequestKind::heal, RequestKind::renew,
@@ -32,7 +32,7 @@ struct Exchange {
 Exchange exchange_with(RequestKind kind, const std::string& bytes,
                        const std::string& role = resp::array({resp::bulk("master")})) {
   FakeRedis server([&](const FakeRedis::Command& command) {
-    return Reaction{command.front() == "ROLE" ? role : bytes};
+    return FakeResponse{command.front() == "ROLE" ? role : bytes};
   });
   NodeDriver driver(server.url());
   Exchange result;
@@ -46,84 +46,86 @@ Exchange exchange_with(RequestKind kind, const std::string& bytes,
 TEST_CASE("a negative uptime is below the minimum and is reported as a clock change") {
   for (const std::int64_t uptime :
        {std::int64_t{-7199}, std::numeric_limits<std::int64_t>::min()}) {
-    const redis::Reply young{
+    const redis::Reply below_min_uptime{
         .kind = redis::Reply::Kind::array,
         .elements = {{.kind = redis::Reply::Kind::integer, .integer = -5},
                      {.kind = redis::Reply::Kind::integer, .integer = uptime}}};
-    const Outcome outcome = redis::judge(core::RequestKind::acquire, young).outcome;
-    CHECK(outcome.answer == Answer::young);
+    const Outcome outcome =
+        redis::parse_reply(core::RequestKind::acquire, below_min_uptime).outcome;
+    CHECK(outcome.reply_code == ReplyCode::below_min_uptime);
     CHECK(outcome.reason.find("the server's clock was set back") != std::string::npos);
   }
 }
 
 struct ErrorRow {
   std::string text;
-  Answer answer;
+  ReplyCode reply_code;
   bool kept = true;        ///< the connection is used for the next request
   std::string expected{};  ///< a substring of the reason; defaults to `text`
 };
 
 const std::vector<ErrorRow> kErrors = {
-    {"LOADING Redis is loading the dataset in memory", Answer::failed},
-    {"BUSY Redis is busy running a script. You can only call SCRIPT KILL.", Answer::failed},
+    {"LOADING Redis is loading the dataset in memory", ReplyCode::failed},
+    {"BUSY Redis is busy running a script. You can only call SCRIPT KILL.", ReplyCode::failed},
     {"MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-     Answer::failed},
-    {"CLUSTERDOWN The cluster is down", Answer::failed},
-    {"TRYAGAIN Multiple keys request during rehashing of slot", Answer::failed},
-    {"NOREPLICAS Not enough good replicas to write.", Answer::failed},
-    {"ERR Out of memory", Answer::failed, true, "maxmemory"},
-    {"MISCONF Redis is configured to save RDB snapshots", Answer::failed},
-    {"OOM command not allowed when used memory > 'maxmemory'.", Answer::failed},
-    {"NOSCRIPT No matching script. Please use EVAL.", Answer::failed},
-    {"ERR max number of clients reached", Answer::failed},
-    {"ERR something new", Answer::failed},
+     ReplyCode::failed},
+    {"CLUSTERDOWN The cluster is down", ReplyCode::failed},
+    {"TRYAGAIN Multiple keys request during rehashing of slot", ReplyCode::failed},
+    {"NOREPLICAS Not enough good replicas to write.", ReplyCode::failed},
+    {"ERR Out of memory", ReplyCode::failed, true, "maxmemory"},
+    {"MISCONF Redis is configured to save RDB snapshots", ReplyCode::failed},
+    {"OOM command not allowed when used memory > 'maxmemory'.", ReplyCode::failed},
+    {"NOSCRIPT No matching script. Please use EVAL.", ReplyCode::failed},
+    {"ERR max number of clients reached", ReplyCode::failed},
+    {"ERR something new", ReplyCode::failed},
     {"ERR Script attempted to execute a write command while the cluster is down and readonly",
-     Answer::failed},
-    {"ERR Protocol error: unauthenticated multibulk length", Answer::refused, true,
+     ReplyCode::failed},
+    {"ERR Protocol error: unauthenticated multibulk length", ReplyCode::refused, true,
      "the server requires a password"},
-    {"ERR Unknown command called from script", Answer::refused},
-    {"READONLY You can't write against a read only replica.", Answer::failed, false,
+    {"ERR Unknown command called from script", ReplyCode::refused},
+    {"READONLY You can't write against a read only replica.", ReplyCode::failed, false,
      "replica. (unless a failover is in progress, use the address of its master)"},
-    {"ERR READONLY you can't write against a read only instance", Answer::failed, false, "master"},
-    {"REDIRECT 10.0.0.2:6379", Answer::failed, false},
-    {"MOVED 3999 127.0.0.1:6381", Answer::misconfigured, true, "Redis Cluster"},
-    {"ASK 3999 127.0.0.1:6381", Answer::misconfigured, true, "Redis Cluster"},
-    {"CROSSSLOT Keys in request don't hash to the same slot", Answer::misconfigured, true,
+    {"ERR READONLY you can't write against a read only instance", ReplyCode::failed, false,
+     "master"},
+    {"REDIRECT 10.0.0.2:6379", ReplyCode::failed, false},
+    {"MOVED 3999 127.0.0.1:6381", ReplyCode::misconfigured, true, "Redis Cluster"},
+    {"ASK 3999 127.0.0.1:6381", ReplyCode::misconfigured, true, "Redis Cluster"},
+    {"CROSSSLOT Keys in request don't hash to the same slot", ReplyCode::misconfigured, true,
      "Redis Cluster"},
-    {"NOAUTH Authentication required.", Answer::refused},
-    {"WRONGPASS invalid username-password pair or user is disabled.", Answer::refused},
-    {"NOPERM this user has no permissions to run the 'eval' command", Answer::refused},
-    {"DENIED Redis is running in protected mode", Answer::refused},
-    {"ERR operation not permitted", Answer::refused},
+    {"NOAUTH Authentication required.", ReplyCode::refused},
+    {"WRONGPASS invalid username-password pair or user is disabled.", ReplyCode::refused},
+    {"NOPERM this user has no permissions to run the 'eval' command", ReplyCode::refused},
+    {"DENIED Redis is running in protected mode", ReplyCode::refused},
+    {"ERR operation not permitted", ReplyCode::refused},
     // Errors inside a script: Redis up to 6.2 prepends the location; 7.0 and later append it.
-    {"@user_script: 9: -OOM command not allowed when used memory > 'maxmemory'.", Answer::failed,
+    {"@user_script: 9: -OOM command not allowed when used memory > 'maxmemory'.", ReplyCode::failed,
      true, "OOM command not allowed"},
     {"ERR Error running script (call to f_0123): @user_script:9: @user_script: 9: -MISCONF Redis "
      "is "
      "configured",
-     Answer::failed, true, "MISCONF Redis is configured"},
+     ReplyCode::failed, true, "MISCONF Redis is configured"},
     {"ERR Error running script (call to f_0123): @user_script:9: @user_script: 9: -READONLY You "
      "can't write against a read only replica.",
-     Answer::failed, false, "READONLY You can't"},
+     ReplyCode::failed, false, "READONLY You can't"},
     {"READONLY You can't write against a read only replica. script: 0123, on @user_script:9.",
-     Answer::failed, false, "replica."},
+     ReplyCode::failed, false, "replica."},
     {"ERR Error running script (call to f_0123): @user_script:9: @user_script: 9: The user "
      "executing "
      "the script can't run this command or subcommand",
-     Answer::refused, true, "The user executing"},
+     ReplyCode::refused, true, "The user executing"},
     {"ERR The user executing the script can't access at least one of the keys mentioned in the "
      "command arguments script: 0123, on @user_script:9.",
-     Answer::refused, true, "arguments"},
+     ReplyCode::refused, true, "arguments"},
     {"ERR ACL failure in script: User cron has no permissions to run the 'set' command script: "
      "0123, on @user_script:1.",
-     Answer::refused, true, "User cron has no permissions to run the 'set' command"},
-    {"ERR Unknown Redis command called from script script: 0123", Answer::refused, true,
+     ReplyCode::refused, true, "User cron has no permissions to run the 'set' command"},
+    {"ERR Unknown Redis command called from script script: 0123", ReplyCode::refused, true,
      "called from"},
     // An error code does not match in quoted text or as part of a longer word.
-    {"ERR unknown thing 'READONLY' MOVED OOM", Answer::failed},
+    {"ERR unknown thing 'READONLY' MOVED OOM", ReplyCode::failed},
     {"ERR Error running script (call to f_0123): @user_script:9: the BUSYWORD is not BUSYNESS",
-     Answer::failed, true, "the BUSYWORD is not"},
-    {"ASKING is no code word, though ASK is one", Answer::failed},
+     ReplyCode::failed, true, "the BUSYWORD is not"},
+    {"ASKING is no code word, though ASK is one", ReplyCode::failed},
 };
 
 TEST_CASE("error replies are classified identically for every kind of request") {
@@ -132,7 +134,7 @@ TEST_CASE("error replies are classified identically for every kind of request") 
       CAPTURE(row.text);
       CAPTURE(static_cast<int>(kind));
       const Exchange result = exchange_with(kind, resp::error(row.text));
-      CHECK(result.outcome.answer == row.answer);
+      CHECK(result.outcome.reply_code == row.reply_code);
       CHECK(result.connection_kept == row.kept);
       const std::string expected = row.expected.empty() ? row.text : row.expected;
       CHECK_MESSAGE(result.outcome.reason.find(expected) != std::string::npos,
@@ -171,13 +173,13 @@ TEST_CASE("a server without EVAL is queried with ROLE") {
       resp::array({resp::bulk("sentinel"), resp::array({resp::bulk("mymaster")})});
   for (const RequestKind kind : kKinds) {
     const Exchange by_sentinel = exchange_with(kind, no_eval, sentinel);
-    CHECK(by_sentinel.outcome.answer == Answer::misplaced);
+    CHECK(by_sentinel.outcome.reply_code == ReplyCode::is_sentinel);
     CHECK(by_sentinel.outcome.reason.find("Sentinel") != std::string::npos);
     for (const std::string& role :
          {resp::array({resp::bulk("master")}), resp::error("ERR unknown command 'ROLE'"),
           resp::error("NOPERM this user has no permissions to run the 'role' command")}) {
       const Exchange by_other = exchange_with(kind, no_eval, role);
-      CHECK(by_other.outcome.answer == Answer::refused);
+      CHECK(by_other.outcome.reply_code == ReplyCode::refused);
       CHECK(by_other.outcome.reason.find("+eval") != std::string::npos);
       CHECK(by_other.outcome.reason.find("secret") == std::string::npos);
       CHECK(by_other.commands == 2);
@@ -190,22 +192,23 @@ TEST_CASE("successful replies are parsed as granted") {
   const Outcome acquired =
       exchange_with(RequestKind::acquire, "*3\r\n:1\r\n$13\r\n1700000000123\r\n$3\r\nabc\r\n")
           .outcome;
-  CHECK(acquired.answer == Answer::granted);
+  CHECK(acquired.reply_code == ReplyCode::granted);
   CHECK(acquired.fence == FencingToken(1'700'000'000'123));
   CHECK(acquired.server == "abc");
   CHECK(!acquired.uptime_hidden);
   const Outcome info_denied =
       exchange_with(RequestKind::heal, "*3\r\n:1\r\n$1\r\n7\r\n$1\r\n-\r\n").outcome;
-  CHECK(info_denied.answer == Answer::granted);
+  CHECK(info_denied.reply_code == ReplyCode::granted);
   CHECK(info_denied.server.empty());
   CHECK(info_denied.uptime_hidden);
   const Outcome renewed = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:1\r\n").outcome;
-  CHECK(renewed.answer == Answer::granted);
+  CHECK(renewed.reply_code == ReplyCode::granted);
   CHECK(renewed.raised);
   const Outcome not_raised = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:0\r\n").outcome;
-  CHECK(not_raised.answer == Answer::granted);
+  CHECK(not_raised.reply_code == ReplyCode::granted);
   CHECK(!not_raised.raised);
-  CHECK(exchange_with(RequestKind::release, "*1\r\n:1\r\n").outcome.answer == Answer::granted);
+  CHECK(exchange_with(RequestKind::release, "*1\r\n:1\r\n").outcome.reply_code ==
+        ReplyCode::granted);
 }
 
 TEST_CASE("a held reply reports the holder and the remaining TTL") {
@@ -217,7 +220,7 @@ TEST_CASE("a held reply reports the holder and the remaining TTL") {
   };
   CHECK(held(1500).server == "abc");
   CHECK(held(1500).holder_id == holder);
-  CHECK(held(1500).answer == Answer::held);
+  CHECK(held(1500).reply_code == ReplyCode::held);
   CHECK(held(1500).holder == holder);
   CHECK(held(1500).remaining == Duration::milliseconds(1500));
   CHECK(held(0).remaining == Duration());
@@ -234,7 +237,7 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   };
   const Outcome taken = slots({resp::integer(-1), resp::bulk("a"), resp::integer(900),
                                resp::bulk("b"), resp::integer(300), resp::bulk("")});
-  CHECK(taken.answer == Answer::held);
+  CHECK(taken.reply_code == ReplyCode::held);
   CHECK(taken.slots == std::vector<std::string>{"a", "b", "?"});
   CHECK(taken.holder_id == "b");
   CHECK(taken.holder.empty());
@@ -242,8 +245,8 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   const Outcome free =
       slots({resp::integer(-2), resp::bulk(""), resp::integer(900), resp::bulk("b")});
   CHECK(free.slots == std::vector<std::string>{"", "b"});
-  CHECK(slots({resp::integer(1)}).answer == Answer::misconfigured);
-  CHECK(slots({resp::bulk("a"), resp::integer(1)}).answer == Answer::misconfigured);
+  CHECK(slots({resp::integer(1)}).reply_code == ReplyCode::misconfigured);
+  CHECK(slots({resp::bulk("a"), resp::integer(1)}).reply_code == ReplyCode::misconfigured);
 }
 
 TEST_CASE("all attempts of a run have the same holder ID") {
@@ -259,31 +262,33 @@ TEST_CASE("all attempts of a run have the same holder ID") {
 }
 
 TEST_CASE("the failure codes of the acquire script are parsed") {
-  const Outcome young = exchange_with(RequestKind::acquire, "*2\r\n:-5\r\n:7\r\n").outcome;
-  CHECK(young.answer == Answer::young);
-  CHECK(young.reason.find("7s") != std::string::npos);
-  CHECK(young.reason.find("--min-uptime") != std::string::npos);
-  CHECK(exchange_with(RequestKind::acquire, "*1\r\n:-3\r\n").outcome.answer == Answer::failed);
+  const Outcome below_min_uptime =
+      exchange_with(RequestKind::acquire, "*2\r\n:-5\r\n:7\r\n").outcome;
+  CHECK(below_min_uptime.reply_code == ReplyCode::below_min_uptime);
+  CHECK(below_min_uptime.reason.find("7s") != std::string::npos);
+  CHECK(below_min_uptime.reason.find("--min-uptime") != std::string::npos);
+  CHECK(exchange_with(RequestKind::acquire, "*1\r\n:-3\r\n").outcome.reply_code ==
+        ReplyCode::failed);
   const Outcome bad_counter = exchange_with(RequestKind::acquire, "*1\r\n:-4\r\n").outcome;
-  CHECK(bad_counter.answer == Answer::misconfigured);
+  CHECK(bad_counter.reply_code == ReplyCode::misconfigured);
   CHECK(bad_counter.reason.find(":fence") != std::string::npos);
 }
 
 struct Absence {
   RequestKind kind;
   std::string bytes;
-  Answer answer;
+  ReplyCode reply_code;
 };
 
 const std::vector<Absence> kAbsences = {
     {RequestKind::renew, resp::array({resp::integer(0), resp::integer(5), resp::bulk("their")}),
-     Answer::foreign},
-    {RequestKind::renew, resp::array({resp::integer(-1)}), Answer::foreign},
-    {RequestKind::renew, resp::array({resp::integer(-2)}), Answer::gone},
-    {RequestKind::release, resp::array({resp::integer(0)}), Answer::foreign},
+     ReplyCode::foreign},
+    {RequestKind::renew, resp::array({resp::integer(-1)}), ReplyCode::foreign},
+    {RequestKind::renew, resp::array({resp::integer(-2)}), ReplyCode::gone},
+    {RequestKind::release, resp::array({resp::integer(0)}), ReplyCode::foreign},
     {RequestKind::release, resp::array({resp::integer(0), resp::integer(5), resp::bulk("their")}),
-     Answer::foreign},
-    {RequestKind::release, resp::array({resp::integer(-2)}), Answer::gone},
+     ReplyCode::foreign},
+    {RequestKind::release, resp::array({resp::integer(-2)}), ReplyCode::gone},
 };
 
 TEST_CASE("a foreign or missing key is reported if the server is a master or its role is unknown") {
@@ -294,7 +299,7 @@ TEST_CASE("a foreign or missing key is reported if the server is a master or its
           resp::error("ERR unknown command 'ROLE'"), resp::nil(), resp::array({})}) {
       CAPTURE(role);
       const Exchange result = exchange_with(row.kind, row.bytes, role);
-      CHECK(result.outcome.answer == row.answer);
+      CHECK(result.outcome.reply_code == row.reply_code);
       CHECK(result.commands == 2);
       CHECK(result.connection_kept);
     }
@@ -307,7 +312,7 @@ TEST_CASE("a foreign or missing key on a replica or Sentinel is a server failure
     for (const char* role : {"slave", "replica", "sentinel"}) {
       CAPTURE(role);
       const Exchange result = exchange_with(row.kind, row.bytes, resp::array({resp::bulk(role)}));
-      CHECK(result.outcome.answer == Answer::failed);
+      CHECK(result.outcome.reply_code == ReplyCode::failed);
       CHECK(!result.outcome.reason.empty());
       CHECK(!result.connection_kept);
     }
@@ -329,7 +334,7 @@ TEST_CASE("valid RESP with an unexpected structure is a configuration error") {
     for (const RequestKind kind : kKinds) {
       CAPTURE(bytes);
       const Exchange result = exchange_with(kind, bytes);
-      CHECK(result.outcome.answer == Answer::misconfigured);
+      CHECK(result.outcome.reply_code == ReplyCode::misconfigured);
       CHECK(result.outcome.reason.find("check host and port") != std::string::npos);
     }
   }
@@ -347,7 +352,7 @@ TEST_CASE("a reply in another protocol is a configuration error") {
         Row{"\x15\x03\x03\x00\x02\x02\x46"s, "TLS"}}) {
     for (const RequestKind kind : kKinds) {
       const Exchange result = exchange_with(kind, row.bytes);
-      CHECK(result.outcome.answer == Answer::misconfigured);
+      CHECK(result.outcome.reply_code == ReplyCode::misconfigured);
       CHECK_MESSAGE(result.outcome.reason.find(row.expected) != std::string::npos,
                     result.outcome.reason);
       CHECK(!result.connection_kept);
@@ -357,10 +362,10 @@ TEST_CASE("a reply in another protocol is a configuration error") {
 
 TEST_CASE("the outcome is unknown if the connection closes without a reply") {
   for (const RequestKind kind : kKinds) {
-    FakeRedis server([](const FakeRedis::Command&) { return Reaction{"", true}; });
+    FakeRedis server([](const FakeRedis::Command&) { return FakeResponse{"", true}; });
     NodeDriver driver(server.url());
     const Outcome outcome = driver.outcome(driver.send(kind));
-    CHECK(outcome.answer == Answer::unknown);
+    CHECK(outcome.reply_code == ReplyCode::unknown);
     CHECK(outcome.reason ==
           "the server closed the connection before any reply (for a TLS port, use "
           "rediss://)");
@@ -376,36 +381,38 @@ TEST_CASE("a reason is one line of bounded length") {
 }
 
 TEST_CASE("AUTH: a server state error is not an authentication failure") {
-  const auto answer = [](const std::string& text) {
+  const auto reply_code = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;
     reply.text = text;
-    return redis::judge_auth(reply)->answer;
+    return redis::check_auth_reply(reply)->reply_code;
   };
-  CHECK(answer("LOADING Redis is loading the dataset in memory") == Answer::failed);
-  CHECK(answer("ERR max number of clients reached") == Answer::failed);
-  CHECK(answer("WRONGPASS invalid username-password pair") == Answer::refused);
-  CHECK(answer("ERR invalid password") == Answer::refused);
-  CHECK(answer("ERR AUTH <password> called without any password configured") == Answer::refused);
-  CHECK(answer("ERR unknown command 'AUTH', with args beginning with: 'x'") == Answer::refused);
+  CHECK(reply_code("LOADING Redis is loading the dataset in memory") == ReplyCode::failed);
+  CHECK(reply_code("ERR max number of clients reached") == ReplyCode::failed);
+  CHECK(reply_code("WRONGPASS invalid username-password pair") == ReplyCode::refused);
+  CHECK(reply_code("ERR invalid password") == ReplyCode::refused);
+  CHECK(reply_code("ERR AUTH <password> called without any password configured") ==
+        ReplyCode::refused);
+  CHECK(reply_code("ERR unknown command 'AUTH', with args beginning with: 'x'") ==
+        ReplyCode::refused);
 }
 
 TEST_CASE("SELECT: a generic error indicates an invalid database number") {
-  const auto answer = [](const std::string& text) {
+  const auto reply_code = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;
     reply.text = text;
-    return redis::judge_select(reply)->answer;
+    return redis::check_select_reply(reply)->reply_code;
   };
-  CHECK(answer("ERR DB index is out of range") == Answer::misconfigured);
-  CHECK(answer("ERR SELECT is not allowed in cluster mode") == Answer::misconfigured);
-  CHECK(answer("ERR unknown command 'SELECT', with args beginning with: '1'") ==
-        Answer::misconfigured);
-  CHECK(answer("ERR max number of clients reached") == Answer::failed);
-  CHECK(answer("NOAUTH Authentication required.") == Answer::refused);
-  CHECK(answer("NOPERM this user has no permissions to run the 'select' command") ==
-        Answer::refused);
-  CHECK(answer("LOADING Redis is loading the dataset in memory") == Answer::failed);
+  CHECK(reply_code("ERR DB index is out of range") == ReplyCode::misconfigured);
+  CHECK(reply_code("ERR SELECT is not allowed in cluster mode") == ReplyCode::misconfigured);
+  CHECK(reply_code("ERR unknown command 'SELECT', with args beginning with: '1'") ==
+        ReplyCode::misconfigured);
+  CHECK(reply_code("ERR max number of clients reached") == ReplyCode::failed);
+  CHECK(reply_code("NOAUTH Authentication required.") == ReplyCode::refused);
+  CHECK(reply_code("NOPERM this user has no permissions to run the 'select' command") ==
+        ReplyCode::refused);
+  CHECK(reply_code("LOADING Redis is loading the dataset in memory") == ReplyCode::failed);
 }
 
 }  // namespace

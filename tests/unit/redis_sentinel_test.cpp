@@ -12,26 +12,26 @@ TEST_SUITE_BEGIN("redis.sentinel");
 namespace redlock::redis {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using test::FakeRedis;
+using test::FakeResponse;
 using test::NodeDriver;
-using test::Reaction;
 namespace resp = test::resp;
 
 /// A server that grants every request and reports `role`.
 FakeRedis::Script server(const std::string& role) {
   return [role](const FakeRedis::Command& command) {
-    if (command[0] == "AUTH") return Reaction{resp::ok()};
-    if (command[0] == "ROLE") return Reaction{resp::array({resp::bulk(role)})};
+    if (command[0] == "AUTH") return FakeResponse{resp::ok()};
+    if (command[0] == "ROLE") return FakeResponse{resp::array({resp::bulk(role)})};
     const bool renews = command.size() > 1 && command[1].find("PEXPIRE") != std::string::npos;
-    if (renews) return Reaction{resp::array({resp::integer(1), resp::integer(1)})};
-    return Reaction{resp::array({resp::integer(1), resp::bulk("7"), resp::bulk("")})};
+    if (renews) return FakeResponse{resp::array({resp::integer(1), resp::integer(1)})};
+    return FakeResponse{resp::array({resp::integer(1), resp::bulk("7"), resp::bulk("")})};
   };
 }
 
 FakeRedis::Script replies_with(const std::string& bytes) {
-  return [bytes](const FakeRedis::Command&) { return Reaction{bytes}; };
+  return [bytes](const FakeRedis::Command&) { return FakeResponse{bytes}; };
 }
 
 std::string address_of(const FakeRedis& master) {
@@ -59,7 +59,7 @@ TEST_CASE("an unresponsive Sentinel causes no timeout if a majority replies") {
   FakeRedis second(replies_with(address_of(master)));
   NodeDriver driver(url_of({&silent, &good, &second}));
   const test::Stopwatch watch;
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(watch.elapsed() < test::milliseconds(5'000));
   CHECK(good.commands().back() ==
         std::vector<std::string>{"SENTINEL", "get-master-addr-by-name", "main"});
@@ -73,10 +73,10 @@ TEST_CASE("one Sentinel of three is enough to renew, but not to acquire") {
   FakeRedis good(replies_with(address_of(master)));
   NodeDriver driver(url_of({&silent, &unconfigured, &good}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::unknown);
+  CHECK(outcome.reply_code == ReplyCode::unknown);
   CHECK(outcome.reason.find("majority of the Sentinels") != std::string::npos);
   CHECK(master.connections() == 0);
-  CHECK(driver.outcome(driver.renew(1, 7)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.renew(1, 7)).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("a renewal counts once the Sentinels confirm the master") {
@@ -84,14 +84,14 @@ TEST_CASE("a renewal counts once the Sentinels confirm the master") {
   FakeRedis next(server("master"));
   std::atomic<bool> replaced = false;
   FakeRedis sentinel([&](const FakeRedis::Command&) {
-    if (replaced) test::pace(test::milliseconds(100));
-    return Reaction{address_of(replaced ? next : old)};
+    if (replaced) test::sleep_for(test::milliseconds(100));
+    return FakeResponse{address_of(replaced ? next : old)};
   });
   NodeDriver driver(url_of({&sentinel}));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
-  CHECK(driver.outcome(driver.renew(1, 7)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.renew(1, 7)).reply_code == ReplyCode::granted);
   replaced = true;
-  CHECK(driver.outcome(driver.renew(1, 7)).answer == Answer::unknown);
+  CHECK(driver.outcome(driver.renew(1, 7)).reply_code == ReplyCode::unknown);
 }
 
 TEST_CASE("the majority determines the master, regardless of the order in the URL") {
@@ -101,7 +101,7 @@ TEST_CASE("the majority determines the master, regardless of the order in the UR
   FakeRedis second(replies_with(address_of(master)));
   FakeRedis third(replies_with(address_of(master)));
   NodeDriver driver(url_of({&stale, &second, &third}));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(old.connections() == 0);
   CHECK(master.connections() == 1);
 }
@@ -111,9 +111,9 @@ TEST_CASE("the next renewal leaves a replaced master, even if it still replies")
   FakeRedis next(server("master"));
   std::atomic<const FakeRedis*> named = &old;
   FakeRedis sentinel(
-      [&named](const FakeRedis::Command&) { return Reaction{address_of(*named.load())}; });
+      [&named](const FakeRedis::Command&) { return FakeResponse{address_of(*named.load())}; });
   NodeDriver driver(url_of({&sentinel}));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   driver.outcome(driver.renew(1, 7));
   CHECK(driver.links == std::vector<bool>{true});
   named = &next;
@@ -130,29 +130,29 @@ TEST_CASE("each acquire queries the Sentinels again") {
   FakeRedis next(server("master"));
   std::atomic<const FakeRedis*> named = &old;
   FakeRedis sentinel(
-      [&named](const FakeRedis::Command&) { return Reaction{address_of(*named.load())}; });
+      [&named](const FakeRedis::Command&) { return FakeResponse{address_of(*named.load())}; });
   NodeDriver driver(url_of({&sentinel}));
-  CHECK(driver.outcome(driver.acquire(1)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire(1)).reply_code == ReplyCode::granted);
   const std::size_t previous = old.commands().size();
   named = &next;
-  CHECK(driver.outcome(driver.acquire(2)).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire(2)).reply_code == ReplyCode::granted);
   CHECK(old.commands().size() == previous);
   CHECK(next.connections() == 1);
 }
 
 TEST_CASE("the master is verified again after a slow connect") {
   FakeRedis old([](const FakeRedis::Command& command) {
-    if (command[0] == "ROLE") test::pace(test::milliseconds(600));
+    if (command[0] == "ROLE") test::sleep_for(test::milliseconds(600));
     return server("master")(command);
   });
   FakeRedis next(server("master"));
   std::atomic<int> queries = 0;
   FakeRedis sentinel([&](const FakeRedis::Command& command) {
-    if (command[1] == "master") return Reaction{resp::array({})};
-    return Reaction{address_of(queries++ == 0 ? old : next)};
+    if (command[1] == "master") return FakeResponse{resp::array({})};
+    return FakeResponse{address_of(queries++ == 0 ? old : next)};
   });
   NodeDriver driver(url_of({&sentinel}));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(queries == 2);
   for (const auto& command : old.commands()) CHECK(command[0] != "EVAL");
 }
@@ -163,21 +163,21 @@ TEST_CASE("a minority of Sentinels that reports another master is ignored") {
   std::atomic<bool> partitioned = false;
   const auto sentinel = [&] {
     return [&](const FakeRedis::Command&) {
-      return partitioned.load() ? Reaction{""} : Reaction{address_of(master)};
+      return partitioned.load() ? FakeResponse{""} : FakeResponse{address_of(master)};
     };
   };
   FakeRedis first([&](const FakeRedis::Command&) {
-    return Reaction{address_of(partitioned.load() ? other : master)};
+    return FakeResponse{address_of(partitioned.load() ? other : master)};
   });
   FakeRedis second(sentinel());
   FakeRedis third(sentinel());
   NodeDriver driver(url_of({&first, &second, &third}));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   partitioned = true;
   const std::size_t previous = first.connections();
   REQUIRE(test::wait_until([&] {
     driver.outcome(driver.renew(1, 7));
-    for (int i = 0; i < 50; ++i) driver.turn();
+    for (int i = 0; i < 50; ++i) driver.poll_once();
     return first.connections() > previous + 1;
   }));
   CHECK(driver.links == std::vector<bool>{true});
@@ -189,7 +189,7 @@ TEST_CASE("discovery is retried, and nothing is acquired, while the server is st
   FakeRedis sentinel(replies_with(address_of(replica)));
   NodeDriver driver(url_of({&sentinel}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::failed);
+  CHECK(outcome.reply_code == ReplyCode::failed);
   CHECK(outcome.reason.find("still a replica") != std::string::npos);
   CHECK(sentinel.connections() > 3);
   for (const auto& command : replica.commands()) CHECK(command[0] != "EVAL");
@@ -198,25 +198,25 @@ TEST_CASE("discovery is retried, and nothing is acquired, while the server is st
 TEST_CASE("invalid replies and errors from a Sentinel are classified") {
   struct Row {
     std::string bytes;
-    Answer answer;
+    ReplyCode reply_code;
   };
   const std::vector<Row> rows = {
-      {resp::nil(), Answer::misconfigured},
-      {resp::ok(), Answer::misconfigured},
-      {resp::array({}), Answer::misconfigured},
-      {resp::array({resp::bulk("h"), resp::bulk("x")}), Answer::misconfigured},
-      {resp::error("ERR unknown command 'SENTINEL'"), Answer::misconfigured},
-      {resp::error("NOPERM no"), Answer::refused},
-      {resp::error("NOAUTH Authentication required."), Answer::refused},
-      {resp::error("LOADING"), Answer::unknown},
-      {"garbage\r\n", Answer::misconfigured},
+      {resp::nil(), ReplyCode::misconfigured},
+      {resp::ok(), ReplyCode::misconfigured},
+      {resp::array({}), ReplyCode::misconfigured},
+      {resp::array({resp::bulk("h"), resp::bulk("x")}), ReplyCode::misconfigured},
+      {resp::error("ERR unknown command 'SENTINEL'"), ReplyCode::misconfigured},
+      {resp::error("NOPERM no"), ReplyCode::refused},
+      {resp::error("NOAUTH Authentication required."), ReplyCode::refused},
+      {resp::error("LOADING"), ReplyCode::unknown},
+      {"garbage\r\n", ReplyCode::misconfigured},
   };
   for (const Row& row : rows) {
     CAPTURE(row.bytes);
     FakeRedis sentinel(replies_with(row.bytes));
     NodeDriver driver(url_of({&sentinel}), brief());
     const Outcome outcome = driver.outcome(driver.acquire());
-    CHECK(outcome.answer == row.answer);
+    CHECK(outcome.reply_code == row.reply_code);
     CHECK(outcome.reason.find("Sentinel 127.0.0.1:") != std::string::npos);
     CHECK(outcome.reason.find("pw") == std::string::npos);
   }
@@ -225,12 +225,12 @@ TEST_CASE("invalid replies and errors from a Sentinel are classified") {
 TEST_CASE("no lock is acquired on a master whose replica is being promoted") {
   FakeRedis master(server("master"));
   FakeRedis sentinel([&](const FakeRedis::Command& command) {
-    if (command[1] != "master") return Reaction{address_of(master)};
-    return Reaction{resp::array({resp::bulk("failover-state"), resp::bulk("wait_promotion")})};
+    if (command[1] != "master") return FakeResponse{address_of(master)};
+    return FakeResponse{resp::array({resp::bulk("failover-state"), resp::bulk("wait_promotion")})};
   });
   NodeDriver driver(url_of({&sentinel}));
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::unknown);
+  CHECK(outcome.reply_code == ReplyCode::unknown);
   CHECK(outcome.transient);
   CHECK(master.connections() == 0);
 }

@@ -241,7 +241,7 @@ TEST_CASE("errors for Sentinel and cluster URLs contain an example and no passwo
 
 TEST_CASE("duplicate servers are detected without resolving names") {
   const auto same = [](const std::string& a, const std::string& b) {
-    return certainly_same(good(a), good(b));
+    return is_same_server(good(a), good(b));
   };
   CHECK(same("redis://LocalHost", "rediss://127.0.0.1:6379/3"));
   CHECK(same("redis+cluster://a,b", "redis+cluster://b,c"));

@@ -55,7 +55,7 @@ struct NotifyFixture {
   /// The notifications since the last call.
   std::string sent() {
     std::string all;
-    for (; read < stub.notices().size(); ++read) all += stub.notices()[read].text + "|";
+    for (; read < stub.notifications().size(); ++read) all += stub.notifications()[read].text + "|";
     return all;
   }
 
@@ -125,7 +125,7 @@ TEST_CASE("a newline in the lock name cannot inject a notification") {
 }
 
 TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forwarded signal") {
-  const std::vector<core::RunInput> inputs{core::StopLineCrossed{}, core::GuardDied{},
+  const std::vector<core::RunInput> inputs{core::StopDeadlineReached{}, core::GuardDied{},
                                            core::CommandEnded{}};
   for (std::size_t i = 0; i < inputs.size() + 2; ++i) {
     CAPTURE(i);

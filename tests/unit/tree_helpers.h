@@ -48,9 +48,9 @@ inline bool has_no_children() {
   return ::waitpid(-1, nullptr, WNOHANG) == -1 && errno == ECHILD;
 }
 
-inline std::set<pid_t> living(ProcessTree& tree) {
+inline std::set<pid_t> list_alive(ProcessTree& tree) {
   std::array<pid_t, 64> list{};
-  const std::size_t count = tree.living(list.data(), list.size());
+  const std::size_t count = tree.list_alive(list.data(), list.size());
   return {list.begin(), list.begin() + static_cast<std::ptrdiff_t>(count)};
 }
 
@@ -58,12 +58,12 @@ inline std::set<pid_t> living(ProcessTree& tree) {
 inline bool kill_until_empty(ProcessTree& tree) {
   return test::wait_until([&tree] {
     tree.kill_all();
-    return tree.census().tree_empty;
+    return tree.tree_status().tree_empty;
   });
 }
 
-inline bool wait_for_status(ProcessTree& tree, const std::function<bool(const TreeCensus&)>& fact) {
-  return test::wait_until([&] { return fact(tree.census()); });
+inline bool wait_for_status(ProcessTree& tree, const std::function<bool(const TreeStatus&)>& fact) {
+  return test::wait_until([&] { return fact(tree.tree_status()); });
 }
 
 }  // namespace redlock::os

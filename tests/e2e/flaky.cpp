@@ -1,5 +1,5 @@
 // Deliberately failing test cases for the test runner's retry logic. harness_test.cpp selects them
-// by name and reads the file RR_SHAKY_LOG to see which ones ran.
+// by name and reads the file RR_FLAKY_LOG to see which ones ran.
 #include <doctest/doctest.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -13,7 +13,7 @@ namespace {
 
 /// Appends `line` to the log and returns how often it occurs there.
 int log_run(const std::string& line) {
-  const char* const log = std::getenv("RR_SHAKY_LOG");
+  const char* const log = std::getenv("RR_FLAKY_LOG");
   REQUIRE(log != nullptr);
   std::ofstream(log, std::ios::app) << line << std::endl;
   std::ifstream all(log);

@@ -13,10 +13,10 @@
 namespace redlock::report {
 
 /// A warning if the number of servers is even; otherwise empty.
-std::string list_advice(std::size_t servers);
+std::string server_count_warning(std::size_t servers);
 
 /// The default server may indicate a missing setting, in which case every host runs the job.
-inline constexpr const char* kNoServerNamed =
+inline constexpr const char* kDefaultServerWarning =
     "no server was named, so locks apply to this host only; specify a shared server with -r, "
     "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks";
 

@@ -1,4 +1,4 @@
-#include "support/escapees.h"
+#include "support/escaping_processes.h"
 
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -10,7 +10,7 @@
 #include <map>
 #include <thread>
 
-#include "support/beat.h"
+#include "support/heartbeat.h"
 #include "support/job_log.h"
 
 namespace redlock::test {
@@ -19,70 +19,70 @@ namespace {
 constexpr int kStormWorkers = 64;
 constexpr int kSetsidChains = 8;
 
-[[noreturn]] void heartbeat_until_exit(const Trail& config, bool busy = false) {
-  const long end = now_ms() + config.life_ms;
-  beat_while(config.log, config.run, [end] { return now_ms() < end; }, busy);
+[[noreturn]] void heartbeat_until_exit(const HeartbeatConfig& config, bool busy = false) {
+  const long end = now_ms() + config.lifetime_ms;
+  heartbeat_while(config.log, config.run, [end] { return now_ms() < end; }, busy);
   ::_exit(0);
 }
 
-void child(const Trail& config) {
+void child(const HeartbeatConfig& config) {
   heartbeat_until_exit(config);
 }
 
-void ignore_term(const Trail& config) {
-  handle(SIGTERM, SIG_IGN);
+void ignore_term(const HeartbeatConfig& config) {
+  set_signal_handler(SIGTERM, SIG_IGN);
   heartbeat_until_exit(config);
 }
 
-Trail handler_config{};
+HeartbeatConfig handler_config{};
 
 void log_term(int) {
-  append_stamp(handler_config.log, "term", handler_config.run);
+  append_job_record(handler_config.log, "term", handler_config.run);
 }
 
 /// Starts a new session; logs SIGTERM and keeps running.
-void session(const Trail& config) {
+void session(const HeartbeatConfig& config) {
   ::setsid();
   handler_config = config;
-  handle(SIGTERM, log_term);
+  set_signal_handler(SIGTERM, log_term);
   heartbeat_until_exit(config);
 }
 
 /// Daemonizes: starts a new session, forks again and closes the standard descriptors.
-void daemon(const Trail& config) {
+void daemon(const HeartbeatConfig& config) {
   ::setsid();
   if (::fork() != 0) ::_exit(0);
-  handle(SIGTERM, SIG_IGN);
+  set_signal_handler(SIGTERM, SIG_IGN);
   if (::chdir("/") != 0) ::_exit(97);
   for (const int fd : {0, 1, 2}) ::close(fd);
   heartbeat_until_exit(config);
 }
 
-void stopped(const Trail& config) {
-  append_stamp(config.log, "beat", config.run);
+void stopped(const HeartbeatConfig& config) {
+  append_job_record(config.log, "beat", config.run);
   ::raise(SIGSTOP);
   ignore_term(config);
 }
 
-void busy(const Trail& config) {
-  handle(SIGTERM, SIG_IGN);
+void busy(const HeartbeatConfig& config) {
+  set_signal_handler(SIGTERM, SIG_IGN);
   heartbeat_until_exit(config, true);
 }
 
 /// Stays in the job's session after its parent has exited.
-void orphan(const Trail& config) {
+void orphan(const HeartbeatConfig& config) {
   if (::fork() != 0) ::_exit(0);
   heartbeat_until_exit(config);
 }
 
 /// Uses a name that makes /proc/PID/stat look like that of a zombie child of init.
-void misnamed(const Trail& config) {
+void misnamed(const HeartbeatConfig& config) {
   ::prctl(PR_SET_NAME, "a) Z 1 1 1 (b");
   ignore_term(config);
 }
 
 /// Forks from a thread other than the main thread.
-void thread_child(const Trail& config) {
+void thread_child(const HeartbeatConfig& config) {
   std::thread([&config] {
     if (::fork() == 0) ignore_term(config);
     for (;;) ::pause();
@@ -91,61 +91,61 @@ void thread_child(const Trail& config) {
 }
 
 /// Exits the main thread, so that /proc reports a zombie while another thread still runs.
-void leaderless(const Trail& config) {
-  handle(SIGTERM, SIG_IGN);
-  static Trail kept = config;
+void leaderless(const HeartbeatConfig& config) {
+  set_signal_handler(SIGTERM, SIG_IGN);
+  static HeartbeatConfig kept = config;
   std::thread([] { heartbeat_until_exit(kept); }).detach();
   ::syscall(SYS_exit, 0);  // terminates only this thread
 }
 
 /// Becomes a subreaper and adopts a daemonized descendant.
-void subreaper(const Trail& config) {
+void subreaper(const HeartbeatConfig& config) {
   ::prctl(PR_SET_CHILD_SUBREAPER, 1);
   if (::fork() == 0) daemon(config);
   ignore_term(config);
 }
 
 /// Workers that fork continuously; every second child starts a new session.
-void fork_storm(const Trail& config) {
-  const long end = now_ms() + config.life_ms;
-  handle(SIGTERM, SIG_IGN);
+void fork_storm(const HeartbeatConfig& config) {
+  const long end = now_ms() + config.lifetime_ms;
+  set_signal_handler(SIGTERM, SIG_IGN);
   for (int worker = 1; worker < kStormWorkers && ::fork() != 0; ++worker) continue;
   for (bool new_session = false; now_ms() < end && ::access(config.log, F_OK) == 0;
        new_session = !new_session) {
-    append_stamp(config.log, "beat", config.run);
+    append_job_record(config.log, "beat", config.run);
     if (::fork() == 0) {
       if (new_session) ::setsid();
-      for (int i = 0; i < 60; ++i) nap();
+      for (int i = 0; i < 60; ++i) sleep_one_interval();
       ::_exit(0);
     }
-    for (int i = 0; i < 20; ++i) nap();
+    for (int i = 0; i < 20; ++i) sleep_one_interval();
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
   }
   ::_exit(0);
 }
 
 /// A chain of processes in the job's session: each forks the next and exits. The last logs "leave".
-void fork_chain(const Trail& config) {
-  const long end = now_ms() + config.life_ms;
+void fork_chain(const HeartbeatConfig& config) {
+  const long end = now_ms() + config.lifetime_ms;
   while (now_ms() < end) {
     if (::fork() != 0) ::_exit(0);
     ::usleep(50);
   }
-  append_stamp(config.log, "leave", config.run);
+  append_job_record(config.log, "leave", config.run);
 }
 
 /// Chains of processes: each starts a new session, forks the next and exits.
-void setsid_chains(const Trail& config) {
-  const long end = now_ms() + config.life_ms;
+void setsid_chains(const HeartbeatConfig& config) {
+  const long end = now_ms() + config.lifetime_ms;
   long next_heartbeat = 0;
-  handle(SIGTERM, SIG_IGN);
-  handle(SIGCHLD, SIG_IGN);
+  set_signal_handler(SIGTERM, SIG_IGN);
+  set_signal_handler(SIGCHLD, SIG_IGN);
   for (int chain = 1; chain < kSetsidChains && ::fork() != 0; ++chain) continue;
   while (now_ms() < end) {
     if (now_ms() >= next_heartbeat) {
       // Exit once the test has removed its log, in case the chain was never killed.
       if (::access(config.log, F_OK) != 0) break;
-      append_stamp(config.log, "beat", config.run);
+      append_job_record(config.log, "beat", config.run);
       next_heartbeat = now_ms() + 5;
     }
     ::setsid();
@@ -154,7 +154,7 @@ void setsid_chains(const Trail& config) {
   ::_exit(0);
 }
 
-using ProcessBehaviour = void (*)(const Trail&);
+using ProcessBehaviour = void (*)(const HeartbeatConfig&);
 
 const std::map<std::string, ProcessBehaviour> kProcessKinds{
     {"child", child},
@@ -175,11 +175,11 @@ const std::map<std::string, ProcessBehaviour> kProcessKinds{
 
 }  // namespace
 
-bool is_shape(const std::string& kind) {
+bool is_process_kind(const std::string& kind) {
   return kProcessKinds.count(kind) != 0;
 }
 
-void live_as(const std::string& kind, const Trail& config) {
+void run_process_kind(const std::string& kind, const HeartbeatConfig& config) {
   kProcessKinds.at(kind)(config);
   ::_exit(0);
 }

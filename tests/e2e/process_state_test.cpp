@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "e2e/prey.h"
-#include "support/escapees.h"
+#include "e2e/tracked_job.h"
+#include "support/escaping_processes.h"
 
 TEST_SUITE_BEGIN("process state");
 
@@ -21,9 +21,9 @@ TEST_CASE("a lost lease kills the job despite blocked or ignored signals or clos
     for (int number = 1; number <= SIGRTMAX; ++number) launch.ignoring(number);
     return launch;
   };
-  std::array<TrackedJob, 3> all{TrackedJob(nullptr, kSixShapes, 7),
-                                TrackedJob(nullptr, kSixShapes, 7),
-                                TrackedJob(nullptr, kSixShapes, 7)};
+  std::array<TrackedJob, 3> all{TrackedJob(nullptr, kCommonProcessKinds, 7),
+                                TrackedJob(nullptr, kCommonProcessKinds, 7),
+                                TrackedJob(nullptr, kCommonProcessKinds, 7)};
   all[0].start(all[0].launch().blocking_all());
   all[1].start(ignoring_all(all[1].launch()));
   all[2].start(all[2].launch().closed(0).closed(1).closed(2));

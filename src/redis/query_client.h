@@ -22,12 +22,12 @@ enum class Scope {
   sentinels,  ///< only the Sentinels
 };
 
-class Survey {
+class QueryClient {
  public:
   /// `servers` must outlive the client. `tls` may be nullptr if no server uses TLS.
-  Survey(const ServerConfig& servers, const core::Timing& timing, Tls* tls,
-         const os::InheritedSignals& signals);
-  ~Survey();
+  QueryClient(const ServerConfig& servers, const core::Timing& timing, Tls* tls,
+              const os::InheritedSignals& signals);
+  ~QueryClient();
 
   /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
   /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
@@ -57,7 +57,7 @@ class Survey {
 
   void run(Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<Endpoint>& nodes, const AddHandler& add_handler);
-  Outside io() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
+  IoContext io() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
 
   const ServerConfig& servers_;
   const core::Timing timing_;

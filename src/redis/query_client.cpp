@@ -1,4 +1,4 @@
-#include "redis/survey.h"
+#include "redis/query_client.h"
 
 #include <algorithm>
 #include <deque>
@@ -9,9 +9,9 @@
 namespace redlock::redis {
 
 /// Runs the queries for the servers of one URL.
-class Survey::Deployment {
+class QueryClient::Deployment {
  public:
-  Deployment(Survey& client, std::size_t index, Scope scope, const AddHandler& add_handler)
+  Deployment(QueryClient& client, std::size_t index, Scope scope, const AddHandler& add_handler)
       : client_(client),
         url_(client.servers_.urls[index]),
         index_(index),
@@ -94,7 +94,7 @@ class Survey::Deployment {
     new_handler().failure = first_failure_;
   }
 
-  Survey& client_;
+  QueryClient& client_;
   const Url& url_;
   const std::size_t index_;
   const Scope scope_;
@@ -107,17 +107,17 @@ class Survey::Deployment {
   std::list<RoutedQuery> queries_;
 };
 
-Survey::Survey(const ServerConfig& servers, const core::Timing& timing, Tls* tls,
-               const os::InheritedSignals& signals)
+QueryClient::QueryClient(const ServerConfig& servers, const core::Timing& timing, Tls* tls,
+                         const os::InheritedSignals& signals)
     : servers_(servers),
       timing_(timing),
       lookups_(loop_, servers.password, signals),
       lookup_cache_(loop_, lookups_, timing.connect_timeout),
       tls_(tls) {}
 
-Survey::~Survey() = default;
+QueryClient::~QueryClient() = default;
 
-void Survey::run(Scope scope, const AddHandler& add_handler) {
+void QueryClient::run(Scope scope, const AddHandler& add_handler) {
   std::list<Deployment> deployments;
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
     deployments.emplace_back(*this, i, scope, add_handler).start();
@@ -133,8 +133,8 @@ void Survey::run(Scope scope, const AddHandler& add_handler) {
   }
 }
 
-void Survey::run(std::size_t index, const std::vector<Endpoint>& nodes,
-                 const AddHandler& add_handler) {
+void QueryClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
+                      const AddHandler& add_handler) {
   Deployment deployment(*this, index, Scope::masters, add_handler);
   deployment.query(nodes);
   while (!deployment.finished()) loop_.wait_until(TimePoint::never());

@@ -23,17 +23,17 @@ TEST_CASE("with --min-hold, one of 20 sequential starts runs the job and none bl
     int ran = 0;
     for (int i = 0; i < 20; ++i) {
       const std::string number = std::to_string(i);
-      const Ending ending =
+      const ProcessResult result =
           probe_job(quorum, {"--min-hold", "2m"}, {"enter", log, number, "beat", log, number, "50"})
               .run();
-      CHECK(ending.elapsed < milliseconds(60'000));
-      const bool won = ending.how == exit_with(0);
+      CHECK(result.elapsed < milliseconds(60'000));
+      const bool won = result.termination == exit_with(0);
       ran += won ? 1 : 0;
-      if (!won) CHECK_ENDING(ending, exit_with(75));
+      if (!won) CHECK_EXIT(result, exit_with(75));
     }
     CHECK(ran == 1);
     CHECK(count(read_log(log), "enter") == 1);
-    const std::string kept = quorum.agreed(kJobKey);
+    const std::string kept = quorum.majority_value(kJobKey);
     CHECK(kept.ends_with('+'));
   }
 }
@@ -43,14 +43,14 @@ TEST_CASE("--once-per retains the lock and reports the run after a success, but 
   const auto run = [&](const std::vector<std::string>& actions) {
     return probe_job(server, {"--once-per", "1h"}, actions).run();
   };
-  CHECK_ENDING(run({"exit", "3"}), exit_with(3));
+  CHECK_EXIT(run({"exit", "3"}), exit_with(3));
   CHECK(only_records_left(server));
-  CHECK_ENDING(run({}), exit_with(0));
+  CHECK_EXIT(run({}), exit_with(0));
   const long long left = server.pttl(kJobKey);
   CHECK(left > 3'200'000);
   CHECK(left <= 3'240'001);  // 0.9 of an hour
-  const Ending skipped = run({});
-  CHECK_ENDING(skipped, exit_with(75));
+  const ProcessResult skipped = run({});
+  CHECK_EXIT(skipped, exit_with(75));
   CHECK(contains(skipped.err, "job: ran on "));
   CHECK(contains(skipped.err, ", free again in 5"));
 }
@@ -64,23 +64,23 @@ TEST_CASE("--once-per retains the lock if the server is briefly unresponsive whe
   REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
   server.pause();
   touch(dir.file("go"));
-  pace(milliseconds(4'000));  // longer than the timeout of an ordinary release
+  sleep_for(milliseconds(4'000));  // longer than the timeout of an ordinary release
   server.resume();
-  CHECK_ENDING(run.wait(), exit_with(0));
+  CHECK_EXIT(run.wait(), exit_with(0));
   CHECK(server.pttl(kJobKey) > 3'000'000);
 }
 
 TEST_CASE("a job that fails to start or is terminated by a signal does not retain the lock") {
   RedisServer server;
-  CHECK_ENDING(redlock(server, {"--once-per", "1h", "--min-hold", "1h", "job", "/no/such"}).run(),
-               exit_with(127));
+  CHECK_EXIT(redlock(server, {"--once-per", "1h", "--min-hold", "1h", "job", "/no/such"}).run(),
+             exit_with(127));
   CHECK(only_records_left(server));
   const TempDir dir;
   const std::string ready = dir.file("ready");
   Run run = probe_job(server, {"--once-per", "1h"}, {"touch", ready, "await", "/never"}).start();
   REQUIRE(wait_until([&] { return exists(ready); }));
   run.signal(SIGTERM);
-  CHECK_ENDING(run.wait(), killed_by(SIGTERM));
+  CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   CHECK(only_records_left(server));
 }
 
@@ -96,13 +96,13 @@ TEST_CASE("an out-of-memory server retains a lock, and a waiter acquires it when
   REQUIRE(wait_until([&] { return server.exists("{lock:job}:waiters"); }));
   server.command({"CONFIG", "SET", "maxmemory", "1"});
   touch(go);
-  CHECK_ENDING(first.wait(), exit_with(0));
+  CHECK_EXIT(first.wait(), exit_with(0));
   CHECK(server.pttl(kJobKey) > 0);
   server.command({"CONFIG", "SET", "maxmemory", "0"});
-  const Ending& ending = next.wait();
-  CHECK_ENDING(ending, exit_with(6));
+  const ProcessResult& result = next.wait();
+  CHECK_EXIT(result, exit_with(6));
   CHECK(boottime_ns() - taken > 2'500'000'000);
-  CHECK(ending.elapsed < milliseconds(5'000));
+  CHECK(result.elapsed < milliseconds(5'000));
 }
 
 }  // namespace

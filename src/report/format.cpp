@@ -1,4 +1,4 @@
-#include "report/wording.h"
+#include "report/format.h"
 
 #include <ctime>
 
@@ -22,27 +22,27 @@ const char* name_of(core::RequestKind kind) {
   RR_UNREACHABLE();
 }
 
-const char* name_of(core::Answer answer) {
-  switch (answer) {
-    case core::Answer::granted:
+const char* name_of(core::ReplyCode reply_code) {
+  switch (reply_code) {
+    case core::ReplyCode::granted:
       return "granted";
-    case core::Answer::held:
+    case core::ReplyCode::held:
       return "held";
-    case core::Answer::foreign:
+    case core::ReplyCode::foreign:
       return "foreign";
-    case core::Answer::gone:
+    case core::ReplyCode::gone:
       return "gone";
-    case core::Answer::young:
+    case core::ReplyCode::below_min_uptime:
       return "young";
-    case core::Answer::failed:
+    case core::ReplyCode::failed:
       return "failed";
-    case core::Answer::refused:
+    case core::ReplyCode::refused:
       return "refused";
-    case core::Answer::misconfigured:
+    case core::ReplyCode::misconfigured:
       return "misconfigured";
-    case core::Answer::misplaced:
+    case core::ReplyCode::is_sentinel:
       return "misplaced";
-    case core::Answer::unknown:
+    case core::ReplyCode::unknown:
       return "unknown";
   }
   RR_UNREACHABLE();
@@ -70,13 +70,13 @@ std::string utc_time(std::int64_t since) {
   return text;
 }
 
-std::string list_of(const std::vector<std::string>& parts) {
+std::string comma_separated(const std::vector<std::string>& parts) {
   std::string text;
   for (const std::string& part : parts) text += (text.empty() ? "" : ", ") + part;
   return text;
 }
 
-std::string without_full_stop(std::string text) {
+std::string strip_trailing_period(std::string text) {
   if (text.ends_with('.')) text.pop_back();
   return text;
 }

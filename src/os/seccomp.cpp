@@ -1,4 +1,4 @@
-#include "os/forbidden_calls.h"
+#include "os/seccomp.h"
 
 #include <linux/seccomp.h>
 #include <sys/prctl.h>
@@ -9,7 +9,7 @@
 
 namespace redlock::os {
 
-bool survives(void (*call)()) {
+bool is_seccomp_safe(void (*call)()) {
   if (::prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER) return true;
   const pid_t child = ::fork();
   if (child == 0) {

@@ -28,10 +28,10 @@ struct EmptyRestartScenario {
     server.kill9();
     server.restart_empty();
     restarted = boottime_ns();
-    CHECK_ENDING(
+    CHECK_EXIT(
         probe_job(server, options, {"enter", log, "second", "beat", log, "second", "300"}).run(),
         exit_with(0));
-    CHECK_ENDING(holder.wait(), exit_with(122));
+    CHECK_EXIT(holder.wait(), exit_with(122));
   }
 };
 
@@ -39,16 +39,16 @@ TEST_CASE("an empty restart of a single server allows an overlap of about the gr
   const EmptyRestartScenario scenario({"--ttl", "60s", "-k", "3s", "-w", "30s"});
   const JobLog log = read_log(scenario.log);
   CHECK(overlap(log) != "");
-  CHECK(last_sign_of_life(log, "first") > entered(log, "second"));
+  CHECK(last_activity_time(log, "first") > entry_time(log, "second"));
   // The broken connection reveals the loss long before the renewal that is due after 20 s.
-  CHECK(last_sign_of_life(log, "first") < scenario.restarted + 10'000'000'000);
-  CHECK(fence_disorder(log) == "");
+  CHECK(last_activity_time(log, "first") < scenario.restarted + 10'000'000'000);
+  CHECK(fencing_violation(log) == "");
 }
 
 TEST_CASE("--min-uptime equal to the TTL prevents an overlap after an empty restart") {
   const EmptyRestartScenario scenario({"--ttl", "2s", "--min-uptime", "2s", "-w", "30s"});
   CHECK(overlap(read_log(scenario.log)) == "");
-  CHECK(fence_disorder(read_log(scenario.log)) == "");
+  CHECK(fencing_violation(read_log(scenario.log)) == "");
 }
 
 TEST_CASE("a full server evicts the lock with volatile-lru but not with noeviction") {
@@ -65,21 +65,21 @@ TEST_CASE("a full server evicts the lock with volatile-lru but not with noevicti
     CHECK(server.exists(kJobKey) == (policy == "noeviction"));
     CHECK(server.exists(kJobFence));
     touch(dir.file("go"));
-    CHECK_ENDING(run.wait(), exit_with(0));
+    CHECK_EXIT(run.wait(), exit_with(0));
   }
 }
 
 TEST_CASE("a restart from an old snapshot can restore a released lock until its TTL expires") {
   RedisServer server;
-  const Ending first = redlock(server, {"--ttl", "5s", "job", "redis-cli", "-p",
-                                        std::to_string(server.port()), "save"})
-                           .run();
-  CHECK_ENDING(first, exit_with(0));
+  const ProcessResult first = redlock(server, {"--ttl", "5s", "job", "redis-cli", "-p",
+                                               std::to_string(server.port()), "save"})
+                                  .run();
+  CHECK_EXIT(first, exit_with(0));
   CHECK(only_records_left(server));
   server.kill9();
   server.restart();
-  CHECK_ENDING(redlock(server, {"job", "true"}).run(), exit_with(75));
-  CHECK_ENDING(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"-w", "20s", "job", "true"}).run(), exit_with(0));
 }
 
 }  // namespace

@@ -10,13 +10,13 @@
 namespace redlock::report {
 
 const char* name_of(core::RequestKind kind);
-const char* name_of(core::Answer answer);
+const char* name_of(core::ReplyCode reply_code);
 
 /// `a, b, c`.
-std::string list_of(const std::vector<std::string>& parts);
+std::string comma_separated(const std::vector<std::string>& parts);
 
 /// Removes a trailing period, so that a server's error text can be embedded in a message.
-std::string without_full_stop(std::string text);
+std::string strip_trailing_period(std::string text);
 
 /// Formats seconds since the epoch in the local time zone.
 std::string local_time(std::int64_t since);

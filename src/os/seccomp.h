@@ -6,6 +6,6 @@ namespace redlock::os {
 
 /// Whether `call` can run without seccomp killing this process. If a filter is active, tries it in
 /// a child process; returns false if fork fails.
-bool survives(void (*call)());
+bool is_seccomp_safe(void (*call)());
 
 }  // namespace redlock::os

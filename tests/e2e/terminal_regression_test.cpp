@@ -33,41 +33,41 @@ TEST_CASE("as session leader, the runner forwards a hangup and releases the lock
 }
 
 TEST_CASE("Ctrl-C and Ctrl-Z reach a COMMAND that has its own process group") {
-  side_by_side([](ShellSession& user) {
+  check_same_transcript([](ShellSession& user) {
     user.enter("$L timeout 100 $P touch $D/in await $D/never");
-    user.waits_for([&] { return exists(user.file("in")); });
+    user.wait_for([&] { return exists(user.file("in")); });
     user.type(kCtrlC);
-    user.sees_prompt(130);
+    user.expect_prompt(130);
   });
   RedisServer server;
-  ShellSession user(locked(server));
+  ShellSession user(lock_prefix(server));
   user.enter("$L timeout 100 $P touch $D/in await $D/go exit 5");
-  user.waits_for([&] { return exists(user.file("in")); });
+  user.wait_for([&] { return exists(user.file("in")); });
   user.type(kCtrlZ);
-  user.sees_prompt(147);  // STOP, because TSTP has no effect in that group
-  user.resumes();
+  user.expect_prompt(147);  // STOP, because TSTP has no effect in that group
+  user.resume_job();
   touch(user.file("go"));
-  user.sees_prompt(5);
+  user.expect_prompt(5);
 }
 
 // hermes-agent#10425: background processes prevent the prompt from returning.
 TEST_CASE("Ctrl-C aborts the wait for leftover processes, and Ctrl-Z suspends it") {
   RedisServer server;
-  ShellSession user(locked(server, {"-k", "500ms"}));
+  ShellSession user(lock_prefix(server, {"-k", "500ms"}));
   // A shell's background jobs ignore SIGINT.
   const std::string line = "$L sh -c '$P ignore 2,3 touch $D/in await $D/never & exit 3'";
   user.enter(line);
-  user.sees("holding the lock until they exit");
+  user.expect_output("holding the lock until they exit");
   SUBCASE("Ctrl-C") {
     user.type(kCtrlC);
   }
   SUBCASE("Ctrl-Z, and later Ctrl-C") {
     user.type(kCtrlZ);
-    user.sees_prompt(148);
-    user.resumes();
+    user.expect_prompt(148);
+    user.resume_job();
     user.type(kCtrlC);
   }
-  user.sees_prompt(3);
+  user.expect_prompt(3);
   CHECK(user.processes().empty());
   CHECK(only_records_left(server));
 }
@@ -76,19 +76,19 @@ TEST_CASE("echo stays disabled at a script's password prompt when its background
   RedisServer server;
   for (const std::string start : {"$L sleep 100 & job=$!", "(exec $L sleep 100) & job=$!"}) {
     CAPTURE(start);
-    ShellSession user(locked(server));
+    ShellSession user(lock_prefix(server));
     // Use a file: an echoed command line would match the prompt text too early.
     std::ofstream(user.file("script"))
         << start << "\n$P await $D/running\nread -rsp 'Password: ' pw\necho \"got ${#pw}\"\n";
     user.enter("bash $D/script");
-    user.waits_for([&] { return user.processes("sleep").size() == 1; });
+    user.wait_for([&] { return user.processes("sleep").size() == 1; });
     touch(user.file("running"));
-    user.sees("Password: ");
+    user.expect_output("Password: ");
     for (const pid_t pid : user.processes("sleep")) ::kill(pid, SIGKILL);
-    user.waits_for([&] { return only_records_left(server) && user.processes("sleep").empty(); });
+    user.wait_for([&] { return only_records_left(server) && user.processes("sleep").empty(); });
     user.enter("secret");
-    user.sees("got 6");
-    CHECK_MESSAGE(!user.shows("secret"), user.screen());
+    user.expect_output("got 6");
+    CHECK_MESSAGE(!user.output_contains("secret"), user.screen());
   }
 }
 
@@ -98,13 +98,13 @@ TEST_CASE("Ctrl-Z during startup suspends COMMAND once it has started") {
   ShellSession user("env LD_PRELOAD=" RR_SLOW_EXEC " ASAN_OPTIONS=verify_asan_link_order=0 " +
                     binary() + " -r " + server.url() + " job --");
   user.enter("$L $P touch $D/in await $D/go exit 6");
-  user.waits_for([&] { return server.exists(kJobKey); });
-  pace(milliseconds(200));  // by now the child is in the delayed exec
+  user.wait_for([&] { return server.exists(kJobKey); });
+  sleep_for(milliseconds(200));  // by now the child is in the delayed exec
   user.type(kCtrlZ);
-  user.sees_prompt(148);
-  user.resumes();
+  user.expect_prompt(148);
+  user.resume_job();
   touch(user.file("go"));
-  user.sees_prompt(6);
+  user.expect_prompt(6);
 }
 
 TEST_CASE("Ctrl-C at any point during startup terminates the run") {
@@ -112,32 +112,32 @@ TEST_CASE("Ctrl-C at any point during startup terminates the run") {
   for (int round = 0; round < 40; ++round) {
     Terminal terminal;
     Run run = redlock(server, {"job", "sleep", "100"}).on_terminal(terminal.path()).start();
-    pace(milliseconds(round % 10));
+    sleep_for(milliseconds(round % 10));
     // Ctrl-C has no effect until the runner is in the foreground.
     REQUIRE(wait_until([&] { return terminal.foreground() == run.pid(); }));
     terminal.type(kCtrlC);
-    CHECK_ENDING(run.wait(), killed_by(SIGINT));
+    CHECK_EXIT(run.wait(), killed_by(SIGINT));
   }
   CHECK(only_records_left(server));
 }
 
 // criu#593
 TEST_CASE("fg returns to a shell that ran `suspend` under the lock") {
-  side_by_side([](ShellSession& user) {
-    user.runs("SHLVL=1; export PS1='$SHLVL[$?]% '");
+  check_same_transcript([](ShellSession& user) {
+    user.run_line("SHLVL=1; export PS1='$SHLVL[$?]% '");
     user.enter("$L bash --norc --noprofile --noediting -i");
-    user.sees("2[0]% ");
+    user.expect_output("2[0]% ");
     for (int round = 0; round < 3; ++round) {
       user.enter("suspend");
-      user.sees("1[147]% ");
+      user.expect_output("1[147]% ");
       user.enter("fg");
-      user.sees("2[");
+      user.expect_output("2[");
       user.enter("echo still here");
-      user.sees("still here\n");
-      user.sees("2[0]% ");
+      user.expect_output("still here\n");
+      user.expect_output("2[0]% ");
     }
     user.enter("exit 4");
-    user.sees("1[4]% ");
+    user.expect_output("1[4]% ");
   });
 }
 
@@ -147,32 +147,32 @@ TEST_CASE("the progress line appears only while waiting in the foreground on a c
   const auto shown_by = [&server](const std::string& term, bool free) {
     if (!free) server.set_px(kJobKey, "somebody", 60'000);
     const Terminal terminal;
-    const Ending ending = redlock(server, {"-w", "1500ms", "job", "true"})
-                              .env("TERM", term)
-                              .on_terminal(terminal.path())
-                              .run();
-    CHECK_ENDING(ending, exit_with(free ? 0 : 75));
+    const ProcessResult result = redlock(server, {"-w", "1500ms", "job", "true"})
+                                     .env("TERM", term)
+                                     .on_terminal(terminal.path())
+                                     .run();
+    CHECK_EXIT(result, exit_with(free ? 0 : 75));
     return terminal.shown();
   };
   CHECK(shown_by("xterm", true).empty());
   CHECK(contains(shown_by("xterm", false), "waiting for 1"));
   CHECK(!contains(shown_by("dumb", false), "\x1b"));
-  ShellSession user(locked(server, {"-w", "2s"}));
-  user.runs("$L true & wait $!", 75);
-  CHECK(!user.shows("waiting for"));
+  ShellSession user(lock_prefix(server, {"-w", "2s"}));
+  user.run_line("$L true & wait $!", 75);
+  CHECK(!user.output_contains("waiting for"));
 }
 
 TEST_CASE("a lost lease is reported after a full-screen program has left the alternate screen") {
   RedisServer server;
-  ShellSession user(locked(server, {"--ttl", "2s"}));
-  user.runs("seq 500 > $D/text");
+  ShellSession user(lock_prefix(server, {"--ttl", "2s"}));
+  user.run_line("seq 500 > $D/text");
   user.enter("$L less $D/text");
-  user.sees("\x1b[?1049h");
-  user.waits_for([&] { return server.exists(kJobKey); });
+  user.expect_output("\x1b[?1049h");
+  user.wait_for([&] { return server.exists(kJobKey); });
   server.del(kJobKey);
-  user.sees("\x1b[?1049l");
-  user.sees("lease lost");
-  user.sees_prompt(122);
+  user.expect_output("\x1b[?1049l");
+  user.expect_output("lease lost");
+  user.expect_prompt(122);
 }
 
 // aidevops#19623
@@ -185,9 +185,9 @@ TEST_CASE("an inherited alarm terminates COMMAND or the wait for the lock") {
         .on_terminal(terminal.path())
         .run();
   };
-  CHECK_ENDING(with_alarm({"job", "sleep", "100"}), killed_by(SIGALRM));
+  CHECK_EXIT(with_alarm({"job", "sleep", "100"}), killed_by(SIGALRM));
   server.set_px(kJobKey, "somebody", 60'000);
-  CHECK_ENDING(with_alarm({"-w", "60s", "job", "true"}), killed_by(SIGALRM));
+  CHECK_EXIT(with_alarm({"-w", "60s", "job", "true"}), killed_by(SIGALRM));
 }
 
 }  // namespace

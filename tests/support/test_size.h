@@ -7,7 +7,7 @@ namespace redlock::test {
 
 /// Returns `full` if RR_WHOLE is set, as in .ci/run; otherwise `quick`, for a smoke test.
 template <class T>
-T whole_or(T full, T quick) {
+T full_or_quick(T full, T quick) {
   return std::getenv("RR_WHOLE") != nullptr ? full : quick;
 }
 

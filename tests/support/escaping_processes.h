@@ -7,19 +7,19 @@
 namespace redlock::test {
 
 /// Where a process logs its heartbeats, and how long it runs unless it is killed.
-struct Trail {
+struct HeartbeatConfig {
   const char* log;
   const char* run;
-  long life_ms;
+  long lifetime_ms;
 };
 
 /// Whether `kind` is listed in kProcessKinds.
-bool is_shape(const std::string& kind);
+bool is_process_kind(const std::string& kind);
 /// Runs the behaviour named by `kind` in the calling process, then exits.
-[[noreturn]] void live_as(const std::string& kind, const Trail& config);
+[[noreturn]] void run_process_kind(const std::string& kind, const HeartbeatConfig& config);
 
 /// Ignores SIGTERM, new session, double fork, daemon, stopped, and busy loop.
-inline const std::vector<std::string> kSixShapes{"deaf",   "session", "orphan",
-                                                 "daemon", "stopped", "busy"};
+inline const std::vector<std::string> kCommonProcessKinds{"deaf",   "session", "orphan",
+                                                          "daemon", "stopped", "busy"};
 
 }  // namespace redlock::test

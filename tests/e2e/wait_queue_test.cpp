@@ -45,11 +45,11 @@ struct WaitQueueFixture {
   /// Lets the holder exit; returns the time from then until the job of waiter `i` starts.
   milliseconds hand_over_to(std::size_t i) {
     touch(go);
-    CHECK_ENDING(holder.wait(), exit_with(0));
+    CHECK_EXIT(holder.wait(), exit_with(0));
     const std::int64_t end = boottime_ns();
     const std::string name = std::to_string(i);
-    REQUIRE(wait_until([this, &name] { return entered(read_log(log), name) > 0; }));
-    return milliseconds((entered(read_log(log), name) - end) / 1'000'000);
+    REQUIRE(wait_until([this, &name] { return entry_time(read_log(log), name) > 0; }));
+    return milliseconds((entry_time(read_log(log), name) - end) / 1'000'000);
   }
 };
 
@@ -57,12 +57,12 @@ TEST_CASE("waiters acquire the lock in FIFO order, and the queue is removed afte
   WaitQueueFixture queue;
   for (int i = 0; i < 8; ++i) queue.join();
   queue.hand_over_to(0);
-  for (Run& waiter : queue.waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
+  for (Run& waiter : queue.waiters) CHECK_EXIT(waiter.wait(), exit_with(0));
   const JobLog log = read_log(queue.log);
   CHECK(overlap(log) == "");
-  CHECK(fence_disorder(log) == "");
+  CHECK(fencing_violation(log) == "");
   for (int i = 1; i < 8; ++i) {
-    CHECK(entered(log, std::to_string(i)) > entered(log, std::to_string(i - 1)));
+    CHECK(entry_time(log, std::to_string(i)) > entry_time(log, std::to_string(i - 1)));
   }
   CHECK(only_records_left(queue.server));
 }
@@ -76,10 +76,10 @@ TEST_CASE("a high-latency waiter is not starved by low-latency contenders") {
   touch(queue.go);
   int contenders = 0;
   for (; contenders < 50 && !far.ended(); ++contenders) {
-    CHECK_ENDING(redlock(queue.server, {"-w", "60s", "job", "true"}).run(), exit_with(0));
+    CHECK_EXIT(redlock(queue.server, {"-w", "60s", "job", "true"}).run(), exit_with(0));
   }
   CHECK(contenders < 10);
-  CHECK_ENDING(far.wait(), exit_with(0));
+  CHECK_EXIT(far.wait(), exit_with(0));
 }
 
 TEST_CASE("the number of requests per run does not depend on the number of waiters") {
@@ -88,7 +88,7 @@ TEST_CASE("the number of requests per run does not depend on the number of waite
     queue.server.reset_counters();
     for (int i = 0; i < waiters; ++i) queue.join();
     queue.hand_over_to(0);
-    for (Run& waiter : queue.waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
+    for (Run& waiter : queue.waiters) CHECK_EXIT(waiter.wait(), exit_with(0));
     return static_cast<double>(queue.server.script_calls()) / waiters;
   };
   // First attempt, enqueue, acquire after the notification, and release. Occasionally a
@@ -104,7 +104,7 @@ TEST_CASE("a queued waiter sends no requests") {
   CHECK(holds_for(milliseconds(3'000), [&waiter] { return !waiter.ended(); }));
   CHECK(queue.server.script_calls() == 0);
   queue.hand_over_to(0);
-  CHECK_ENDING(waiter.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
 }
 
 TEST_CASE("a stopped or killed waiter delays the next one only briefly") {
@@ -121,9 +121,9 @@ TEST_CASE("a stopped or killed waiter delays the next one only briefly") {
   queue.join();
   first.signal(signal);
   CHECK(queue.hand_over_to(1) < milliseconds(5'000));
-  CHECK_ENDING(queue.waiters[1].wait(), exit_with(0));
+  CHECK_EXIT(queue.waiters[1].wait(), exit_with(0));
   first.signal(SIGCONT);
-  CHECK_ENDING(first.wait(), signal == SIGSTOP ? exit_with(0) : killed_by(SIGKILL));
+  CHECK_EXIT(first.wait(), signal == SIGSTOP ? exit_with(0) : killed_by(SIGKILL));
   CHECK(overlap(read_log(queue.log)) == "");
   CHECK(only_records_left(queue.server));
 }
@@ -134,7 +134,7 @@ TEST_CASE("several stopped waiters delay the last one in the queue only briefly"
   for (std::size_t i = 0; i < 4; ++i) queue.waiters[i].signal(SIGSTOP);
   CHECK(queue.hand_over_to(4) < milliseconds(4'000));
   for (std::size_t i = 0; i < 4; ++i) queue.waiters[i].signal(SIGCONT);
-  for (Run& waiter : queue.waiters) CHECK_ENDING(waiter.wait(), exit_with(0));
+  for (Run& waiter : queue.waiters) CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(overlap(read_log(queue.log)) == "");
 }
 
@@ -143,10 +143,10 @@ TEST_CASE("a waiter that aborts leaves the queue before it exits") {
   SUBCASE("on a signal") {
     Run& waiter = queue.join();
     waiter.signal(SIGTERM);
-    CHECK_ENDING(waiter.wait(), killed_by(SIGTERM));
+    CHECK_EXIT(waiter.wait(), killed_by(SIGTERM));
   }
   SUBCASE("on timeout") {
-    CHECK_ENDING(queue.join("1s").wait(), exit_with(75));
+    CHECK_EXIT(queue.join("1s").wait(), exit_with(75));
   }
   CHECK(queue.length() == 0);
   queue.join();
@@ -157,7 +157,7 @@ TEST_CASE("a waiter still acquires the lock after a disconnect or a loss of serv
   WaitQueueFixture queue;
   Run& waiter = queue.join();
   SUBCASE("disconnected") {
-    queue.server.cut_clients();
+    queue.server.disconnect_clients();
     REQUIRE(wait_until([&queue] { return queue.server.other_clients() > 0; }));
   }
   SUBCASE("FLUSHALL") {
@@ -171,7 +171,7 @@ TEST_CASE("a waiter still acquires the lock after a disconnect or a loss of serv
     queue.server.restart_empty();
   }
   touch(queue.go);
-  CHECK_ENDING(waiter.wait(milliseconds(60'000)), exit_with(0));
+  CHECK_EXIT(waiter.wait(milliseconds(60'000)), exit_with(0));
 }
 
 TEST_CASE("a waiter falls back to polling when Pub/Sub is denied, and -v logs it") {
@@ -181,12 +181,12 @@ TEST_CASE("a waiter falls back to polling when Pub/Sub is denied, and -v logs it
                         "resetchannels"})
               .text == "OK");
   server.set_px(kJobKey, "somebody", 1'500);
-  const Ending ending =
+  const ProcessResult result =
       redlock({"-v", "-w", "60s", "-r", server.url("ann:pw"), "job", "true"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(contains(ending.err, "cannot send release notifications"));
-  CHECK(contains(ending.err, "+subscribe"));
-  CHECK(!contains(ending.err, "pw"));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.err, "cannot send release notifications"));
+  CHECK(contains(result.err, "+subscribe"));
+  CHECK(!contains(result.err, "pw"));
 }
 
 TEST_CASE("a waiter soon detects that another program's lock was deleted before its expiry") {
@@ -196,7 +196,7 @@ TEST_CASE("a waiter soon detects that another program's lock was deleted before 
   REQUIRE(wait_until([&server] { return server.exists(kJobWaitQueueKey); }));
   server.del(kJobKey);
   const Stopwatch watch;
-  CHECK_ENDING(waiter.wait(), exit_with(0));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(watch.elapsed() < milliseconds(8'000));
 }
 
@@ -214,9 +214,9 @@ TEST_CASE("every waiter acquires the lock on 5 servers, even if 2 are unresponsi
     runs.push_back(
         probe_job(quorum, {"-w", "60s"}, {"enter", log, name, "leave", log, name}).start());
   }
-  for (Run& run : runs) CHECK_ENDING(run.wait(milliseconds(60'000)), exit_with(0));
+  for (Run& run : runs) CHECK_EXIT(run.wait(milliseconds(60'000)), exit_with(0));
   CHECK(overlap(read_log(log)) == "");
-  CHECK(fence_disorder(read_log(log)) == "");
+  CHECK(fencing_violation(read_log(log)) == "");
   quorum.each(3, 5, [](RedisServer& server) { server.resume(); });
 }
 

@@ -87,11 +87,11 @@ class TrackedJob {
     REQUIRE(wait_until([this] { return server_.other_clients() >= 2; }));
   }
 
-  void trigger(KillCause how) {
+  void trigger(KillCause cause) {
     // Keep a renewal from occurring between the PTTL request and the fault.
     const ScopedRealtimePriority priority;
     expires_ = boottime_ns() + server_.pttl(kJobKey) * 1'000'000;
-    switch (how) {
+    switch (cause) {
       case KillCause::server_hangs:
         server_.pause();
         break;
@@ -122,20 +122,20 @@ class TrackedJob {
     CHECK(alive_at_ < expires_);
     server_.resume();
   }
-  void check_exit(const std::string& how) {
-    CHECK_ENDING(run_->wait(), how);
-    if (contender_) CHECK_ENDING(contender_->wait(), exit_with(0));
+  void check_exit(const std::string& termination) {
+    CHECK_EXIT(run_->wait(), termination);
+    if (contender_) CHECK_EXIT(contender_->wait(), exit_with(0));
     // A process that the scan missed would have kept logging heartbeats.
     const JobLog log = read_log(log_);
-    CHECK(last_sign_of_life(log, "prey") < expires_);
+    CHECK(last_activity_time(log, "prey") < expires_);
     if (contender_) CHECK(overlap(log) == "");
-    CHECK(processes_marked("RR_MARK=" + mark()).empty());
+    CHECK(processes_with_env("RR_MARK=" + mark()).empty());
   }
 
  private:
   std::string mark() const { return dir_.path(); }
   bool none_left() const {
-    for (const pid_t pid : processes_marked("RR_MARK=" + mark())) {
+    for (const pid_t pid : processes_with_env("RR_MARK=" + mark())) {
       if (!proc_link(pid, "exe").ends_with("/redlock-run")) return false;
     }
     return true;
@@ -162,7 +162,7 @@ void check_all_dead_in_time(Jobs& jobs, const Get& get) {
   const ScopedRealtimePriority priority;
   (void)wait_until([&] {
     bool all_dead = true;
-    pace(milliseconds(20));  // exiting processes need CPU time too
+    sleep_for(milliseconds(20));  // exiting processes need CPU time too
     for (auto& job : jobs) all_dead = get(job).is_dead() && all_dead;
     return all_dead;
   });

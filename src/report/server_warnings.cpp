@@ -1,4 +1,4 @@
-#include "report/server_watch.h"
+#include "report/server_warnings.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -7,11 +7,11 @@
 
 #include "base/duration.h"
 #include "core/validity.h"
-#include "report/wording.h"
+#include "report/format.h"
 
 namespace redlock::report {
 
-std::string list_advice(std::size_t servers) {
+std::string server_count_warning(std::size_t servers) {
   if (servers < 2 || servers % 2 == 1) return {};
   if (servers == 2) {
     return "2 servers tolerate no failure, because the quorum requires both; use 1 or 3";
@@ -22,13 +22,13 @@ std::string list_advice(std::size_t servers) {
 }
 
 bool ServerWarnings::is_overdue(const core::NodeReport& report, TimePoint now) const {
-  return !report.twin && report.wanting_since + lease_.config().timing.node_timeout <= now;
+  return !report.duplicate_of && report.awaiting_since + lease_.config().timing.node_timeout <= now;
 }
 
 bool ServerWarnings::all_replied(TimePoint now) const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (!report.wanting_since.is_never() && !is_overdue(report, now)) return false;
+    if (!report.awaiting_since.is_never() && !is_overdue(report, now)) return false;
   }
   return true;
 }
@@ -41,9 +41,10 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
     const bool overdue = is_overdue(report, now);
     due = due || overdue;
     // Include known errors before their timeout, because the warning is logged only once.
-    const bool fails = !report.twin && !report.wanting_since.is_never() && !report.reason.empty();
+    const bool fails =
+        !report.duplicate_of && !report.awaiting_since.is_never() && !report.reason.empty();
     if (!overdue && !fails) continue;
-    const std::string reason = without_full_stop(report.reason);
+    const std::string reason = strip_trailing_period(report.reason);
     all.push_back(names_[i] + ": " + (reason.empty() ? "no reply" : reason));
   }
   if (!due || all.empty()) return {};
@@ -59,11 +60,11 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
 
 std::string ServerWarnings::duplicate_warning() const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    const auto twin = lease_.report(NodeIndex(i)).twin;
-    if (!twin) continue;
+    const auto duplicate_of = lease_.report(NodeIndex(i)).duplicate_of;
+    if (!duplicate_of) continue;
     return fmt::format(
         "{} and {} are the same server, which counts once in the quorum; list each server once",
-        names_[twin->get()], names_[i]);
+        names_[duplicate_of->get()], names_[i]);
   }
   return {};
 }
@@ -100,8 +101,8 @@ TimePoint ServerWarnings::wakeup() const {
   if (unavailable_reported_ || names_.size() == 1) return when;
   for (std::size_t i = 0; i < names_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (report.twin) continue;
-    when = std::min(when, report.wanting_since + lease_.config().timing.node_timeout);
+    if (report.duplicate_of) continue;
+    when = std::min(when, report.awaiting_since + lease_.config().timing.node_timeout);
   }
   return when;
 }

@@ -1,4 +1,4 @@
-#include "report/server_watch.h"
+#include "report/server_warnings.h"
 
 #include "support/lease_driver.h"
 #include "support/text.h"
@@ -8,8 +8,8 @@ TEST_SUITE_BEGIN("report.server_warnings");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
-using report::list_advice;
+using core::ReplyCode;
+using report::server_count_warning;
 using report::ServerWarnings;
 using Lines = std::vector<std::string>;
 
@@ -21,11 +21,11 @@ Lines names(std::size_t count) {
 
 TEST_CASE("only an even number of servers causes a warning") {
   for (const std::size_t odd : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
-    CHECK(list_advice(odd).empty());
+    CHECK(server_count_warning(odd).empty());
   }
-  CHECK(contains(list_advice(2), "use 1 or 3"));
-  CHECK(contains(list_advice(4), "4 servers tolerate the loss of 1, the same as 3"));
-  CHECK(contains(list_advice(6), "6 servers tolerate the loss of 2, the same as 5"));
+  CHECK(contains(server_count_warning(2), "use 1 or 3"));
+  CHECK(contains(server_count_warning(4), "4 servers tolerate the loss of 1, the same as 3"));
+  CHECK(contains(server_count_warning(6), "6 servers tolerate the loss of 2, the same as 5"));
 }
 
 TEST_CASE("there is no warning while all servers reply in time") {
@@ -48,7 +48,7 @@ TEST_CASE("an unavailable minority is reported once, with reasons, after the nod
   ServerWarnings warnings(d.lease, names(5));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
-  d.say(3, Answer::unknown);
+  d.reply(3, ReplyCode::unknown);
   CHECK(warnings.due(d.now, false).empty());
   CHECK(warnings.wakeup() == kStart + ms(150));
   const Lines lines = warnings.due(kStart + ms(150), false);
@@ -69,15 +69,15 @@ TEST_CASE("the warning includes failed servers that have not timed out yet") {
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);
   d.now = d.now + ms(100);
   d.link(3, false);
-  while (!d.asked(3)) d.wake();
-  d.say(3, Answer::unknown);
+  while (!d.pending(3)) d.wake();
+  d.reply(3, ReplyCode::unknown);
   const TimePoint first = d.now;
   d.link(4, false);
-  while (!d.asked(4)) {
+  while (!d.pending(4)) {
     d.wake();
-    if (d.asked(3)) d.say(3, Answer::unknown);
+    if (d.pending(3)) d.reply(3, ReplyCode::unknown);
   }
-  d.say(4, Answer::unknown);
+  d.reply(4, ReplyCode::unknown);
   const Lines lines = warnings.due(first + ms(150), false);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "2 of 5 servers are unavailable: server3: test; server4: test"));
@@ -90,7 +90,7 @@ TEST_CASE("the end of a short run reports known errors but not pending requests"
   d.grant(0);
   d.grant(1);
   CHECK(warnings.due(d.now, true).empty());
-  d.say(2, Answer::unknown);
+  d.reply(2, ReplyCode::unknown);
   const Lines lines = warnings.due(d.now, true);
   REQUIRE(lines.size() == 1);
   CHECK(contains(lines[0], "1 of 3 servers is unavailable"));
@@ -102,9 +102,9 @@ TEST_CASE("a pending release does not mark a server as unavailable") {
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.now = d.now + ms(500);
-  d.step(core::GiveBack{ms(2000)});
-  d.say(0, Answer::granted);
-  d.say(1, Answer::granted);
+  d.step(core::Release{ms(2000)});
+  d.reply(0, ReplyCode::granted);
+  d.reply(1, ReplyCode::granted);
   d.after(ms(200));
   CHECK(warnings.due(d.now, true).empty());
 }
@@ -136,7 +136,7 @@ TEST_CASE("a duplicate server that is detected late and unknown uptimes are repo
   ServerWarnings warnings(d.lease, names(3));
   d.begin();
   core::Outcome outcome;
-  outcome.answer = Answer::granted;
+  outcome.reply_code = ReplyCode::granted;
   outcome.server = "one";
   d.reply(0, outcome);
   outcome.server.clear();

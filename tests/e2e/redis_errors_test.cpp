@@ -20,8 +20,8 @@ TEST_SUITE_BEGIN("redis.errors");
 namespace redlock::test {
 namespace {
 
-using core::Answer;
 using core::Outcome;
+using core::ReplyCode;
 using core::RequestId;
 
 // --- transient server errors ---------------------------------------------------------------------
@@ -35,9 +35,9 @@ TEST_CASE("an out-of-memory server rejects acquire but allows renew and release"
   server.command({"PEXPIRE", kJobKey, "5000"});
   CHECK(driver.outcome(driver.renew(1, 1'000)).raised);
   CHECK(server.pttl(kJobKey) > 29'000);
-  CHECK(driver.outcome(driver.release()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
   const Outcome acquired = driver.outcome(driver.acquire(2));
-  CHECK(acquired.answer == Answer::failed);
+  CHECK(acquired.reply_code == ReplyCode::failed);
   CHECK_MESSAGE(acquired.reason.starts_with("OOM command not allowed"), acquired.reason);
   CHECK(only_records_left(server));
 }
@@ -49,18 +49,18 @@ TEST_CASE("a replica rejects requests, and a token mismatch on it does not count
   driver.outcome(driver.acquire());
   server.command({"REPLICAOF", "127.0.0.1", std::to_string(closed_port.number())});
   const Outcome renewed = driver.outcome(driver.renew());
-  CHECK(renewed.answer == Answer::failed);
+  CHECK(renewed.reply_code == ReplyCode::failed);
   CHECK_MESSAGE(renewed.reason.starts_with("READONLY"), renewed.reason);
   CHECK(driver.outcome(driver.release()).reason.starts_with("READONLY"));
   for (const auto kind : {core::RequestKind::renew, core::RequestKind::release}) {
     const Outcome outcome = driver.outcome(driver.send(kind, 7));  // a different token
-    CHECK(outcome.answer == Answer::failed);
+    CHECK(outcome.reply_code == ReplyCode::failed);
     CHECK_MESSAGE(contains(outcome.reason, "replica"), outcome.reason);
   }
-  CHECK(driver.outcome(driver.acquire(2)).answer == Answer::failed);
+  CHECK(driver.outcome(driver.acquire(2)).reply_code == ReplyCode::failed);
   server.command({"REPLICAOF", "NO", "ONE"});
-  CHECK(driver.outcome(driver.renew(2)).answer == Answer::foreign);
-  CHECK(driver.outcome(driver.renew()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.renew(2)).reply_code == ReplyCode::foreign);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::granted);
 }
 
 TEST_CASE("a transient server error fails the request and is reported as the reason") {
@@ -96,7 +96,7 @@ TEST_CASE("a transient server error fails the request and is reported as the rea
     code = "ERR max number of clients";
   }
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::failed);
+  CHECK(outcome.reply_code == ReplyCode::failed);
   CHECK_MESSAGE(outcome.reason.starts_with(code), outcome.reason);
   CHECK(!server.exists(kJobKey));
 }
@@ -107,10 +107,10 @@ TEST_CASE("a cluster node without slots reports CLUSTERDOWN and rejects a databa
   RedisServer server(options);
   NodeDriver driver(server.url());
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::failed);
+  CHECK(outcome.reply_code == ReplyCode::failed);
   CHECK_MESSAGE(outcome.reason.starts_with("CLUSTERDOWN"), outcome.reason);
   NodeDriver with_db(server.url("", "/1"));
-  CHECK(with_db.outcome(with_db.acquire()).answer == Answer::misconfigured);
+  CHECK(with_db.outcome(with_db.acquire()).reply_code == ReplyCode::misconfigured);
 }
 
 // --- permissions and databases -------------------------------------------------------------------
@@ -122,7 +122,7 @@ TEST_CASE("valid credentials are accepted, and invalid ones are rejected without
   const std::string encoded = "s3cr%3At%40%2F+%20%25";
   for (const std::string& userinfo : {":" + encoded, "default:" + encoded}) {
     NodeDriver driver(server.url(userinfo));
-    CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+    CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
     driver.outcome(driver.release());
   }
   struct Row {
@@ -134,7 +134,7 @@ TEST_CASE("valid credentials are accepted, and invalid ones are rejected without
     CAPTURE(row.userinfo);
     NodeDriver driver(server.url(row.userinfo));
     const Outcome outcome = driver.outcome(driver.acquire());
-    CHECK(outcome.answer == Answer::refused);
+    CHECK(outcome.reply_code == ReplyCode::refused);
     CHECK_MESSAGE(outcome.reason.starts_with(row.code), outcome.reason);
     CHECK(!contains(outcome.reason, "n0pe"));
   }
@@ -145,7 +145,7 @@ TEST_CASE("sending a password to a server that has none is an error and acquires
   RedisServer server;
   NodeDriver driver(server.url(":s3cret"));
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::refused);
+  CHECK(outcome.reply_code == ReplyCode::refused);
   CHECK(contains(outcome.reason, "without any password configured"));
   CHECK(!contains(outcome.reason, "s3cret"));
   CHECK(server.keys().empty());
@@ -161,13 +161,13 @@ TEST_CASE("the minimum permissions are EVAL and five commands; ROLE is not requi
   RedisServer server;
   add_user(server, {"~lock:*", "~{lock:*", "+eval", "+get", "+set", "+pttl", "+pexpire", "+del"});
   NodeDriver driver(server.url("ann:pw"));
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   CHECK(driver.outcome(driver.renew(1, 5'000)).raised);
-  CHECK(driver.outcome(driver.renew(2)).answer == Answer::foreign);
-  CHECK(driver.outcome(driver.release()).answer == Answer::granted);
-  CHECK(driver.outcome(driver.renew()).answer == Answer::gone);
+  CHECK(driver.outcome(driver.renew(2)).reply_code == ReplyCode::foreign);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::gone);
   server.command({"HSET", kJobKey, "field", "1"});
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::held);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::held);
 }
 
 TEST_CASE("a renewal succeeds without permission to raise the fencing counter") {
@@ -178,7 +178,7 @@ TEST_CASE("a renewal succeeds without permission to raise the fencing counter") 
   server.command({"PEXPIRE", kJobKey, "5000"});
   NodeDriver driver(server.url("ann:pw"));
   const Outcome renewed = driver.outcome(driver.renew(1, 5'000));
-  CHECK(renewed.answer == Answer::granted);
+  CHECK(renewed.reply_code == ReplyCode::granted);
   CHECK(!renewed.raised);
   CHECK(server.pttl(kJobKey) > 29'000);
   CHECK(server.get(kJobFence) == "1000");
@@ -203,7 +203,7 @@ TEST_CASE("a missing permission is reported as refused, including inside a scrip
   }
   NodeDriver driver(server.url("ann:pw"));
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK_MESSAGE(outcome.answer == Answer::refused, outcome.reason);
+  CHECK_MESSAGE(outcome.reply_code == ReplyCode::refused, outcome.reason);
   CHECK_MESSAGE((contains(outcome.reason, "permission") || contains(outcome.reason, "can't")),
                 outcome.reason);
   CHECK(!server.exists(kJobKey));
@@ -215,7 +215,7 @@ TEST_CASE("a server with EVAL disabled is reported as refused, with a rename-com
   RedisServer server(options);
   NodeDriver driver(server.url());
   const Outcome outcome = driver.outcome(driver.acquire());
-  CHECK(outcome.answer == Answer::refused);
+  CHECK(outcome.reply_code == ReplyCode::refused);
   CHECK(contains(outcome.reason, "rename-command"));
   CHECK(!contains(outcome.reason, kRunId));
 }
@@ -224,12 +224,12 @@ TEST_CASE("databases have separate locks, and an invalid index is a configuratio
   RedisServer server;
   NodeDriver third(server.url("", "/3"));
   NodeDriver first(server.url());
-  CHECK(third.outcome(third.acquire()).answer == Answer::granted);
+  CHECK(third.outcome(third.acquire()).reply_code == ReplyCode::granted);
   CHECK(server.keys().empty());
-  CHECK(first.outcome(first.acquire()).answer == Answer::granted);
+  CHECK(first.outcome(first.acquire()).reply_code == ReplyCode::granted);
   NodeDriver missing(server.url("", "/99"));
   const Outcome outcome = missing.outcome(missing.acquire());
-  CHECK(outcome.answer == Answer::misconfigured);
+  CHECK(outcome.reply_code == ReplyCode::misconfigured);
   CHECK_MESSAGE(contains(outcome.reason, "DB index is out of range"), outcome.reason);
 }
 
@@ -242,10 +242,10 @@ TEST_CASE("a Unix socket URL supports percent-encoding and a database number") {
   const std::string socket = server.socket_url().substr(std::string("unix://").size());
   REQUIRE(::symlink(socket.c_str(), path.c_str()) == 0);
   NodeDriver driver("unix://" + directory.file("redis%20socket") + "?db=2");
-  CHECK(driver.outcome(driver.acquire()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.acquire()).reply_code == ReplyCode::granted);
   server.command({"SELECT", "2"});
   CHECK(server.exists(kJobKey));
-  CHECK(driver.outcome(driver.release()).answer == Answer::granted);
+  CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);
 }
 
 std::set<int> open_descriptors() {
@@ -291,8 +291,8 @@ TEST_CASE("a renewal takes two event loop iterations: one to send and one to rec
   const RequestId renew = driver.renew();
   const std::size_t before = driver.turns;
   server.command({"PING"});  // ensures that the server has replied to the renewal
-  driver.turn();
-  CHECK(driver.answered(renew));
+  driver.poll_once();
+  CHECK(driver.completed(renew));
   CHECK(driver.turns == before + 1);
   CHECK(server.script_calls() == 1);
 }

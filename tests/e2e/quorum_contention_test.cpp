@@ -35,11 +35,11 @@ void check_round(Quorum& quorum, const std::string& log, int round) {
   touch(go);
   std::size_t winners = 0;
   for (Run& run : runs) {
-    if (run.wait().how == exit_with(11)) {
+    if (run.wait().termination == exit_with(11)) {
       ++winners;
       continue;
     }
-    CHECK_ENDING(run.wait(), exit_with(75));
+    CHECK_EXIT(run.wait(), exit_with(75));
   }
   CHECK(winners == 1);
   CHECK(quorum.only_records_left());
@@ -48,7 +48,7 @@ void check_round(Quorum& quorum, const std::string& log, int round) {
 /// The fencing token of the most recent winner.
 std::int64_t last_fence(const std::string& log) {
   std::int64_t last = 0;
-  for (const Stamp& stamp : read_log(log)) last = std::max(last, stamp.fence);
+  for (const JobRecord& stamp : read_log(log)) last = std::max(last, stamp.fence);
   return last;
 }
 
@@ -73,7 +73,7 @@ void check_quorum_contention(std::size_t servers) {
   }
   CHECK(count(read_log(log), "enter") == kRounds);
   CHECK(overlap(read_log(log)) == "");
-  CHECK(fence_disorder(read_log(log)) == "");
+  CHECK(fencing_violation(read_log(log)) == "");
 }
 
 TEST_CASE("exactly one of 20 simultaneous contenders on 2 servers runs in each round") {

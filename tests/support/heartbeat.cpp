@@ -1,4 +1,4 @@
-#include "support/beat.h"
+#include "support/heartbeat.h"
 
 #include <signal.h>
 
@@ -19,25 +19,25 @@ long now_ms() {
   return now.tv_sec * 1'000 + now.tv_nsec / 1'000'000;
 }
 
-void nap() {
+void sleep_one_interval() {
   const timespec span{0, kHeartbeatIntervalMs * 1'000'000};
   ::nanosleep(&span, nullptr);
 }
 
-void beat_while(const char* log, const char* run, const std::function<bool()>& keep_running,
-                bool busy) {
-  const long end = now_ms() + kLifetimeMs;
+void heartbeat_while(const char* log, const char* run, const std::function<bool()>& keep_running,
+                     bool busy) {
+  const long end = now_ms() + kMaxLifetimeMs;
   long next = 0;
   while (keep_running() && now_ms() < end) {
     if (now_ms() >= next) {
-      append_stamp(log, "beat", run);
+      append_job_record(log, "beat", run);
       next = now_ms() + kHeartbeatIntervalMs;
     }
-    if (!busy) nap();
+    if (!busy) sleep_one_interval();
   }
 }
 
-void handle(int number, void (*handler)(int)) {
+void set_signal_handler(int number, void (*handler)(int)) {
   struct sigaction action{};
   action.sa_handler = handler;
   action.sa_flags = SA_RESTART;

@@ -8,7 +8,7 @@
 
 namespace redlock::config {
 
-struct LockFacts {
+struct LeaseDetails {
   LockName name;
   LockKey key;
   Token token;

@@ -1,4 +1,4 @@
-#include "chaos/storm.h"
+#include "chaos/chaos_run.h"
 
 #include <algorithm>
 
@@ -22,7 +22,7 @@ constexpr milliseconds kAcquireTimeout{40'000};
 /// Written data survives kill -9 without fsync. With fsync, a slow disk could stall all servers at
 /// once, which would be an unrecorded outage.
 test::Quorum::Options server_options(std::size_t) {
-  return {.arguments = {"--appendfsync", "no"}, .keeps_data = true};
+  return {.arguments = {"--appendfsync", "no"}, .persistent = true};
 }
 
 /// The options common to all runs, followed by `more`.
@@ -41,7 +41,7 @@ std::size_t acquisitions(const test::JobLog& log) {
 ChaosRun::ChaosRun(const ChaosPlan& plan)
     : plan_(plan), rng_(plan.seed), quorum_(kServers, server_options), eligible_at_(kServers) {
   record_.ttl = kTtl.count() * 1'000'000;
-  quorum_.young_servers_do_not_vote();
+  quorum_.use_default_min_uptime();
   for (std::size_t i = 0; i < kProxies; ++i) {
     proxies_.push_back(std::make_unique<test::Proxy>(quorum_[i].port()));
     quorum_.set_url(i, proxies_.back()->url());
@@ -61,7 +61,7 @@ bool ChaosRun::run_until(const std::function<bool()>& condition, milliseconds ti
   do {
     for (const auto& contender : contenders_) contender->tick(record_.runs);
     if (condition()) return true;
-    test::pace(kPollInterval);
+    test::sleep_for(kPollInterval);
   } while (watch.elapsed() < timeout);
   return false;
 }
@@ -104,7 +104,7 @@ void ChaosRun::check_recovery() {
     const test::JobLog log = test::read_log(log_);
     bool all = true;
     for (const auto& contender : contenders_) {
-      const bool acquired = std::any_of(log.begin(), log.end(), [&](const test::Stamp& stamp) {
+      const bool acquired = std::any_of(log.begin(), log.end(), [&](const test::JobRecord& stamp) {
         return stamp.what == "enter" && stamp.at > faults_ended && contender->owns(stamp.run);
       });
       // Waiters are not strictly ordered, so keep it from starving the others.
@@ -130,9 +130,10 @@ void ChaosRun::stop_all() {
   await(
       "a server did not reach --min-uptime", [=] { return test::boottime_ns() >= all_vote_at; },
       kAcquireTimeout);
-  const test::Ending last =
+  const test::ProcessResult last =
       test::redlock(quorum_, run_arguments({"job", "true"})).run(kAcquireTimeout);
-  if (last.how != test::exit_with(0)) failures_.push_back("the final run: " + last.how + last.err);
+  if (last.termination != test::exit_with(0))
+    failures_.push_back("the final run: " + last.termination + last.err);
   // The key of a killed run remains until its TTL expires.
   if (!run_until([this] { return quorum_.keys_left().empty(); }, 2 * kTtl)) {
     failures_.push_back("keys remained after shutdown:" + quorum_.keys_left());
@@ -140,7 +141,7 @@ void ChaosRun::stop_all() {
   const auto all_dead = [this] {
     const test::JobLog log = test::read_log(log_);
     return std::none_of(log.begin(), log.end(),
-                        [](const test::Stamp& stamp) { return test::is_running(stamp.pid); });
+                        [](const test::JobRecord& stamp) { return test::is_running(stamp.pid); });
   };
   await("at shutdown, a job process did not exit", all_dead, kTtl);
 }
@@ -152,9 +153,10 @@ std::vector<std::string> ChaosRun::violations() const {
 }
 
 std::string ChaosRun::totals() const {
-  const auto ended_with = [this](const std::string& how) {
-    return std::count_if(record_.runs.begin(), record_.runs.end(),
-                         [&how](const RunRecord& run) { return run.how == how; });
+  const auto ended_with = [this](const std::string& termination) {
+    return std::count_if(
+        record_.runs.begin(), record_.runs.end(),
+        [&termination](const RunRecord& run) { return run.termination == termination; });
   };
   std::string text = "seed " + std::to_string(plan_.seed) + ", " + std::to_string(kServers) +
                      " servers, " + std::to_string(kContenders) + " contenders, ttl " +

@@ -1,4 +1,4 @@
-#include "os/output_of.h"
+#include "os/capture_output.h"
 
 #include <fcntl.h>
 #include <sys/wait.h>
@@ -12,7 +12,7 @@
 namespace redlock::os {
 
 // popen(3) uses system calls that the seccomp filters of older container runtimes reject.
-std::optional<Output> output_of(const char* const* argv, Until until, std::size_t max_bytes) {
+std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes) {
   int ends[2];
   if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
   // Keep the read end open until the child exits: a SIGPIPE would look like a failure.

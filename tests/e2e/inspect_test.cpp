@@ -38,26 +38,26 @@ class HeldLock {
   std::unique_ptr<Run> run_;
 };
 
-Json json_of(const Ending& ending) {
-  CAPTURE(ending.out);
-  CAPTURE(ending.err);
-  const Json json = Json::parse(ending.out, nullptr, false);
+Json json_of(const ProcessResult& result) {
+  CAPTURE(result.out);
+  CAPTURE(result.err);
+  const Json json = Json::parse(result.out, nullptr, false);
   REQUIRE(!json.is_discarded());
   return json;
 }
 
 TEST_CASE("--status shows the holder, remaining lease and waiters of a held lock, and exits 75") {
   RedisServer server;
-  const Ending free = redlock(server, {"--status", "job"}).run();
-  CHECK_ENDING(free, exit_with(0));
+  const ProcessResult free = redlock(server, {"--status", "job"}).run();
+  CHECK_EXIT(free, exit_with(0));
   CHECK(free.out == "job: free\n");
   CHECK(server.keys().empty());
 
   const HeldLock holder(server, "job");
   const Run waiter = redlock(server, {"-w", "1m", "job", "true"}).start();
   REQUIRE(wait_until([&] { return server.exists("{lock:job}:waiters"); }));
-  const Ending held = redlock(server, {"--status", "job"}).run();
-  CHECK_ENDING(held, exit_with(75));
+  const ProcessResult held = redlock(server, {"--status", "job"}).run();
+  CHECK_EXIT(held, exit_with(75));
   CHECK(held.out.starts_with("job: held by "));
   CHECK(contains(held.out, ", lease ends in 2"));
   CHECK(contains(held.out, ", fencing token "));
@@ -77,26 +77,26 @@ TEST_CASE("--status lists servers that disagree, and needs replies from a majori
   const HeldLock holder(quorum, "job");
   quorum[1].del(kJobKey);
   quorum[2].stop();
-  const Ending ending = redlock(quorum, {"--status", "job"}).run();
-  CHECK_ENDING(ending, exit_with(75));
-  CHECK(contains(ending.out, "the servers do not agree"));
-  CHECK(contains(ending.out, quorum[1].name() + "  free\n"));
-  CHECK(contains(ending.out, quorum[2].name() + "  connection refused"));
+  const ProcessResult result = redlock(quorum, {"--status", "job"}).run();
+  CHECK_EXIT(result, exit_with(75));
+  CHECK(contains(result.out, "the servers do not agree"));
+  CHECK(contains(result.out, quorum[1].name() + "  free\n"));
+  CHECK(contains(result.out, quorum[2].name() + "  connection refused"));
   quorum[0].stop();
-  CHECK_ENDING(redlock(quorum, {"--status", "job"}).run(), exit_with(69));
+  CHECK_EXIT(redlock(quorum, {"--status", "job"}).run(), exit_with(69));
 }
 
 TEST_CASE("--status with --slots counts the held slots and exits 0 while one is free") {
   RedisServer server;
   const HeldLock one(server, "job", {"--slots", "2"});
-  const Ending ending = redlock(server, {"--slots", "2", "--status", "job"}).run();
-  CHECK_ENDING(ending, exit_with(0));
-  CHECK(ending.out.starts_with("job: 1 of 2 slots held\n"));
+  const ProcessResult result = redlock(server, {"--slots", "2", "--status", "job"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out.starts_with("job: 1 of 2 slots held\n"));
   const HeldLock two(server, "job", {"--slots", "2"});
-  CHECK_ENDING(redlock(server, {"--slots", "2", "--status", "job"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"--slots", "2", "--status", "job"}).run(), exit_with(75));
   server.stop();
-  const Ending down = redlock(server, {"--slots", "2", "--status", "job"}).run();
-  CHECK_ENDING(down, exit_with(69));
+  const ProcessResult down = redlock(server, {"--slots", "2", "--status", "job"}).run();
+  CHECK_EXIT(down, exit_with(69));
   CHECK(down.out.starts_with("job: unknown"));
 }
 
@@ -105,16 +105,16 @@ TEST_CASE("inspection exits 69 on a temporary server error and shows the error t
       {.arguments = {"--replicaof", "127.0.0.1", "1", "--replica-serve-stale-data", "no"}});
   for (const char* option : {"--status", "--break", "--list"}) {
     CAPTURE(option);
-    const Ending ending = redlock(server, {option, "job"}).run();
-    CHECK_ENDING(ending, exit_with(69));
-    CHECK(contains(ending.out + ending.err, "MASTERDOWN"));
+    const ProcessResult result = redlock(server, {option, "job"}).run();
+    CHECK_EXIT(result, exit_with(69));
+    CHECK(contains(result.out + result.err, "MASTERDOWN"));
   }
 }
 
 TEST_CASE("--list shows held locks and no other keys") {
   RedisServer server;
-  const Ending none = redlock(server, {"--list"}).run();
-  CHECK_ENDING(none, exit_with(0));
+  const ProcessResult none = redlock(server, {"--list"}).run();
+  CHECK_EXIT(none, exit_with(0));
   CHECK(none.out.empty());
   const HeldLock first(server, "import");
   const HeldLock second(server, "nightly [1]");
@@ -130,7 +130,7 @@ TEST_CASE("--list shows held locks and no other keys") {
   CHECK(names({"--list", "--json", "i*"}) == StringList{"import"});
   CHECK(names({"--list", "--json", "[!i]*"}) == StringList{"nightly [1]", "theirs"});
   CHECK(contains(redlock(server, {"--list", "x*"}).run().err, "no held lock matches 'x*'"));
-  const Ending table = redlock(server, {"--list"}).run();
+  const ProcessResult table = redlock(server, {"--list"}).run();
   CHECK(table.out.starts_with("NAME         HOLDER"));
   CHECK(contains(table.out, "\ntheirs       another program"));
 }
@@ -154,11 +154,11 @@ TEST_CASE("--list scans all masters of a cluster") {
   CHECK(json_of(in_cluster({"--list", "--json"}).run()).size() == 7);
   const Json matches = json_of(in_cluster({"--list", "--json", "down*"}).run());
   REQUIRE(matches.size() == 1);
-  CHECK_ENDING(in_cluster({"-n", matches[0]["name"], "true"}).run(), exit_with(75));
-  CHECK_ENDING(in_cluster({"--status", "e"}).run(), exit_with(75));
-  CHECK_ENDING(in_cluster({"--break", "e", "--yes"}).run(), exit_with(0));
-  CHECK_ENDING(in_cluster({"--status", "e"}).run(), exit_with(0));
-  const Ending part = redlock({"-r", "redis://" + cluster.url().substr(16), "--list"}).run();
+  CHECK_EXIT(in_cluster({"-n", matches[0]["name"], "true"}).run(), exit_with(75));
+  CHECK_EXIT(in_cluster({"--status", "e"}).run(), exit_with(75));
+  CHECK_EXIT(in_cluster({"--break", "e", "--yes"}).run(), exit_with(0));
+  CHECK_EXIT(in_cluster({"--status", "e"}).run(), exit_with(0));
+  const ProcessResult part = redlock({"-r", "redis://" + cluster.url().substr(16), "--list"}).run();
   CHECK(contains(part.err, "use redis+cluster://"));
 }
 
@@ -168,26 +168,26 @@ TEST_CASE("--break deletes the lock on all servers, which stops the holder and s
     HeldLock holder(quorum, "job", {"--ttl", "3s"});
     Run waiter = redlock(quorum, {"-w", "1m", "job", "true"}).start();
     REQUIRE(wait_until([&] { return quorum[0].exists("{lock:job}:waiters"); }));
-    const Ending ending = redlock(quorum, {"--break", "--yes", "job"}).run();
-    CHECK_ENDING(ending, exit_with(0));
-    CHECK(ending.out.starts_with("job: held by "));
-    CHECK(ending.out.ends_with("job: lock broken\n"));
-    CHECK_ENDING(waiter.wait(), exit_with(0));
-    CHECK_ENDING(holder.run().wait(), exit_with(122));
-    CHECK_ENDING(redlock(quorum, {"--break", "--yes", "job"}).run(), exit_with(0));
+    const ProcessResult result = redlock(quorum, {"--break", "--yes", "job"}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out.starts_with("job: held by "));
+    CHECK(result.out.ends_with("job: lock broken\n"));
+    CHECK_EXIT(waiter.wait(), exit_with(0));
+    CHECK_EXIT(holder.run().wait(), exit_with(122));
+    CHECK_EXIT(redlock(quorum, {"--break", "--yes", "job"}).run(), exit_with(0));
   }
 }
 
 TEST_CASE("--break changes nothing without a quorum") {
   Quorum quorum(3);
   const HeldLock holder(quorum, "job");
-  const std::string token = quorum.agreed(kJobKey);
+  const std::string token = quorum.majority_value(kJobKey);
   quorum[1].pause();
   quorum[2].pause();
-  const Ending ending =
+  const ProcessResult result =
       redlock(quorum, {"--connect-timeout", "1s", "--break", "--yes", "job"}).run();
-  CHECK_ENDING(ending, exit_with(69));
-  CHECK(contains(ending.err, quorum[1].name()));
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, quorum[1].name()));
   CHECK(quorum[0].get(kJobKey) == token);
   quorum[1].resume();
   quorum[2].resume();
@@ -196,8 +196,8 @@ TEST_CASE("--break changes nothing without a quorum") {
 TEST_CASE("--break prompts on a terminal and does nothing without confirmation") {
   RedisServer server;
   const HeldLock holder(server, "job");
-  const Ending no_terminal = redlock(server, {"--break", "job"}).run();
-  CHECK_ENDING(no_terminal, exit_with(64));
+  const ProcessResult no_terminal = redlock(server, {"--break", "job"}).run();
+  CHECK_EXIT(no_terminal, exit_with(64));
   CHECK(contains(no_terminal.err, "--yes"));
   for (const char* answer : {"\n", "n\n", "y\n"}) {
     CAPTURE(answer);
@@ -207,7 +207,7 @@ TEST_CASE("--break prompts on a terminal and does nothing without confirmation")
     std::string shown;
     REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), "[y/N]"); }));
     terminal.type(answer);
-    CHECK_ENDING(run.wait(), exit_with(*answer == 'y' ? 0 : 75));
+    CHECK_EXIT(run.wait(), exit_with(*answer == 'y' ? 0 : 75));
   }
   CHECK(!server.exists(kJobKey));
 }
@@ -217,10 +217,10 @@ TEST_CASE("without permission, --status does not report free and --list names th
   server.command({"ACL", "SETUSER", "poor", "on", ">pw", "~lock:*", "~{lock:*", "+eval", "+get"});
   const std::string url = server.url("poor:pw");
   server.set_px(kJobKey, "somebody", 60'000);
-  const Ending status = redlock({"-r", url, "--status", "job"}).run();
-  CHECK(status.how != exit_with(0));
-  const Ending list = redlock({"-r", url, "--list"}).run();
-  CHECK_ENDING(list, exit_with(77));
+  const ProcessResult status = redlock({"-r", url, "--status", "job"}).run();
+  CHECK(status.termination != exit_with(0));
+  const ProcessResult list = redlock({"-r", url, "--list"}).run();
+  CHECK_EXIT(list, exit_with(77));
   CHECK(contains(list.err, "+scan"));
 }
 
@@ -228,7 +228,7 @@ TEST_CASE("invalid arguments or combinations of inspection options are usage err
   for (const StringList& args : {StringList{"--status"}, StringList{"--status", "job", "true"},
                                  StringList{"--status", "--list"}, StringList{"--check", "job"},
                                  StringList{"--yes", "--list"}}) {
-    CHECK_ENDING(redlock(args).run(), exit_with(64));
+    CHECK_EXIT(redlock(args).run(), exit_with(64));
   }
 }
 

@@ -33,7 +33,7 @@ bool is_one_of(const std::string& arg, const Command& values) {
 Gateway::Rule without(const Command& commands) {
   return [commands](const Command& command, bool) -> std::optional<Command> {
     if (!is_one_of(command.front(), commands)) return command;
-    return Gateway::refusal("ERR unknown command '" + command.front() + "'");
+    return Gateway::failing_command("ERR unknown command '" + command.front() + "'");
   };
 }
 
@@ -54,7 +54,7 @@ bool uses_literal_keys(const std::string& script) {
 std::optional<Command> tair_rule(const Command& command, bool more) {
   const bool script = command.front() == "EVAL";
   if (script && (contains(command[1], "PUBLISH") || !uses_literal_keys(command[1]))) {
-    return Gateway::refusal(
+    return Gateway::failing_command(
         "ERR bad lua script for redis cluster, all the keys that the script uses should be passed "
         "using the KEYS array");
   }
@@ -63,7 +63,7 @@ std::optional<Command> tair_rule(const Command& command, bool more) {
 
 std::optional<Command> envoy_rule(const Command& command, bool) {
   if (is_one_of(command.front(), {"EVAL", "AUTH", "PING"})) return command;
-  return Gateway::refusal("unsupported command '" + command.front() + "'");
+  return Gateway::failing_command("unsupported command '" + command.front() + "'");
 }
 
 std::optional<Command> twemproxy_rule(const Command& command, bool) {
@@ -81,7 +81,7 @@ std::vector<Service> services() {
   return {
       {"ElastiCache Serverless", without({"WAIT", "ASKING"})},
       {"Redis Enterprise", without({"ROLE", "ASKING", "READWRITE", "CONFIG"})},
-      {"Redis Enterprise, sharded", Gateway::hash_last_braces},
+      {"Redis Enterprise, sharded", Gateway::use_last_hash_tag},
       {"Upstash", without({"ROLE", "ASKING", "READWRITE", "CLUSTER"})},
       {"Tair", tair_rule},
       {"KeyDB", keydb_rule},
@@ -100,7 +100,7 @@ class ServiceHandoff {
 
   void start_waiter() {
     REQUIRE(wait_until([this] { return exists(dir_.file("ready")); }));
-    CHECK_ENDING(job({"-n"}, {"true"}).run(), exit_with(75));
+    CHECK_EXIT(job({"-n"}, {"true"}).run(), exit_with(75));
     second_ = std::make_unique<Run>(job({"-w", "20s"}, {"test", "-e", dir_.file("go")}).start());
   }
 
@@ -109,13 +109,13 @@ class ServiceHandoff {
     CHECK(!second_->ended());
     touch(dir_.file("go"));
     for (const auto& run : {first_.get(), second_.get()}) {
-      CHECK_ENDING(run->wait(), exit_with(0));
+      CHECK_EXIT(run->wait(), exit_with(0));
       CHECK(run->wait().err == "");
     }
     CHECK(only_records_left(server_));
   }
 
-  Ending query(const std::string& option) const {
+  ProcessResult query(const std::string& option) const {
     return redlock({"-r", gateway_.url(), option}).run();
   }
 
@@ -140,13 +140,13 @@ TEST_CASE("acquiring, renewing, waiting and releasing work with every emulated s
   std::vector<std::unique_ptr<ServiceHandoff>> handoffs;
   for (const Service& service : all) handoffs.push_back(std::make_unique<ServiceHandoff>(service));
   for (const auto& one : handoffs) one->start_waiter();
-  pace(milliseconds(5'000));  // longer than the ttl
+  sleep_for(milliseconds(5'000));  // longer than the ttl
   for (std::size_t i = 0; i < all.size(); ++i) {
     CAPTURE(all[i].name);
     handoffs[i]->end();
     for (const char* option : {"--check", "--list"}) {
-      const Ending query = handoffs[i]->query(option);
-      CHECK_MESSAGE((query.how == exit_with(0)) != is_one_of(option, all[i].unsupported),
+      const ProcessResult query = handoffs[i]->query(option);
+      CHECK_MESSAGE((query.termination == exit_with(0)) != is_one_of(option, all[i].unsupported),
                     query.out << query.err);
     }
   }
@@ -156,14 +156,14 @@ TEST_CASE("runs are recorded on a server that uses the last hash tag of a key") 
   for (const std::string name : {"job", "{a}job", "{a}job{b}"}) {
     CAPTURE(name);
     RedisServer server;
-    const Gateway gateway(server.port(), Gateway::hash_last_braces);
+    const Gateway gateway(server.port(), Gateway::use_last_hash_tag);
     const auto run = [&](const Command& args) {
       return redlock({"-r", gateway.url()}).args(args).run();
     };
-    CHECK_ENDING(run({name, "true"}), exit_with(0));
-    CHECK_ENDING(run({"--history", name, "--within", "1h"}), exit_with(0));
-    const Ending all = run({"--history", "--within", "1h"});
-    CHECK_ENDING(all, exit_with(0));
+    CHECK_EXIT(run({name, "true"}), exit_with(0));
+    CHECK_EXIT(run({"--history", name, "--within", "1h"}), exit_with(0));
+    const ProcessResult all = run({"--history", "--within", "1h"});
+    CHECK_EXIT(all, exit_with(0));
     CHECK(std::ranges::count(all.out, '\n') == 1);
     CHECK(run({"--list", "--json"}).out == "[]\n");
   }
@@ -171,17 +171,18 @@ TEST_CASE("runs are recorded on a server that uses the last hash tag of a key") 
 
 TEST_CASE("--check tests the keys that a run uses") {
   RedisServer server;
-  const Gateway sharded(server.port(), Gateway::hash_last_braces);
+  const Gateway sharded(server.port(), Gateway::use_last_hash_tag);
   CHECK(!contains(redlock({"-r", sharded.url(), "--check"}).run().out, "not recorded"));
-  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "job", "true"}).run(), exit_with(78));
-  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "--check"}).run(), exit_with(78));
-  CHECK_ENDING(redlock({"-r", sharded.url(), "--slots", "2", "{job}", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock({"-r", sharded.url(), "--slots", "2", "job", "true"}).run(), exit_with(78));
+  CHECK_EXIT(redlock({"-r", sharded.url(), "--slots", "2", "--check"}).run(), exit_with(78));
+  CHECK_EXIT(redlock({"-r", sharded.url(), "--slots", "2", "{job}", "true"}).run(), exit_with(0));
 
   const Gateway custom(server.port(), [](const Command& command, bool) {
     const auto is_history = [](const std::string& arg) { return contains(arg, ":history{"); };
-    return std::ranges::any_of(command, is_history) ? Gateway::refusal("CROSSSLOT no") : command;
+    return std::ranges::any_of(command, is_history) ? Gateway::failing_command("CROSSSLOT no")
+                                                    : command;
   });
-  CHECK_ENDING(redlock({"-r", custom.url(), "job", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock({"-r", custom.url(), "job", "true"}).run(), exit_with(0));
   CHECK(contains(redlock({"-r", custom.url(), "--check"}).run().out, "runs are not recorded"));
 }
 
