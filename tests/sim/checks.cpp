@@ -44,6 +44,7 @@ void Checks::on_run_start(const Host& host) {
 
 void Checks::granted(const Host& host) {
   state_of(host).granted = true;
+  state_of(host).granted_at = world_.schedule.now();
 }
 
 void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
@@ -60,6 +61,8 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
 void Checks::check_loss(const Host& host) {
   ++world_.counts.losses;
   if (world_.plan.fault_scope == FaultScope::all) return;
+  // Contenders may have held the other servers. The job must then stop, although a majority is up.
+  if (state_of(host).lost_initial_quorum) return;
   // A server that was below the minimum uptime at acquisition does not count as available.
   const std::int64_t required_uptime =
       (world_.plan.min_uptime.ms() + world_.plan.timing.ttl.ms()) / 1000 + 3;

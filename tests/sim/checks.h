@@ -87,6 +87,9 @@ class Checks {
   /// The current run of a host.
   struct RunState {
     bool granted = false;
+    TimePoint granted_at = TimePoint::never();
+    /// Data loss left it without a quorum of keys before its first renewal.
+    bool lost_initial_quorum = false;
     bool saw_low_uptime = false;
     /// When a connection was first and last refused.
     TimePoint first_refused = TimePoint::never();

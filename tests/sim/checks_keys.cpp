@@ -17,6 +17,16 @@ void Checks::on_data_loss(Node& node) {
     const Key* const key = node.key(slot);
     if (key == nullptr || key->run == kForeignClient) continue;
     lost_keys_[node.index].push_back({key->run, key->attempt, key->expires});
+    const auto copies = std::ranges::count_if(world_.nodes, [&](const auto& other) {
+      return other->key(slot) != nullptr && other->key(slot)->run == key->run;
+    });
+    if (static_cast<std::size_t>(copies) > core::quorum_of(world_.nodes.size())) continue;
+    for (const auto& host : world_.hosts) {
+      if (host->run_id() != key->run) continue;
+      RunState& state = state_of(*host);
+      const TimePoint first_renewal = state.granted_at + world_.plan.timing.renew_interval;
+      if (world_.schedule.now() < first_renewal) state.lost_initial_quorum = true;
+    }
   }
 }
 

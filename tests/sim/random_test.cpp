@@ -91,5 +91,11 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
   CHECK(sum.jobs > 0);
 }
 
+TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
+  const Report report = run_simulation(plan_from_seed(4036251962));
+  CHECK(report.counts.losses > 0);
+  CHECK(report.violations.empty());
+}
+
 }  // namespace
 }  // namespace redlock::sim
