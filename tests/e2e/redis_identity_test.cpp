@@ -67,6 +67,16 @@ TEST_CASE("a server below the minimum uptime does not grant the lock or write an
   CHECK(server.keys().empty());
 }
 
+TEST_CASE("the key of an earlier attempt does not bypass the minimum uptime") {
+  RedisServer server;
+  NodeDriver before_restart(server.url());
+  REQUIRE(before_restart.outcome(before_restart.acquire(1)).reply_code == ReplyCode::granted);
+  NodeDriver driver(server.url(), min_uptime_options(Duration::seconds(3600)));
+  CHECK(driver.outcome(driver.acquire(1)).reply_code == ReplyCode::granted);
+  CHECK(driver.outcome(driver.acquire(2)).reply_code == ReplyCode::below_min_uptime);
+  CHECK(!server.exists(NodeDriver::Options().key));
+}
+
 TEST_CASE("a server grants the lock once it has certainly reached the minimum uptime") {
   RedisServer server;
   NodeDriver driver(server.url(), min_uptime_options(Duration::milliseconds(1)));

@@ -52,7 +52,10 @@ void acquire(Server& server, const Sender& sender, Message& message, const Rules
   const bool heals = message.kind == Operation::heal;
   const bool votes =
       heals || server.until_min_uptime <= 0 || rules.mutant == Mutant::ignores_min_uptime;
-  if (server.owner == 0 && !votes) return set_reply(message, ReplyCode::below_min_uptime);
+  if (!votes && !token_matches(server, sender, message)) {
+    delete_key(server);
+    return set_reply(message, ReplyCode::below_min_uptime);
+  }
   const std::uint8_t min_counter = heals ? message.fence : sender.floor;
   server.counter = std::max(static_cast<std::uint8_t>(server.counter + 1), min_counter);
   store(server, sender, message, rules);
@@ -79,12 +82,16 @@ void release(Server& server, const Sender& sender, Message& message, const Rules
   if (!token_matches(server, sender, message) && !any) {
     return set_reply(message, server.owner == 0 ? ReplyCode::gone : ReplyCode::foreign);
   }
-  server.owner = server.run = server.attempt = 0;
-  server.remaining = 0;
+  delete_key(server);
   set_reply(message, ReplyCode::granted);
 }
 
 }  // namespace
+
+void delete_key(Server& server) {
+  server.owner = server.run = server.attempt = 0;
+  server.remaining = 0;
+}
 
 void serve(Server& server, const Sender& sender, Message& message, const Rules& rules) {
   message.stage = Stage::reply;

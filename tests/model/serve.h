@@ -16,4 +16,6 @@ struct Sender {
 /// Executes the request in `message` and replaces it with the reply.
 void serve(Server& server, const Sender& sender, Message& message, const Rules& rules);
 
+void delete_key(Server& server);
+
 }  // namespace redlock::model

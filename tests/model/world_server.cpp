@@ -19,11 +19,6 @@ void count_down(std::int32_t& left, std::int32_t by) {
   left = std::max(left - by, 0);
 }
 
-void delete_key(Server& server) {
-  server.owner = server.run = server.attempt = 0;
-  server.remaining = 0;
-}
-
 }  // namespace
 
 std::optional<Violation> World::apply(State& state, const Action& action) {

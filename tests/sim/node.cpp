@@ -114,9 +114,10 @@ core::Outcome Node::acquire(const Message& message) {
              (held->finished || held->attempt > message.request.attempt)) {
     outcome.reply_code = core::ReplyCode::failed;
     return outcome;
-  } else if (held == nullptr && checks_uptime &&
+  } else if (!holds(message.run, message.request.attempt) && checks_uptime &&
              uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1) {
     outcome.reply_code = core::ReplyCode::below_min_uptime;
+    if (held != nullptr) drop_key(message.run, slot);
     if (plan.broken.rejects_but_sets) set_key(message);
     return outcome;
   } else {

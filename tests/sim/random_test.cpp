@@ -97,5 +97,10 @@ TEST_CASE("a job stops if a server of its bare quorum loses the key before the f
   CHECK(report.violations.empty());
 }
 
+TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the minimum uptime") {
+  const std::uint64_t seed = 3547678238;
+  CHECK(passes(seed, run_simulation(plan_from_seed(seed))));
+}
+
 }  // namespace
 }  // namespace redlock::sim

@@ -42,12 +42,17 @@ local function acquire(slot)
 
   local run = TOKEN:match('^%x+%.')
   -- RUNID.0 is a reservation for this run; see release_and_notify.lua.
-  if holder and holder ~= run .. '0' then
+  if holder == run .. '0' then holder = false end
+  if holder then
     if holder:sub(1, #run) ~= run then
       return {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
     end
     if is_superseded_by(holder) then return {STALE_ATTEMPT} end
-  elseif uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+  end
+  -- The key of an earlier attempt proves nothing: a snapshot may have restored it over a
+  -- contender's. It is deleted, because the client sends no release after this reply.
+  if holder ~= TOKEN and uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+    if holder then redis.pcall('DEL', LOCK_KEY) end
     return {BELOW_MIN_UPTIME, uptime}
   end
 
