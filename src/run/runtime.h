@@ -1,12 +1,4 @@
-// The event loop of one run:
-//
-//   1. Runtime::add_node   prepares a connection to each server
-//   2. core::Lease         acquires the lock, waiting in the queue if necessary
-//   3. Runtime::spawn      forks the guard, which starts COMMAND
-//   4. core::Lease         renews the lease; Guard::publish extends the guard's deadlines
-//   5. core::Supervision   handles signals, --max-run and the loss of the lease
-//   6. job::Enforcer       signals and kills the job, in the guard
-//   7. core::Lease         releases the lock when the job has finished
+// The event loop of one run; src/README.md lists its steps.
 //
 // The runtime makes no decisions. Each iteration reads the clock, feeds events to the core and
 // performs the resulting effects. The order is connections, timers, guard, signals, replies, so an
