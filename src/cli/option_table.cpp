@@ -113,7 +113,7 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.slots = v.integer(1, 1000); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
      [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
-    {kLock, "--once-per", "DUR", "after a success, do not run again in this period",
+    {kLock, "--once-per", "DUR", "run successfully at most once per period DUR",
      [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }, kCommon},
     {kLock, "--on-error", "MODE",
      "if the servers are unavailable: fail, skip, or\nrun without the lock [fail]",

@@ -71,7 +71,7 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
     if (!redis::is_same_server(url.value(), other)) continue;
     const std::string first = other.display();
     const std::string second = url.value().display();
-    fail(fmt::format("{}: {} {}; a server votes once, so list each once", value.source, first,
+    fail(fmt::format("{}: {} {}; list each server once", value.source, first,
                      first == second ? "is listed twice"
                                      : fmt::format("and {} are the same server", second)),
          config::kExitConfig);

@@ -255,7 +255,7 @@ std::list<MasterCheck> check_masters(const config::Config& config, redis::QueryC
 void check_replicas(const config::Config& config, MasterCheck& node, redis::QueryClient& client) {
   if (node.failure) return;
   ServerFacts& facts = node.facts;
-  // Behind one fixed name, clients never connect to the addresses of the replicas.
+  // With a single-server URL, clients never connect to the addresses of the replicas.
   const bool direct = config.servers.urls[node.deployment].kind != redis::Url::Kind::server;
   for (const ReplicaCheck& replica :
        client.query_nodes<ReplicaCheck>(node.deployment, node.replicas, node.key)) {
@@ -326,10 +326,10 @@ std::vector<Finding> evaluate_list(const config::Config& config,
     if (id.empty()) continue;
     const auto [duplicate, is_new] = known.emplace(id, &node);
     if (is_new) continue;
-    findings.push_back(
-        {report::Severity::bad, "servers",
-         fmt::format("{} and {} are the same server, which would vote twice: list it once",
-                     duplicate->second->server, node.server)});
+    findings.push_back({report::Severity::bad, "servers",
+                        fmt::format("{} and {} are the same server, which counts once in the "
+                                    "quorum; list each server once",
+                                    duplicate->second->server, node.server)});
   }
   return findings;
 }

@@ -46,7 +46,8 @@ class ServerChecks {
 
   std::vector<Finding> all() {
     if (facts_.not_redis) {
-      add(report::Severity::bad, "answers", "not valid Redis replies; check the host and port");
+      add(report::Severity::bad, "answers",
+          "invalid Redis protocol reply; check the host and port");
       return std::move(findings_);
     }
     check_role();
@@ -60,7 +61,8 @@ class ServerChecks {
       check_replica_count();
     } else {
       add(report::Severity::warning, "settings",
-          "INFO is denied: cannot check eviction, persistence and uptime; allow it by ACL (+info), "
+          "INFO is denied: cannot check eviction, persistence and uptime; allow it in the ACL "
+          "(+info), "
           "or check them manually");
     }
     check_clock();
@@ -215,7 +217,8 @@ class ServerChecks {
     }
     if (config_.lock.min_uptime >= config_.lock.timing.ttl) {
       return add(report::Severity::good, "persistence",
-                 "not needed for running jobs, because a restarted server does not vote for one "
+                 "not needed for running jobs, because a restarted server is excluded from the "
+                 "quorum for one "
                  "ttl; for --once-per and --min-hold, enable it in redis-cli, not in the "
                  "configuration file: see PERSISTENCE in redlock-run-limits(7)");
     }
@@ -225,7 +228,7 @@ class ServerChecks {
                     "all hosts, or run {}",
                     snapshots          ? "snapshots only"
                     : facts_.snapshots ? "none"
-                                       : "none, or snapshots",
+                                       : "AOF disabled, snapshot setting unknown",
                     printable(config_.lock.timing.ttl), kAppendOnly + config_hint()));
   }
 
@@ -289,7 +292,7 @@ class ServerChecks {
     std::sort(sorted.begin(), sorted.end());
     const auto ms = [](Duration span) { return static_cast<double>(span.ns()) / 1e6; };
     const Duration worst = sorted.back();
-    const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms of {}",
+    const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms ({} samples)",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
     if (worst * 2 < config_.lock.timing.node_timeout)
       return add(report::Severity::good, "distance", text);

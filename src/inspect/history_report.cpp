@@ -26,7 +26,7 @@ std::string result_of(const JobRun& run) {
   if (run.outcome == "killed") return fmt::format("killed by {}{}", os::signal_name(value), lost);
   if (run.outcome == "not_started") return fmt::format("not started: {}", std::strerror(value));
   if (run.outcome == "max_run") return "stopped by --max-run" + lost;
-  if (run.outcome == "lost") return "stopped: lock lost, or guard killed";
+  if (run.outcome == "lost") return "stopped: lease lost, or guard killed";
   if (run.outcome == "survivors") return "stopped, but some processes could not be killed";
   if (run.outcome == "unknown") return "no end recorded: possible host or network failure";
   if (run.outcome == "unrecorded") return "not recorded";

@@ -114,7 +114,7 @@ int KeyScan::report_errors(const char* option, int code, Log& log) const {
   if (redis::is_denied_by_acl(nodes_after_.text)) {
     log.warning(server +
                 ": CLUSTER NODES is denied, so locks in migrating hash slots may be missing; allow "
-                "it by ACL (+cluster|nodes)");
+                "it in the ACL (+cluster|nodes)");
   }
   if (!error_) return code;
   const bool denied = error_->reply_code == core::ReplyCode::refused;

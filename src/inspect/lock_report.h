@@ -24,7 +24,7 @@ std::string headline(const NamedView& view, TimePoint now);
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,
                         TimePoint now);
 
-/// The same as an open JSON object.
+/// The same data as a JSON object to which members can be added.
 JsonObject status_json(const std::string& name, const std::vector<NamedView>& slots);
 /// A JSON array followed by a newline.
 std::string list_json(const std::vector<NamedView>& locks);

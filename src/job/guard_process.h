@@ -33,7 +33,7 @@ struct GuardSpec {
   int stop_signal = 0;
   Duration kill_after;
   Duration kill_margin;
-  /// How far the stop deadline can be advanced while the job still survives one failed renewal.
+  /// How much earlier the stop deadline can be set while the job still survives one failed renewal.
   Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
 };

@@ -14,9 +14,10 @@ namespace {
 
 constexpr const char* kRoleDenied =
     "ROLE is denied: a lagging replica cannot be distinguished from a master that lost the key; "
-    "allow it by ACL (+role)";
+    "allow it in the ACL (+role)";
 constexpr const char* kSlotsDenied =
-    "CLUSTER SLOTS is denied: there is no fallback if the nodes in the URL fail; allow it by ACL "
+    "CLUSTER SLOTS is denied: there is no fallback if the nodes in the URL fail; allow it in the "
+    "ACL "
     "(+cluster|slots)";
 
 constexpr Duration kFirstWait = Duration::milliseconds(50);

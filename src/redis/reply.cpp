@@ -211,7 +211,7 @@ ParsedReply parse_join_reply(const Reply& reply, FencingToken fence) {
   if (result.outcome.reply_code == ReplyCode::granted) result.outcome.fence = fence;
   if (result.outcome.reply_code == ReplyCode::gone ||
       result.outcome.reply_code == ReplyCode::foreign) {
-    result.outcome = with_reason(ReplyCode::misconfigured, "the lease to be joined has ended");
+    result.outcome = with_reason(ReplyCode::misconfigured, "the lease of the outer run has ended");
   }
   return result;
 }

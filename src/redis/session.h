@@ -22,7 +22,7 @@
 
 namespace redlock::redis {
 
-/// Services shared by all sessions, which they must outlive.
+/// Shared services. They must outlive all sessions.
 struct IoContext {
   os::EventLoop& loop;
   LookupCache& lookups;

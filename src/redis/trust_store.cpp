@@ -58,7 +58,7 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   if (!options.ca_directory.empty()) {
     if (!is_hashed(options.ca_directory)) {
       return Error{
-          fmt::format("--cacertdir: {} has no hashed certificates; run: openssl rehash DIR",
+          fmt::format("--cacertdir: {} contains no certificate hash links; run: openssl rehash DIR",
                       printable(options.ca_directory))};
     }
     trust.directories_ = {absolute_path(options.ca_directory)};

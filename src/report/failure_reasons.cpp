@@ -93,7 +93,7 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
     }
     all.push_back(servers_[i] + ": " + reason);
   }
-  return all.empty() ? "redlock-run was not scheduled in time"
+  return all.empty() ? "redlock-run was suspended or this host is overloaded"
                      : fmt::format("{}", fmt::join(all, "; "));
 }
 

@@ -176,8 +176,8 @@ void RunLogger::tick(TimePoint now) {
   if (slow_release_at_ <= now && !run_.done()) {
     slow_release_at_ = TimePoint::never();
     log_.warning(
-        fmt::format("COMMAND has ended; retrying the release ({}); send INT "
-                    "or TERM twice to exit now",
+        fmt::format("COMMAND has ended; retrying the release ({}); send SIGINT "
+                    "or SIGTERM twice to exit now",
                     reasons_.of_release()));
   }
   if (progress_at_ <= now) log_progress(now);

@@ -81,12 +81,12 @@ TEST_CASE("the history records every kind of outcome") {
   CHECK_EXIT(shown, exit_with(0));
   CHECK(shown.out.starts_with("STARTED "));
   for (const char* result : {"ok\n", "exit status 3\n", "killed by SIGKILL\n", "not started: ",
-                             "stopped by --max-run\n", "stopped: lock lost, or guard killed\n"}) {
+                             "stopped by --max-run\n", "stopped: lease lost, or guard killed\n"}) {
     CHECK_MESSAGE(contains(shown.out, result), shown.out);
   }
   const ProcessResult status = redlock(server, {"--status", "job"}).run();
   CHECK_MESSAGE(contains(status.out, "job: last run 20"), status.out);
-  CHECK(contains(status.out, ": stopped: lock lost, or guard killed\n"));
+  CHECK(contains(status.out, ": stopped: lease lost, or guard killed\n"));
 }
 
 TEST_CASE("with --on-lost warn, the history records both the outcome and the lost lock") {

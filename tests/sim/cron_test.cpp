@@ -144,7 +144,7 @@ expect b ends with 0
 )");
 }
 
-TEST_CASE("a success keeps the lock for the period, a failure frees it at once") {
+TEST_CASE("--once-per retains the lock after a success and releases it after a failure") {
   CHECK_SCENARIO(R"(
 nodes 1   ttl 3s   hosts 3   once per 10s
 0s     a runs a job of 0.1s, failing

@@ -318,7 +318,7 @@ TEST_CASE("the fencing token is the largest counter, and the others are raised b
   CHECK(granted->fence == FencingToken(9));
 }
 
-TEST_CASE("a raised counter counts for the requested value, not for a larger one seen later") {
+TEST_CASE("a fencing counter update confirms the requested value, not a larger one seen later") {
   LeaseDriver d(lease_config(5));
   d.begin();
   d.grant(0, 5);

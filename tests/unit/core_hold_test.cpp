@@ -154,7 +154,7 @@ TEST_CASE("a renewal pending during a wall clock jump is backdated by the jump")
   CHECK(d.lease.valid_until() == kStart + ms(1000 - 400 + 3000 - 32));
 }
 
-TEST_CASE("losing a minority of the servers is not a loss") {
+TEST_CASE("the lease survives the loss of a minority of the servers") {
   LeaseDriver d(lease_config(5));
   d.begin();
   for (std::size_t i = 0; i < 5; ++i) d.grant(i);

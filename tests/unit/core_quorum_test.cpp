@@ -381,7 +381,7 @@ TEST_CASE("an unsent acquire does not cancel the release of an earlier attempt")
   CHECK(d.pending(0)->attempt == core::Attempt(1));
 }
 
-TEST_CASE("a kept key on a minority proves that the job has run, so it is not a split vote") {
+TEST_CASE("a retained key on a minority proves that the job has run, so it is not a split vote") {
   LeaseDriver d(lease_config(2));
   d.begin();
   core::Outcome kept = held_by("other");

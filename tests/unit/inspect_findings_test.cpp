@@ -82,7 +82,7 @@ TEST_CASE("each fault produces exactly one finding") {
                "clock: 1m30s behind this host"},
            Row{"distance",
                [](ServerFacts& f) { f.round_trips.push_back(Duration::milliseconds(900)); },
-               "distance: round trip: median 2.00 ms, max 900.00 ms of 3: near"},
+               "distance: round trip: median 2.00 ms, max 900.00 ms (3 samples): near"},
        }) {
     CAPTURE(row.name);
     ServerFacts facts = good_server();

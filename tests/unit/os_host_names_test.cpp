@@ -22,7 +22,7 @@ TEST_CASE("files and dns are built in") {
   check("  hosts:dns [!UNAVAIL=return] files # as always", "dns [!UNAVAIL=return] files", true);
 }
 
-TEST_CASE("the built-in list ends at the first other service") {
+TEST_CASE("built-in resolution stops at the first service other than files or dns") {
   check("hosts: files mdns4_minimal [NOTFOUND=return] dns", "files", false);
   check("hosts: files dns myhostname", "files dns", false);
   check("hosts: mymachines resolve [!UNAVAIL=return] files dns", "", false);
