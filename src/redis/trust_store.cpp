@@ -20,15 +20,18 @@ constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",
                                     "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
                                     "/etc/ssl/cert.pem"};
 
-/// Whether `directory` has a file named as by `openssl rehash`: 8 hex digits, a dot and a number.
-bool is_hashed(const std::string& directory) {
-  std::error_code unreadable;
-  for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable)) {
-    const std::string name = entry.path().filename().string();
-    const std::size_t digits = name.find_first_not_of("0123456789abcdefABCDEF");
-    if (name.size() > 9 && digits == 8 && name[8] == '.') return true;
+/// The files that are named as by `openssl rehash`: 8 hex digits, a dot and a number.
+std::vector<std::string> hash_links(const std::vector<std::string>& directories) {
+  std::vector<std::string> links;
+  for (const std::string& directory : directories) {
+    std::error_code unreadable;
+    for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable)) {
+      const std::string name = entry.path().filename().string();
+      const std::size_t digits = name.find_first_not_of("0123456789abcdefABCDEF");
+      if (name.size() > 9 && digits == 8 && name[8] == '.') links.push_back(entry.path());
+    }
   }
-  return false;
+  return links;
 }
 
 std::string environment_value(const char* variable) {
@@ -56,90 +59,93 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
 Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   TrustStore trust;
   if (!options.ca_directory.empty()) {
-    if (!is_hashed(options.ca_directory)) {
+    if (hash_links({options.ca_directory}).empty()) {
       return Error{
           fmt::format("--cacertdir: {} contains no certificate hash links; run: openssl rehash DIR",
                       printable(options.ca_directory))};
     }
     trust.directories_ = {absolute_path(options.ca_directory)};
+    trust.requires_directory_ = true;
   }
   if (!options.ca_file.empty()) {
-    trust.bundles_ = {absolute_path(options.ca_file)};
-    if (const auto error = trust.load_bundle()) return Error{"--cacert: " + error->message};
+    const auto error = trust.load(absolute_path(options.ca_file));
+    if (error) return Error{"--cacert: " + error->message};
   }
   if (options.ca_file.empty() && options.ca_directory.empty() && !options.insecure) {
-    trust.use_system_cas();
+    trust.use_system_cas(!options.certificate.empty());
   }
   return trust;
 }
 
-void TrustStore::use_system_cas() {
+void TrustStore::use_system_cas(bool has_client_certificate) {
   const std::string file = environment_value(::X509_get_default_cert_file_env());
   std::string list = environment_value(::X509_get_default_cert_dir_env());
   const bool overridden = !file.empty() || !list.empty();
-  if (list.empty()) list = fmt::format("{}:{}", ::X509_get_default_cert_dir(), kHashedDirectory);
+  if (list.empty()) {
+    list = ::X509_get_default_cert_dir();
+    std::error_code missing;
+    if (!std::filesystem::equivalent(list, kHashedDirectory, missing)) {
+      list = fmt::format("{}:{}", list, kHashedDirectory);
+    }
+  }
   for (std::string_view rest = list; !rest.empty();) {
     const std::string directory(take_field(rest, ":"));
     if (!directory.empty()) directories_.push_back(absolute_path(directory));
   }
-  const bool has_hashed = std::ranges::any_of(directories_, is_hashed);
-  bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};
+  const bool has_hashed = !hash_links(directories_).empty();
+  system_bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};
   // A default directory may hold only a few local additions to the distribution's bundle.
   if (!overridden || !has_hashed) {
-    bundles_.insert(bundles_.end(), std::begin(kBundles), std::end(kBundles));
+    system_bundles_.insert(system_bundles_.end(), std::begin(kBundles), std::end(kBundles));
   }
-  // Load it before any timeout runs if it is certain to be needed, or is a pipe or a descriptor
-  // that cannot be opened later. As in OpenSSL, an unusable file is ignored.
-  if (!has_hashed || is_pipe(file) || file.starts_with("/dev/") || file.starts_with("/proc/")) {
-    load_bundle();
-  }
+  // SSL_CERT_FILE may be a pipe or descriptor that cannot be opened later, or supply the client's
+  // intermediate certificates.
+  const bool is_transient =
+      is_pipe(file) || file.starts_with("/dev/") || file.starts_with("/proc/");
+  if (!has_hashed || is_transient || (has_client_certificate && !file.empty()))
+    load_system_bundle();
 }
 
-OpenSslPtr<X509_STORE> TrustStore::new_store() const {
+/// As in OpenSSL, unusable files are ignored.
+bool TrustStore::load_system_bundle() {
+  const auto loads = [this](const std::string& bundle) { return !load(bundle).has_value(); };
+  const bool loaded = std::ranges::any_of(system_bundles_, loads);
+  std::erase_if(system_bundles_, is_pipe);
+  return loaded;
+}
+
+/// Builds the store from the directories and `bundle`, which may be empty, unless the files are
+/// unchanged. If they are missing or invalid, as during a replacement, the previous store remains.
+std::optional<Error> TrustStore::load(const std::string& bundle) {
+  std::vector<std::string> files = hash_links(directories_);
+  if (files.empty() && (requires_directory_ || bundle.empty())) return Error{"no CA certificates"};
+  if (!bundle.empty()) files.push_back(bundle);
+  os::FileStamp stamp = os::stamp_files(files);
+  if (stamp == stamp_) return std::nullopt;
+
   OpenSslPtr<X509_STORE> store(::X509_STORE_new());
-  for (const std::string& directory : directories_) {
-    if (store) ::X509_STORE_load_path(store.get(), directory.c_str());
-  }
-  return store;
-}
-
-/// Does nothing if the files are unchanged. A failure, as while the file is being replaced, keeps
-/// the previous certificates.
-std::optional<Error> TrustStore::load_bundle() {
-  std::optional<Error> error;
-  for (const std::string& bundle : bundles_) {
-    std::vector<std::string> paths = directories_;
-    paths.push_back(bundle);
-    os::FileStamp stamp = os::stamp_files(paths);
-    if (stamp == bundle_stamp_) return std::nullopt;
-    OpenSslPtr<X509_STORE> store = new_store();
-    error = load_pem("the CA file", bundle, [&store](const char* name) {
-      return store ? ::X509_STORE_load_file(store.get(), name) : 0;
+  if (!store) return Error{"out of memory"};
+  if (!bundle.empty()) {
+    auto error = load_pem("the CA file", bundle, [&store](const char* name) {
+      return ::X509_STORE_load_file(store.get(), name);
     });
-    if (error) continue;
-    bundle_store_ = std::move(store);
-    bundle_stamp_ = std::move(stamp);
-    bundles_ = {paths.back()};
-    break;
+    if (error) return error;
   }
-  return error;
+  for (const std::string& directory : directories_) {
+    ::X509_STORE_load_path(store.get(), directory.c_str());
+  }
+  store_ = std::move(store);
+  stamp_ = std::move(stamp);
+  bundle_ = bundle;
+  return std::nullopt;
 }
 
 int TrustStore::verify(X509_STORE_CTX* handshake) {
-  os::FileStamp stamp = os::stamp_files(directories_);
-  if (directory_store_ && stamp == directory_stamp_ &&
-      verify_chain(directory_store_.get(), handshake) == X509_V_OK) {
-    return X509_V_OK;
-  }
-  // Also after a failure: overwriting a certificate does not change its directory's stamp.
-  directory_stamp_ = std::move(stamp);
-  directory_store_ = new_store();
-  const int result = verify_chain(directory_store_.get(), handshake);
-  if (result == X509_V_OK) return result;
-
   // Reading a pipe again would block the event loop.
-  if (std::ranges::none_of(bundles_, is_pipe)) load_bundle();
-  return bundle_store_ ? verify_chain(bundle_store_.get(), handshake) : result;
+  if (!is_pipe(bundle_)) load(bundle_);
+  const int result = verify_chain(store_.get(), handshake);
+  if (result == X509_V_OK || !bundle_.empty() || !load_system_bundle()) return result;
+  return verify_chain(store_.get(), handshake);
 }
 
 }  // namespace redlock::redis

@@ -1,9 +1,8 @@
 // The trusted CA certificates.
 //
 // Parsing a full CA bundle costs several times as much as the rest of a run, whereas a hashed
-// directory is read one certificate at a time. Directories are therefore tried first, and the
-// system's default bundle is parsed only if they cannot verify the server. Certificates stay cached
-// until their files change.
+// directory is read one certificate at a time. The system's bundle is therefore parsed only if
+// verification with its directories fails. Certificates stay cached until their files change.
 #pragma once
 
 #include <optional>
@@ -28,24 +27,23 @@ class TrustStore {
   int verify(X509_STORE_CTX* handshake);
 
   /// The certificates loaded so far, or nullptr. Valid until the next verify().
-  X509_STORE* certificates() const {
-    return bundle_store_ ? bundle_store_.get() : directory_store_.get();
-  }
+  X509_STORE* certificates() const { return store_.get(); }
 
  private:
-  void use_system_cas();
-  OpenSslPtr<X509_STORE> new_store() const;
-  std::optional<Error> load_bundle();
+  void use_system_cas(bool has_client_certificate);
+  std::optional<Error> load(const std::string& bundle);
+  bool load_system_bundle();
 
   // Paths are absolute, because the working directory changes when COMMAND starts.
   std::vector<std::string> directories_;
-  /// Candidates in order of preference; after a successful load, only that file.
-  std::vector<std::string> bundles_;
-  OpenSslPtr<X509_STORE> directory_store_;
-  os::FileStamp directory_stamp_;
-  /// Includes the directories, because a chain may need certificates from both.
-  OpenSslPtr<X509_STORE> bundle_store_;
-  os::FileStamp bundle_stamp_;
+  /// The directory is from --cacertdir, so a store without its certificates is incomplete.
+  bool requires_directory_ = false;
+  /// Candidates in order of preference.
+  std::vector<std::string> system_bundles_;
+  /// The file in `store_`; empty if it has only the directories.
+  std::string bundle_;
+  OpenSslPtr<X509_STORE> store_;
+  os::FileStamp stamp_;
 };
 
 }  // namespace redlock::redis

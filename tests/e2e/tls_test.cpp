@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <vector>
 
@@ -301,15 +302,19 @@ TEST_CASE("a reconnect uses replaced certificates, or the previous ones if the f
     tls.server.reset_counters();
     run.run_until([&] { return tls.server.script_calls() > 0; });
   };
-  cas.write("ca.pem", "");
+  std::filesystem::rename(cas.path(), dir.file("moved"));
   dir.write("crt", "");
   reconnect();
+  std::filesystem::rename(dir.file("moved"), cas.path());
   install(after);
   tls.server.command({"CONFIG", "SET", "tls-ca-cert-file", after.ca_certificate(), "tls-cert-file",
                       after.file("server.crt"), "tls-key-file", after.file("server.key")});
   reconnect();
-  touch(dir.file("go"));
-  CHECK_EXIT(run.wait(), exit_with(0));
+  // A CA that was replaced is no longer trusted.
+  cas.write("ca.pem", read_file(before.ca_certificate()));
+  tls.server.disconnect_clients();
+  CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK(contains(run.err(), "is not trusted"));
 }
 
 TEST_CASE("a server certificate that is restricted to client authentication is rejected") {
@@ -318,6 +323,18 @@ TEST_CASE("a server certificate that is restricted to client authentication is r
   TlsServer tls(certificates, "client");
   check_both(tls, {"--cacert", certificates.ca_certificate()}, exit_with(77),
              "certificate purpose");
+}
+
+TEST_CASE("a CA that --cacert rejects is not trusted through --cacertdir") {
+  const Certificates certificates;
+  const TlsServer tls(certificates);
+  const TempDir dir;
+  dir.write("ca.pem", read_file(certificates.ca_certificate()));
+  const std::string script =
+      "openssl rehash . && openssl x509 -in ca.pem -addreject serverAuth -trustout > rejected";
+  CHECK_EXIT(Launch({"sh", "-c", script}).cwd(dir.path()).run(), exit_with(0));
+  CHECK_EXIT(run(tls.url(), {"--cacertdir", dir.path(), "--cacert", dir.file("rejected")}),
+             exit_with(77));
 }
 
 }  // namespace
