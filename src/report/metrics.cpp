@@ -20,17 +20,20 @@ struct Metric {
   const char* help;
 };
 
+/// Do not reword the help texts. node_exporter drops a metric whose text differs between files, as
+/// it would after an upgrade until every job has run again.
 constexpr Metric kMetrics[] = {
-    {"redlock_run_runs_total", "counter", "Number of runs by outcome."},
-    {"redlock_run_last_end_timestamp_seconds", "gauge", "End time of the last run."},
+    {"redlock_run_runs_total", "counter", "Runs, by how they ended."},
+    {"redlock_run_last_end_timestamp_seconds", "gauge", "End of the last run."},
     {"redlock_run_last_success_timestamp_seconds", "gauge",
-     "End time of the last successful run, or 0 if there was none."},
-    {"redlock_run_last_wait_seconds", "gauge", "Time that the last run waited for the lock."},
-    {"redlock_run_last_duration_seconds", "gauge", "Duration of the last execution of COMMAND."},
+     "Last end of a COMMAND that exited with 0; 0: none yet."},
+    {"redlock_run_last_wait_seconds", "gauge",
+     "Time until the lock was granted or given up, last run."},
+    {"redlock_run_last_duration_seconds", "gauge", "Time that COMMAND took when it ran last."},
     {"redlock_run_last_exit_status", "gauge", "Exit status of the last run in which COMMAND ran."},
-    {"redlock_run_last_renewals", "gauge", "Lease renewals during the last execution of COMMAND."},
+    {"redlock_run_last_renewals", "gauge", "Renewals of the lease when COMMAND ran last."},
     {"redlock_run_last_least_left_seconds", "gauge",
-     "Minimum remaining lease time at a renewal during the last execution of COMMAND."},
+     "What was left of the lease at its latest renewal when COMMAND ran last."},
 };
 
 /// Keyed by series: `name{labels}`.

@@ -207,6 +207,19 @@ TEST_CASE("released versions respect a --min-hold whose holder was killed, and r
   }
 }
 
+TEST_CASE("metrics have the same help texts as in the released version") {
+  if (!has_released()) return;
+  const Quorum quorum(1);
+  const auto help_texts = [&](Version version) {
+    const TempDir dir;
+    CHECK_EXIT(job(version, quorum, {"--metrics-file", dir.file("m")}, {}).run(), exit_with(0));
+    return Launch({"grep", "^# HELP", dir.file("m")}).run().out;
+  };
+  const std::string released = help_texts(Version::format2);
+  REQUIRE(contains(released, "redlock_run_runs_total"));
+  CHECK(contains(help_texts(Version::current), released));
+}
+
 }  // namespace
 }  // namespace redlock::test
 
