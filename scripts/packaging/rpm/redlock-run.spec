@@ -6,6 +6,8 @@ Summary:  Run a command under a lock kept in Redis
 License:  MIT AND BSD-3-Clause AND Apache-2.0 AND LGPL-2.1-or-later AND GPL-3.0-or-later WITH GCC-exception-3.1
 Packager: %{pkg_maintainer}
 Provides: %{pkg_bundled}
+# A static PIE needs no dynamic loader, but rpmbuild would require one.
+AutoReq:  no
 
 %description
 redlock-run is flock(1) for more than one machine: of all the hosts that start
