@@ -81,6 +81,7 @@ class Checks {
     TimePoint missing = TimePoint::past();    ///< send time of the last renewal that found no key
     TimePoint confirmed = TimePoint::past();  ///< send time of the last successful renewal
     core::Attempt carried;                    ///< the last attempt whose key was set
+    core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
     std::vector<core::Request> pending;       ///< requests awaiting a reply
     std::deque<TimePoint> request_times;      ///< renewals and heals within the last TTL
   };

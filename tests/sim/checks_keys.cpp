@@ -17,15 +17,17 @@ void Checks::on_data_loss(Node& node) {
     const Key* const key = node.key(slot);
     if (key == nullptr || key->run == kForeignClient) continue;
     lost_keys_[node.index].push_back({key->run, key->attempt, key->expires});
-    const auto copies = std::ranges::count_if(world_.nodes, [&](const auto& other) {
-      return other->key(slot) != nullptr && other->key(slot)->run == key->run;
-    });
-    if (static_cast<std::size_t>(copies) > core::quorum_of(world_.nodes.size())) continue;
     for (const auto& host : world_.hosts) {
       if (host->run_id() != key->run) continue;
       RunState& state = state_of(*host);
       const TimePoint first_renewal = state.granted_at + world_.plan.timing.renew_interval;
-      if (world_.schedule.now() < first_renewal) state.lost_initial_quorum = true;
+      if (world_.schedule.now() >= first_renewal) continue;
+      const auto remaining = std::ranges::count_if(world_.nodes, [&](const auto& other) {
+        return other->index != node.index && other->holds(key->run, key->attempt) &&
+               state.servers[other->index].acknowledged == key->attempt;
+      });
+      state.lost_initial_quorum |=
+          static_cast<std::size_t>(remaining) < core::quorum_of(world_.nodes.size());
     }
   }
 }
@@ -78,6 +80,8 @@ void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
       erase_lost_key(node, host.run_id());
       break;
     case core::ReplyCode::granted:
+      state_of(host).servers[node].acknowledged = state_of(host).servers[node].carried;
+      break;
     case core::ReplyCode::held:
     case core::ReplyCode::below_min_uptime:
     case core::ReplyCode::failed:

@@ -92,9 +92,11 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
 }
 
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
-  const Report report = run_simulation(plan_from_seed(4036251962));
-  CHECK(report.counts.losses > 0);
-  CHECK(report.violations.empty());
+  for (const std::uint64_t seed : {4036251962U, 1255727888U}) {
+    const Report report = run_simulation(plan_from_seed(seed));
+    CHECK(report.counts.losses > 0);
+    CHECK(passes(seed, report));
+  }
 }
 
 TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the minimum uptime") {
