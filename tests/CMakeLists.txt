@@ -58,7 +58,7 @@ function(rr_add_tests tier)
 endfunction()
 
 rr_add_tests(unit rr_test_support rr_cli rr_run rr_inspect)
-# The simulator and its tests link the core alone, which proves that the core needs nothing else.
+# The simulator links the core alone, which proves that the core needs nothing else.
 file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
 list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
 add_library(rr_sim STATIC ${simulator})
@@ -66,7 +66,7 @@ target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_sim PUBLIC rr_core)
 # Optimised, because the tests execute thousands of simulation runs.
 target_compile_options(rr_sim PRIVATE -O2)
-rr_add_tests(sim rr_sim)
+rr_add_tests(sim rr_sim rr_schedule)
 # The model checker also links only the core, and is optimised because it visits millions of states.
 file(GLOB searcher CONFIGURE_DEPENDS model/*.cpp model/*.h)
 list(FILTER searcher EXCLUDE REGEX "_test\\.cpp$")

@@ -1,0 +1,147 @@
+// Around any instant, a time zone reduces to two offsets and one transition. A search uses that
+// model; if the result is too distant for the model to be valid, it resumes close to the result.
+#include "schedule/occurrence.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+namespace redlock::schedule {
+namespace {
+
+using std::chrono::seconds;
+using UtcTime = std::chrono::sys_seconds;
+
+/// The largest change of offset, and therefore the largest error of a distant result.
+constexpr seconds kMaxShift = std::chrono::days(1);
+/// Results within this distance are exact.
+constexpr seconds kExactDistance = 2 * kMaxShift;
+/// Transitions within this distance can affect such a result.
+constexpr seconds kTransitionDistance = kExactDistance + kMaxShift;
+
+/// A change of the UTC offset. Equal offsets mean that there is none.
+struct Transition {
+  UtcTime at;
+  seconds before;
+  seconds after;
+};
+
+struct Match {
+  UtcTime due;
+  CivilTime local;
+  bool second_pass = false;
+};
+
+CivilTime to_civil(UtcTime time, seconds offset) {
+  return CivilTime(time.time_since_epoch() + offset);
+}
+
+UtcTime to_utc(CivilTime time, seconds offset) {
+  return UtcTime(time.time_since_epoch() - offset);
+}
+
+Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
+  const auto offset = [&](UtcTime at) {
+    return seconds(utc_offset(at.time_since_epoch().count()));
+  };
+  UtcTime low = time - kTransitionDistance;
+  UtcTime high = time + kTransitionDistance;
+  const seconds before = offset(low);
+  const seconds after = offset(high);
+  while (before != after && high - low > seconds(1)) {
+    const UtcTime middle = low + (high - low) / 2;
+    (offset(middle) == before ? low : high) = middle;
+  }
+  return {high, before, after};
+}
+
+/// True if `local` is skipped by the transition and due at the transition instead. An hourly
+/// schedule needs this only for a gap that could contain all the matches of a day.
+bool is_due_at_transition(const Cron& cron, const Transition& transition, CivilTime local) {
+  const auto [at, before, after] = transition;
+  if (cron.matches_every_hour() && after - before < kMaxShift / 2) return false;
+  return local >= to_civil(at, before) && local < to_civil(at, after);
+}
+
+/// The earliest local time that can be due under the new offset.
+CivilTime resume_time(const Cron& cron, const Transition& transition) {
+  const auto [at, before, after] = transition;
+  const bool repeats = cron.matches_every_hour() || !cron.has_fixed_time();
+  return to_civil(at, repeats ? after : std::max(before, after));
+}
+
+Match estimate_latest(const Cron& cron, const Transition& transition, UtcTime time) {
+  const auto [at, before, after] = transition;
+  if (time >= at) {
+    const CivilTime local = cron.latest(to_civil(time, after));
+    if (is_due_at_transition(cron, transition, local)) return {at, local};
+    if (local >= resume_time(cron, transition))
+      return {to_utc(local, after), local, local < to_civil(at, before)};
+  }
+  const CivilTime local = cron.latest(to_civil(std::min(time, at - seconds(1)), before));
+  return {to_utc(local, before), local};
+}
+
+UtcTime estimate_next(const Cron& cron, const Transition& transition, UtcTime time) {
+  const auto [at, before, after] = transition;
+  if (time < at) {
+    const CivilTime local = cron.next(to_civil(time, before));
+    if (is_due_at_transition(cron, transition, local)) return at;
+    if (local < to_civil(at, before)) return to_utc(local, before);
+  }
+  const CivilTime from =
+      std::max(to_civil(time, after), resume_time(cron, transition) - seconds(1));
+  return to_utc(cron.next(from), after);
+}
+
+Match find_latest(const Cron& cron, const UtcOffset& utc_offset, Transition nearby, UtcTime time) {
+  for (;;) {
+    const Match match = estimate_latest(cron, nearby, time);
+    if (time - match.due <= kExactDistance) return match;
+    time = match.due + kMaxShift;
+    nearby = transition_near(utc_offset, time);
+  }
+}
+
+UtcTime find_next(const Cron& cron, const UtcOffset& utc_offset, Transition nearby, UtcTime time) {
+  for (;;) {
+    const UtcTime due = estimate_next(cron, nearby, time);
+    if (due - time <= kExactDistance) return due;
+    time = due - kMaxShift - seconds(1);
+    nearby = transition_near(utc_offset, time);
+  }
+}
+
+/// Formats the magnitude of `duration` as HH:MM.
+std::string format_clock(seconds duration) {
+  const std::chrono::hh_mm_ss clock(duration);
+  return fmt::format("{:02}:{:02}", clock.hours().count(), clock.minutes().count());
+}
+
+std::string format_civil(CivilTime time) {
+  const auto day = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date(day);
+  return fmt::format("{:04}-{:02}-{:02}T{}", static_cast<int>(date.year()),
+                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                     format_clock(time - day));
+}
+
+std::string format_id(const Cron& cron, const Match& match) {
+  const CivilTime utc = to_civil(match.due, seconds(0));
+  if (cron.matches_every_hour()) return format_civil(utc) + 'Z';
+  if (!match.second_pass) return format_civil(match.local);
+  return format_civil(match.local) + (match.local < utc ? '-' : '+') +
+         format_clock(match.local - utc);
+}
+
+}  // namespace
+
+Occurrence current_occurrence(const Cron& cron, const UtcOffset& utc_offset, std::int64_t now) {
+  const UtcTime time(seconds(now + kLookAheadSeconds));
+  const Transition nearby = transition_near(utc_offset, time);
+  return {format_id(cron, find_latest(cron, utc_offset, nearby, time)),
+          find_next(cron, utc_offset, nearby, time).time_since_epoch().count()};
+}
+
+}  // namespace redlock::schedule

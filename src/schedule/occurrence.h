@@ -1,0 +1,35 @@
+// Identifies the scheduled time to which a start belongs.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "schedule/cron.h"
+#include "schedule/time_zone.h"
+
+namespace redlock::schedule {
+
+/// A start this early belongs to the next occurrence, because the trigger may come from a host
+/// whose clock is ahead.
+inline constexpr std::int64_t kLookAheadSeconds = 5;
+
+struct Occurrence {
+  /// Stored on the servers and compared between versions, so these formats must not change:
+  ///   2026-12-25T01:30Z       UTC, if the schedule matches every hour
+  ///   2026-12-25T02:30        otherwise, local time
+  ///   2026-10-25T02:30+01:00  the second pass through a repeated local time
+  std::string id;
+  /// When the following occurrence is due, in Unix seconds. Exceeds `now + kLookAheadSeconds`.
+  std::int64_t next_due = 0;
+};
+
+/// The latest occurrence that is due at `now + kLookAheadSeconds`, in Unix seconds.
+///
+/// A schedule that matches every hour is due whenever the local clock matches. For other schedules,
+/// local times that a transition skips are due at the transition, as one occurrence; and local
+/// times that it repeats are due again unless Cron::has_fixed_time().
+///
+/// Assumes that transitions are more than six days apart and shift the clock by at most one day.
+Occurrence current_occurrence(const Cron& cron, const UtcOffset& utc_offset, std::int64_t now);
+
+}  // namespace redlock::schedule

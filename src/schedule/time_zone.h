@@ -1,0 +1,22 @@
+// Selects and validates the time zone of a schedule.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "base/result.h"
+
+namespace redlock::schedule {
+
+/// The offset of local time at an instant, in seconds east of UTC.
+using UtcOffset = std::function<std::int64_t(std::int64_t unix_seconds)>;
+
+/// The arguments are the values of CRON_TZ and TZ, or nullptr; they are not retained. Selects
+/// `cron_tz` unless it is empty, then `tz` (empty means UTC), then the system's zone. Fails for an
+/// unknown zone, which the C library would silently treat as UTC.
+///
+/// The returned function is not thread-safe: each call replaces the environment and the C library's
+/// zone, and restores both before it returns.
+Result<UtcOffset> time_zone(const char* cron_tz, const char* tz);
+
+}  // namespace redlock::schedule
