@@ -106,6 +106,13 @@ int check_preconditions(const config::Config& config, char* const* environment, 
         "mount a new /proc, for example with unshare --mount-proc");
     return config::kExitOsError;
   }
+  if (config.lock.occurrence.exists() &&
+      !job::find_outer_leases(config.lock, get_environment).empty()) {
+    log.error(
+        "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
+        "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
+    return config::kExitUsage;
+  }
   // Check that COMMAND is executable before waiting for the lock.
   const std::string& command = config.job.command.front();
   const int error = config.lock.wait > Duration() ? check_executable(command) : 0;
@@ -214,7 +221,7 @@ config::ProcessExit dispatch(int argc, char** argv, char** environment) {
   const config::Config& config = std::get<config::Config>(parsed);
   const std::string name = printable(config.lock.name.get());
   Log log(name.empty() ? "redlock-run" : "redlock-run: " + name, config.output.log_level);
-  if (config.output.json) log.enable_json(config.lock.name.get());
+  if (config.output.json) log.enable_json(config.lock.name.get(), config.lock.occurrence.id);
   const auto tls = make_tls(config);
   if (!tls.ok()) {
     log.error(tls.error().message);

@@ -69,8 +69,9 @@ Log::Log(std::string prefix, LogLevel max_level)
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
 }
 
-void Log::enable_json(const std::string& name) {
+void Log::enable_json(const std::string& name, const std::string& occurrence) {
   name_ = name;
+  occurrence_ = occurrence;
 }
 
 /// Truncates `text` until the object, after escaping, fits the line limit.
@@ -85,6 +86,7 @@ std::string Log::format_json(LogLevel level, std::string_view text) const {
     JsonObject line;
     line.text("time", time).text("level", kLevels[static_cast<std::size_t>(level)]);
     if (!name_->empty()) line.text("name", std::string_view(*name_).substr(0, 500));
+    if (!occurrence_.empty()) line.text("occurrence", occurrence_);
     json = line.text("message", text).done();
     text = text.substr(0, text.size() / 2);
   } while (json.size() + 8 > kMaxLineBytes && !text.empty());

@@ -21,8 +21,9 @@ class Log {
   /// (see JOURNAL_STREAM in systemd.exec(5)), a syslog priority replaces the program name.
   Log(std::string prefix, LogLevel max_level);
 
-  /// Switches to JSON lines with the time, the level and the lock `name`. Disables show_status().
-  void enable_json(const std::string& name);
+  /// Switches to JSON lines with the time, the level and the lock `name`, and `occurrence` unless
+  /// it is empty. Disables show_status().
+  void enable_json(const std::string& name, const std::string& occurrence = {});
 
   bool is_enabled(LogLevel level) const { return level <= max_level_; }
   /// Writes one line, truncated to 4096 bytes so that the write is atomic even on a pipe shared
@@ -48,6 +49,7 @@ class Log {
   bool to_journal_ = false;
   /// The lock name; set only in JSON mode.
   std::optional<std::string> name_;
+  std::string occurrence_;
   int dropped_ = 0;
   bool status_shown_ = false;
 };

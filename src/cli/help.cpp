@@ -33,7 +33,7 @@ std::string short_help() {
   }
   return text + R"(
 Example: with this line in every host's crontab, one host runs the job:
-  30 2 * * * redlock-run -r redis://lock-server -q --once-per 1d nightly report
+  30 2 * * * redlock-run -r redis://locks -q --schedule '30 2 * * *' job report
 
 See redlock-run --help for all options and exit statuses, or man redlock-run.
 )";
@@ -55,12 +55,12 @@ the lock, and exit with COMMAND's status. Defaults are shown in brackets.
     text += format_option(option);
   }
   return text + R"(
-Durations: 10 (seconds), 0.5, 500ms, 30s, 2m, 1h30m, 1d, inf. Options can also
+Durations: 10 (seconds), 0.5, 500ms, 30s, 2m, 1h30m, 1d, inf. Most options can
 be set in the environment (REDLOCK_RUN_TTL=1m) or in a configuration file
 (ttl = 1m): ~/.config/redlock-run.conf or /etc/redlock-run.conf.
 
-Exit status: that of COMMAND, or
-   64 usage error           75 lock is held         123 COMMAND may still run
+Exit status: that of COMMAND, 0 if the occurrence is already done, or
+   64 usage error           75 held or exhausted    123 COMMAND may still run
    69 servers unavailable   77 access denied        124 --max-run exceeded
    70 internal error        78 configuration error  126 COMMAND not executable
    71 system error         122 lease lost           127 COMMAND not found

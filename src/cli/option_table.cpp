@@ -34,6 +34,16 @@ void store_prefix(Settings& settings, Value value) {
   settings.lock.prefix = text;
 }
 
+void store_occurrence(Settings& settings, Value value) {
+  constexpr std::size_t kMaxIdSize = 128;
+  if (value.text.empty())
+    value.reject("the ID is empty; if it comes from a variable, check that it is set");
+  if (value.text.size() > kMaxIdSize) {
+    value.reject(fmt::format("the ID is longer than {} bytes; use a hash of it", kMaxIdSize));
+  }
+  settings.lock.occurrence.id = value.text;
+}
+
 /// A duration of at most the maximum TTL.
 Duration lease_duration(Value value, Duration min = Duration()) {
   const Duration duration = value.duration();
@@ -96,6 +106,7 @@ void reject_no_fork(Settings&, Value value) {
 }
 
 constexpr std::string_view kLock = "Lock options";
+constexpr std::string_view kOnce = "Running a job only once";
 constexpr std::string_view kWaiting = "Wait options";
 constexpr std::string_view kServers = "Server options";
 constexpr std::string_view kTls = "TLS options (for rediss:// URLs)";
@@ -113,8 +124,6 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.slots = v.integer(1, 1000); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
      [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
-    {kLock, "--once-per", "DUR", "run successfully at most once per period DUR",
-     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }, kCommon},
     {kLock, "--on-error", "MODE",
      "if the servers are unavailable: fail, skip, or\nrun without the lock [fail]",
      [](Settings& s, Value v) {
@@ -126,6 +135,19 @@ constexpr Option kOptions[] = {
        s.lock.on_lost = v.choice<OnLost>(
            {{"stop", OnLost::stop}, {"retake", OnLost::retake}, {"warn", OnLost::warn}});
      }},
+
+    {kOnce, "--schedule", "CRON", "run once per scheduled time, across all hosts",
+     [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kNoVariable},
+    {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
+     kCommon | kNoVariable},
+    {kOnce, "--attempts", "N",
+     "start each occurrence at most N times\n[1 with --schedule, inf with --once-for]",
+     [](Settings& s, Value v) {
+       s.attempts = v.text == "inf" ? 0 : v.integer(1, core::kMaxStarts);
+     },
+     kNoVariable},
+    {kOnce, "--once-per", "DUR", "after a success, retain the lock for 0.9 x DUR",
+     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }},
 
     {kWaiting, "-n,--nonblock,--nb,--nonblocking", "",
      "exit immediately if the lock is held (default)",

@@ -22,6 +22,7 @@ enum OptionTrait : unsigned {
   kEarly = 1U << 6U,        ///< needed to find the file or to report errors; may be stored twice
   kVerbatim = 1U << 7U,     ///< quotes and `#` in a preset are part of the value
   kAllowEmpty = 1U << 8U,   ///< an empty variable is a value, rather than unset
+  kNoVariable = 1U << 9U,   ///< like kNoPreset, and its variable is an error unless overridden
 };
 
 struct Option {
@@ -35,7 +36,7 @@ struct Option {
   unsigned traits = 0;
 
   bool has(unsigned any_of) const { return (traits & any_of) != 0; }
-  bool is_presettable() const { return !has(kAction | kInformation | kNoPreset); }
+  bool is_presettable() const { return !has(kAction | kInformation | kNoPreset | kNoVariable); }
   /// `names` without the aliases.
   std::string_view documented_names() const;
   /// The last documented name: `--max-run`.

@@ -10,8 +10,10 @@
 #include "base/duration.h"
 #include "cli/command_line.h"
 #include "cli/config_file.h"
+#include "cli/occurrence_options.h"
 #include "cli/presets.h"
 #include "cli/server_options.h"
+#include "os/clock.h"
 #include "redis/lock_text.h"
 #include "redis/url.h"
 
@@ -22,6 +24,11 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
   for (const auto& [option, values] : given) {
     if (option->has(kEarly) != early) continue;
     for (const OptionValue& value : values) {
+      // Released versions would ignore the variable and repeat the job, and nested runs inherit it.
+      if (option->has(kNoVariable) && value.is_preset()) {
+        value.reject(
+            fmt::format("not supported as a variable; use {} on the command line", option->name()));
+      }
       if (option->has(kRepeatable) || &value == &values.back()) option->store(settings, value);
     }
   }
@@ -190,6 +197,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_servers(settings, get_env);
     resolve_slots(settings);
     resolve_opposing_options(settings);
+    resolve_occurrence(settings, get_env, os::wall_ms());
     resolve_timing(settings);
     check_timing(settings.lock.timing);
     // Last: if an option consumed NAME as its value, the invalid value is the error to report.

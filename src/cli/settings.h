@@ -25,6 +25,9 @@ struct Settings : config::Config {
   std::optional<Duration> kill_margin;
   std::optional<Duration> min_uptime;
 
+  std::optional<std::string> schedule;
+  std::optional<std::uint32_t> attempts;  ///< 0: no limit
+
   /// Where each of these opposing options was enabled.
   Origin wait_origin = Origin::none;
   Origin nonblock_origin = Origin::none;

@@ -20,6 +20,7 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"-s,--shared", "locks are exclusive; use --slots N to allow N concurrent holders"},
     {"-u,--unlock", "the lock is released when COMMAND exits; use --break NAME to force a release"},
     {"--config", "a configuration file cannot include another"},
+    {"--schedule,--once-for,--attempts", "this option is valid only on the command line"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`
 };
 

@@ -43,6 +43,18 @@ enum class OnLost {
 
 enum class Action { run, status, list, history, break_lock, check };
 
+/// The unit of work that is to succeed only once (--once-for, --schedule).
+struct OccurrenceConfig {
+  /// Empty if there is no occurrence. Not sanitized.
+  std::string id;
+  /// --attempts; 0: no limit.
+  std::uint32_t max_starts = 0;
+  /// LockConfig::wait was shortened to end when the next occurrence is due.
+  bool limits_wait = false;
+
+  bool exists() const { return !id.empty(); }
+};
+
 struct LockConfig {
   std::string prefix = "lock:";
   /// `name` and `key` are empty if the action is not about a single lock.
@@ -69,6 +81,7 @@ struct LockConfig {
     bool is_preset = false;
   };
   std::vector<HoldOption> hold_options;
+  OccurrenceConfig occurrence;
 };
 
 struct JobConfig {

@@ -17,7 +17,10 @@ ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_
     case core::Ending::command_killed:
     case core::Ending::interrupted:
       return {.code = 128 + verdict.value, .signal = verdict.value};
+    case core::Ending::already_done:
+      return {.code = 0};
     case core::Ending::held:
+    case core::Ending::exhausted:
       return {.code = held_code};
     case core::Ending::unavailable:
       return {.code = skip_on_error ? held_code : kExitUnavailable};

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 
 #include "base/strong.h"
 #include "base/time.h"
@@ -16,6 +17,8 @@ struct LeaseDetails {
   Duration ttl;
   /// 1-based; 0 if the lock has a single slot.
   std::uint32_t slot = 0;
+  /// Empty if the run has none.
+  std::string occurrence = {};
 };
 
 }  // namespace redlock::config

@@ -15,6 +15,7 @@ bool Lease::sets_key(RequestKind kind) {
 Lease::Lease(const LeaseConfig& config, const Random& random)
     : config_(config), random_(random), nodes_(config.nodes), backoff_(config.timing.ttl) {
   RR_ASSERT(config.nodes > 0 && config.slots > 0);
+  RR_ASSERT(!config.once || (config.slots == 1 && !config.id.empty()));
   RR_ASSERT(check(config.timing) == TimingError::none);
 }
 
@@ -60,6 +61,7 @@ void Lease::on(const NodeLink& link) {
 
 /// From now on the server may execute the request, even if no reply arrives.
 void Lease::record_written(NodeState& node, const PendingRequest& request) {
+  if (request.records == Start::State::running) node.may_have_start = true;
   if (!sets_key(request.kind)) return;
   node.may_have_key = true;
   node.key_attempt = request.attempt;
@@ -105,6 +107,7 @@ void Lease::on(const NodeReply& reply) {
       renew_and_heal();
       break;
     case State::pausing:
+      if (result_) return fail_attempt(Refusal::already_done, Retry::never);
       // A request was still pending when the pause began, so we may not be queued here yet.
       send_queue(index);
       break;
@@ -125,6 +128,7 @@ void Lease::on(const Release& release) {
   if (expired && !left_to_expire) keep_until_ = std::min(release.keep_until, hold_until_);
   end_ = release.end;
   if (end_) end_->lost_lock = state_ == State::lost && end_->verdict.ending != Ending::lost;
+  if (end_ && config_.once) set_own_result(end_->verdict);
   state_ = State::releasing;
   handing_over_ = true;
   // After a long job the release can afford to wait slightly longer for slow servers.
@@ -240,34 +244,32 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   // waiter, because we may have exited by then.
   const bool follows_acquire = node.pending && sets_key(node.pending->kind);
   const bool may_have_waiters = node.in_queue || nodes_.size() == 1;
-  const PendingRequest request{
-      .id = RequestId(next_request_++),
-      .kind = kind,
-      .attempt = attempt,
-      .fence = fence_,
-      .sent = now_,
-      .written_at = node.up ? now_ : TimePoint::never(),
-      .hand_over =
-          kind == RequestKind::release && (handing_over_ || (follows_acquire && may_have_waiters))};
-  std::optional<PendingRequest>& pending =
-      kind == RequestKind::release ? node.pending_release : node.pending;
+  const bool releases = kind == RequestKind::release;
+  const bool ends = releases && attempt == attempt_;
+  const Duration life = releases ? Duration() : min_key_life();
+  Request request{.id = RequestId(next_request_++),
+                  .kind = kind,
+                  .attempt = attempt,
+                  .fence = fence_,
+                  .ticket = kind == RequestKind::queue ? ticket_ : 0,
+                  .hand_over = releases && (handing_over_ || (follows_acquire && may_have_waiters)),
+                  .keep = ends ? kept_for() : life,
+                  .end = ends ? end_ : std::nullopt};
+  if (config_.once) add_occurrence(request, node);
+  std::optional<PendingRequest>& pending = releases ? node.pending_release : node.pending;
   RR_ASSERT(!pending);  // invariant (2)
-  pending = request;
-  if (node.up) record_written(node, request);
+  pending = {.id = request.id,
+             .kind = kind,
+             .attempt = attempt,
+             .fence = fence_,
+             .sent = now_,
+             .written_at = node.up ? now_ : TimePoint::never(),
+             .hand_over = request.hand_over};
+  if (request.start) pending->records = request.start->state;
+  if (node.up) record_written(node, *pending);
   if (kind == RequestKind::queue) node.in_queue = node.queue_requested = true;
-  const bool starts_waiting = kind != RequestKind::release && node.report.awaiting_since.is_never();
-  if (starts_waiting) node.report.awaiting_since = now_;
-  const bool ends = kind == RequestKind::release && attempt == attempt_;
-  const Duration life = kind == RequestKind::release ? Duration() : min_key_life();
-  effects_.emplace_back(Send{NodeIndex(index),
-                             {.id = request.id,
-                              .kind = kind,
-                              .attempt = attempt,
-                              .fence = fence_,
-                              .ticket = kind == RequestKind::queue ? ticket_ : 0,
-                              .hand_over = request.hand_over,
-                              .keep = ends ? kept_for() : life,
-                              .end = ends ? end_ : std::nullopt}});
+  if (!releases && node.report.awaiting_since.is_never()) node.report.awaiting_since = now_;
+  effects_.emplace_back(Send{NodeIndex(index), std::move(request)});
 }
 
 /// How much longer the lock stays taken after the release.
@@ -304,8 +306,10 @@ void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
     case ReplyCode::foreign:
     case ReplyCode::gone:
     case ReplyCode::below_min_uptime:
+    case ReplyCode::finished:
       report.awaiting_since = TimePoint::never();
       break;
+    case ReplyCode::invalid_record:
     case ReplyCode::failed:
     case ReplyCode::refused:
     case ReplyCode::misconfigured:

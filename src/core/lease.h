@@ -20,6 +20,8 @@
 //     confirmations, but only within the previous validity and while no other holder is seen.
 // (7) When a lease ends or a waiter leaves the wait queue while the lock is free, the servers
 //     notify the next waiter. Notifications are only hints: a lost one merely delays that waiter.
+// (8) For an occurrence, Granted is emitted only if the replies show no success and fewer than
+//     `max_starts` other starts, and after a quorum has recorded our start while holding our key.
 #pragma once
 
 #include <cstdint>
@@ -72,6 +74,12 @@ class Lease {
   bool may_have_key(NodeIndex node) const { return nodes_.at(node.get()).may_have_key; }
   /// The latest report of another holder, if any.
   const std::optional<NodeReport>& last_held() const { return last_held_; }
+  /// The starts of the occurrence by other runs that count, merged from the last attempt's replies.
+  Starts other_starts() const;
+  /// The success of another run, or the end of our own start; nullopt until there is either.
+  const std::optional<Start>& result() const { return result_; }
+  /// Whether the server has yet to store result(), or the cancellation of our start.
+  bool needs_record(NodeIndex node) const { return needs_record(nodes_.at(node.get())); }
 
  private:
   /// How long a run without --wait retries after a failed attempt.
@@ -89,6 +97,7 @@ class Lease {
     /// When the request was passed to an established connection; never() until then.
     TimePoint written_at = TimePoint::never();
     bool hand_over = false;
+    std::optional<Start::State> records = {};  ///< the state of Request::start
   };
   /// The last known state of one server.
   struct NodeState {
@@ -104,7 +113,7 @@ class Lease {
     // Stored data.
     bool holds = false;         ///< has our token of the current attempt
     bool may_have_key = false;  ///< may have our token of `key_attempt`
-    bool has_record = false;    ///< has recorded the start of this run, but not its end
+    bool in_history = false;    ///< its history lists this run, but not its end
     Attempt key_attempt;
     TimePoint lease_end = TimePoint::past();
     FencingToken counter;
@@ -112,6 +121,12 @@ class Lease {
     // Acquiring.
     FencingToken raise_target;  ///< the last value requested for `counter`
     bool replied = false;       ///< in the current attempt
+
+    // The occurrence.
+    std::optional<Starts> starts;  ///< as reported in the current attempt
+    bool has_start = false;        ///< has recorded our start of the current attempt
+    bool may_have_start = false;   ///< may list a start of this run as running
+    bool has_result = false;       ///< has recorded `result_`, or another success
 
     // Pausing.
     bool in_queue = false;         ///< may have us in its wait queue, or may have notified us
@@ -172,6 +187,18 @@ class Lease {
   bool may_be_held_on_unreachable() const;
   std::size_t grant_count() const;
   TimePoint acquiring_wakeup() const;
+
+  // The occurrence (lease_occurrence.cpp).
+  void add_occurrence(Request& request, const NodeState& node) const;
+  void read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome);
+  std::size_t records_read() const;
+  bool waits_for_records();
+  bool is_exhausted() const;
+  bool lacks_start(const NodeState& node) const { return config_.once && !node.has_start; }
+  void set_own_result(const Verdict& verdict);
+  bool needs_record(const NodeState& node) const;
+  static void confirm_record(NodeState& node, const PendingRequest& request);
+  bool is_result_recorded() const;
 
   // Timeouts and retries before the lock is granted (lease_retry.cpp).
   void start_budget();
@@ -254,6 +281,11 @@ class Lease {
   /// End of the wait for the remaining replies once the vote is decided.
   TimePoint stragglers_until_ = TimePoint::never();
   Duration vote_duration_;  ///< of the last failed attempt
+
+  // The occurrence.
+  std::optional<Start> result_;
+  /// End of the current attempt's wait for the records of the remaining servers.
+  TimePoint records_until_ = TimePoint::never();
 
   // Retry policy.
   Backoff backoff_;

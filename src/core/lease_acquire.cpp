@@ -33,12 +33,15 @@ void Lease::begin_attempt() {
   rapid_attempts_ = now_ - attempt_began_ < kRapidAttemptInterval ? rapid_attempts_ + 1 : 0;
   attempt_began_ = now_;
   stragglers_until_ = TimePoint::never();
+  records_until_ = TimePoint::never();
   handing_over_ = false;
   fence_ = FencingToken();
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     NodeState& node = nodes_[i];
     node.holds = false;
     node.replied = false;
+    node.starts.reset();
+    node.has_start = false;
     node.lost_key = false;
     node.foreign = false;
     node.release_refused = false;
@@ -108,8 +111,11 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   const bool denied =
       outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::below_min_uptime ||
       outcome.reply_code == ReplyCode::refused || outcome.reply_code == ReplyCode::misconfigured ||
-      outcome.reply_code == ReplyCode::is_sentinel;
+      outcome.reply_code == ReplyCode::is_sentinel || outcome.reply_code == ReplyCode::finished ||
+      outcome.reply_code == ReplyCode::invalid_record;
   if (denied && node.key_attempt == request.attempt) node.may_have_key = false;
+  if (denied && request.records) node.may_have_start = false;
+  read_starts(node, request, outcome);
   if (outcome.reply_code != ReplyCode::unknown && !request.written_at.is_never()) {
     node.report.round_trip = now_ - request.written_at;
     node.report.latency = now_ - request.sent;
@@ -132,7 +138,8 @@ void Lease::record_grant(NodeState& node, const PendingRequest& request, const O
   // A pending release would delete the key that was just granted.
   RR_ASSERT(!node.pending_release);
   node.holds = true;
-  node.has_record = true;
+  node.in_history = true;
+  confirm_record(node, request);
   node.lost_key = false;
   node.foreign = false;
   node.errors = 0;
@@ -154,6 +161,9 @@ void Lease::evaluate_attempt() {
     fail_attempt(Refusal::misconfigured, Retry::never);
     return;
   }
+  if (waits_for_records()) return;
+  if (result_) return fail_attempt(Refusal::already_done, Retry::never);
+  if (is_exhausted()) return fail_attempt(Refusal::exhausted, Retry::never);
   std::size_t held = 0;
   std::size_t outstanding = 0;
   for (const NodeState& node : nodes_) {
@@ -288,7 +298,7 @@ void Lease::grant_or_raise() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     send_raise(i);
     const NodeState& node = nodes_[i];
-    if (node.holds && node.counter >= fence_) {
+    if (node.holds && node.counter >= fence_ && !lacks_start(node)) {
       ++agreeing;
       continue;
     }
@@ -302,9 +312,11 @@ void Lease::grant_or_raise() {
   }
 }
 
+/// The same request records our start of the occurrence.
 void Lease::send_raise(std::size_t index) {
   NodeState& node = nodes_[index];
-  if (!node.holds || node.pending || node.counter >= fence_ || node.raise_target >= fence_) return;
+  if (!node.holds || node.pending || node.raise_target >= fence_) return;
+  if (node.counter >= fence_ && !lacks_start(node)) return;
   node.raise_target = fence_;
   send(index, RequestKind::renew, attempt_);
 }
@@ -372,7 +384,8 @@ void Lease::fail_attempt(Refusal why, Retry retry) {
   vote_duration_ = now_ - attempt_began_;
   plan_retry(retry);
   // Notify waiters if we had a quorum or are giving up, not when merely releasing a minority.
-  handing_over_ = grant_count() >= quorum() || give_up_at_ <= now_;
+  handing_over_ = grant_count() >= quorum() || give_up_at_ <= now_ ||
+                  why == Refusal::already_done || why == Refusal::exhausted;
   state_ = State::rolling_back;
   const TimePoint last = std::max(give_up_at_, now_) + kFinalRollbackTimeout;
   begin_releases(std::min(now_ + config_.timing.node_timeout, last), Duration());
@@ -382,6 +395,7 @@ void Lease::fail_attempt(Refusal why, Retry retry) {
 TimePoint Lease::acquiring_wakeup() const {
   TimePoint when = give_up_at_;
   if (stragglers_until_ > now_) when = std::min(when, stragglers_until_);
+  if (records_until_ > now_) when = std::min(when, records_until_);
   for (const NodeState& node : nodes_) {
     when = std::min(when, overdue_at(node));
   }

@@ -80,6 +80,7 @@ void Lease::handle_renew_reply(NodeState& node, const PendingRequest& request,
       node.foreign = false;
       node.lease_end = std::max(node.lease_end, lease_end(request.sent, config_.timing));
       node.confirmed = request.sent;
+      confirm_record(node, request);
       node.errors = 0;
       // The counter has reached the number in the request, which may be less than fence_ by now.
       if (outcome.raised) node.counter = std::max(node.counter, request.fence);
@@ -97,6 +98,8 @@ void Lease::handle_renew_reply(NodeState& node, const PendingRequest& request,
       if (is_retaking()) node.healed_in = 0;
       break;
     case ReplyCode::below_min_uptime:
+    case ReplyCode::finished:
+    case ReplyCode::invalid_record:
     case ReplyCode::failed:
     case ReplyCode::refused:
     case ReplyCode::misconfigured:
@@ -152,6 +155,8 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
       request_confirmations(request);
       schedule_retry(node);
       break;
+    case ReplyCode::finished:
+    case ReplyCode::invalid_record:
     case ReplyCode::failed:
     case ReplyCode::refused:
     case ReplyCode::misconfigured:

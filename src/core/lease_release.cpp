@@ -19,7 +19,7 @@ void Lease::begin_releases(TimePoint end, Duration linger) {
 /// result, or has a wait queue entry to remove.
 bool Lease::needs_release(const NodeState& node) const {
   return node.may_have_key || (node.pending && sets_key(node.pending->kind)) ||
-         (end_ && node.has_record) || (handing_over_ && node.in_queue);
+         (end_ && node.in_history) || needs_record(node) || (handing_over_ && node.in_queue);
 }
 
 void Lease::send_due_releases() {
@@ -40,12 +40,14 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
   const bool same_attempt = request.attempt == node.key_attempt;
   switch (outcome.reply_code) {
     case ReplyCode::granted:
-      if (same_attempt) node.may_have_key = node.has_record = false;
+      if (same_attempt) node.may_have_key = node.in_history = false;
+      confirm_record(node, request);
       break;
     case ReplyCode::held:
     case ReplyCode::foreign:
     case ReplyCode::gone:
-      if (same_attempt) node.may_have_key = node.has_record = false;
+      if (same_attempt) node.may_have_key = node.in_history = false;
+      confirm_record(node, request);
       // A missing key proves no loss if an earlier release, whose reply was lost, may have deleted
       // it. That exception does not apply to a kept lock, whose key is never deleted.
       if (node.holds && (!node.release_failed ||
@@ -59,6 +61,7 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
       record_last_holder(outcome);
       break;
     case ReplyCode::below_min_uptime:
+    case ReplyCode::finished:
     case ReplyCode::failed:
     case ReplyCode::unknown:
       record_reply(node, outcome);
@@ -66,6 +69,9 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
       node.retry_at = now_ + retry_pause();
       if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
       break;
+    case ReplyCode::invalid_record:
+      if (same_attempt) node.may_have_key = false;
+      [[fallthrough]];
     case ReplyCode::refused:
     case ReplyCode::misconfigured:
     case ReplyCode::is_sentinel:
@@ -109,7 +115,8 @@ bool Lease::releases_settled() const {
     waiting = true;
     all_lagging = all_lagging && is_lagging(node);
   }
-  return !waiting || (free >= quorum() && all_lagging && linger_until_ <= now_);
+  return !waiting ||
+         (free >= quorum() && is_result_recorded() && all_lagging && linger_until_ <= now_);
 }
 
 void Lease::finish_releasing() {
@@ -119,7 +126,8 @@ void Lease::finish_releasing() {
   effects_.emplace_back(Released{.everywhere = free == nodes_.size(),
                                  .free = free >= quorum(),
                                  .untouched = untouched_,
-                                 .loss = loss_found_on_release()});
+                                 .loss = loss_found_on_release(),
+                                 .recorded = is_result_recorded()});
 }
 
 /// Why a granted lease was already lost when it was released; nullopt if it was not.

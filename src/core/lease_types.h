@@ -31,6 +31,10 @@ struct LeaseConfig {
   /// This run's Outcome::holder_id, which breaks the tie after a split vote. If empty, random
   /// backoff does.
   std::string id = {};
+  /// The run is for an occurrence (core/occurrence.h). Requires `id` and a single slot.
+  bool once = false;
+  /// How often the occurrence may be started by all runs together; 0: no limit.
+  std::uint32_t max_starts = 0;
 };
 
 /// Why a lock was not obtained.
@@ -41,6 +45,8 @@ enum class Refusal {
   unavailable,    ///< too few servers replied or were able to grant it
   denied,         ///< authentication or permission errors on too many servers
   misconfigured,  ///< too many servers cannot hold a lock, or the list names one server twice
+  already_done,   ///< the occurrence has succeeded
+  exhausted,      ///< the occurrence has had `max_starts` starts, and none of them holds the lock
 };
 
 /// Why a lease was lost.
@@ -135,6 +141,7 @@ struct Released {
   bool free = true;               ///< a quorum is available to the next run (after `keep_until`)
   bool untouched = true;          ///< no server had lost our key before the release
   std::optional<Loss> loss = {};  ///< set if the release revealed that the lease was already lost
+  bool recorded = true;  ///< a quorum has stored the result of the occurrence, if there is one
 };
 
 /// Completes a Suspend.

@@ -46,7 +46,9 @@ void Lease::finish_rollback() {
   // Replies may arrive after the attempt has failed, e.g. if this process was stopped past --wait.
   if (is_held()) seen_held_ = true;
   if (suspending_) return finish_suspending();
-  const bool final = last_refusal_ == Refusal::denied || last_refusal_ == Refusal::misconfigured;
+  if (result_ && last_refusal_ != Refusal::misconfigured) last_refusal_ = Refusal::already_done;
+  const bool final = result_ || last_refusal_ == Refusal::exhausted ||
+                     last_refusal_ == Refusal::denied || last_refusal_ == Refusal::misconfigured;
   const bool waiting = config_.wait > Duration();
   // If another slot was just reported free, try it now: that yields the lock or the error to
   // report. Not after a split vote, because all contenders would move to that slot together.
@@ -109,6 +111,10 @@ void Lease::send_queue(std::size_t index) {
 }
 
 void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
+  // The previous holder may have completed the occurrence before we subscribed.
+  const bool replaced =
+      outcome.reply_code == ReplyCode::held && outcome.holder != node.report.holder;
+  if (config_.once && replaced && last_refusal_ == Refusal::held) notified_attempt_at_ = now_;
   record_reply(node, outcome);
   const bool valid = outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::gone;
   if (!valid) return;

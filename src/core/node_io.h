@@ -8,15 +8,13 @@
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "core/occurrence.h"
 #include "core/verdict.h"
 
 namespace redlock::core {
 
 /// Sequence number of a request within one run; matches a reply to its request.
 using RequestId = Strong<struct RequestIdTag, std::uint64_t>;
-/// Numbers the attempts of one run from 1. The token consists of the run ID and this number, so a
-/// late release for one attempt cannot delete the key of a later one.
-using Attempt = Strong<struct AttemptTag, std::uint32_t>;
 
 /// A lock may have several slots, each a separate key with one holder at a time. The attempt number
 /// determines the slot, so a late request cannot reach the wrong one.
@@ -53,6 +51,14 @@ struct Request {
   Duration keep = {};
   /// release: how the run ended; nullopt if COMMAND never ran, which discards the attempt's record.
   std::optional<RunEnd> end = {};
+  /// acquire: report the starts of the occurrence, and do not set the key if one has succeeded.
+  bool reads_starts = false;
+  /// acquire with `reads_starts`: nor if this many starts of other runs count. 0: no limit.
+  std::uint32_t max_starts = 0;
+  /// Merged into the occurrence's record: by acquire and renew if granted, by release always.
+  std::optional<Start> start = {};
+  /// release with `start` and `hand_over`: also notify all that wait for this occurrence.
+  bool notifies_all = false;
 };
 
 /// After `failed` and `unknown` the server's state is uncertain: a request that was sent may have
@@ -63,6 +69,8 @@ enum class ReplyCode {
   foreign,           ///< renew, release: a master reports a different token
   gone,              ///< renew, release, queue: a master reports that the key does not exist
   below_min_uptime,  ///< acquire: started too recently to vote; nothing was stored
+  finished,          ///< acquire: the occurrence may not be started again; nothing was stored
+  invalid_record,    ///< the occurrence record is unreadable; a release has still freed the key
   failed,            ///< retryable error reply
   refused,           ///< authentication or permission error; not retryable
   misconfigured,     ///< the server cannot hold a lock (no such database, not Redis)
@@ -108,10 +116,12 @@ struct Outcome {
   QueueEntry queue_entry;
   /// acquire, granted or held: identifies the server; empty if not reported.
   std::string server;
+  /// acquire with `reads_starts`: the record after the request. Not set if it was not read.
+  std::optional<Starts> starts;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
-  /// below_min_uptime, failed, refused, misconfigured, unknown, or notifications unavailable: the
-  /// error text of the server or the system. Never contains a secret.
+  /// below_min_uptime, any error, or notifications unavailable: the error text of the server or the
+  /// system. Never contains a secret.
   std::string reason;
 };
 

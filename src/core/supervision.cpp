@@ -24,6 +24,10 @@ Ending ending_of(Refusal why) {
       return Ending::denied;
     case Refusal::misconfigured:
       return Ending::misconfigured;
+    case Refusal::already_done:
+      return Ending::already_done;
+    case Refusal::exhausted:
+      return Ending::exhausted;
   }
   RR_UNREACHABLE();
 }
@@ -232,8 +236,7 @@ TimePoint Supervision::keep_until() const {
   // Surviving processes may still be running, so the key is left to expire: invariant (2).
   if (verdict_.ending == Ending::survivors) return TimePoint::never();
   if (!started_) return TimePoint::past();
-  const bool succeeded = verdict_.ending == Ending::command_exited && verdict_.value == 0;
-  const Duration period = succeeded ? config_.once_per / 10 * 9 : Duration();
+  const Duration period = verdict_.is_success() ? cooldown_of(config_.once_per) : Duration();
   return granted_at_ + std::max(config_.min_hold, period);
 }
 

@@ -23,13 +23,18 @@
 
 namespace redlock::core {
 
+/// How long the lock stays taken after a success with --once-per: by then every host has tried for
+/// this period, and none for the next.
+inline Duration cooldown_of(Duration period) {
+  return period / 10 * 9;
+}
+
 struct SupervisionConfig {
   Timing timing;
   Duration max_run = Duration::infinite();
   /// The lock stays taken for at least this long after its acquisition, however COMMAND ends.
   Duration min_hold = {};
-  /// After a success the lock stays taken for 0.9 of this period: by then every host has tried for
-  /// this period, and none for the next. Zero: it is released at once.
+  /// See cooldown_of(). Zero: the lock is released at once.
   Duration once_per = {};
   /// COMMAND keeps running if the lease is lost.
   bool outlives_lease = false;

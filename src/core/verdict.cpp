@@ -12,6 +12,10 @@ const char* outcome_of(const Verdict& verdict) {
       return "killed";
     case Ending::held:
       return "held";
+    case Ending::already_done:
+      return "already_done";
+    case Ending::exhausted:
+      return "exhausted";
     case Ending::unavailable:
       return "unavailable";
     case Ending::denied:

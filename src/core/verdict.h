@@ -16,6 +16,8 @@ enum class Ending {
   command_exited,  ///< value: its exit status
   command_killed,  ///< value: the terminating signal
   held,            ///< the lock is held elsewhere
+  already_done,    ///< the occurrence has succeeded in another run
+  exhausted,       ///< the occurrence has used up --attempts
   unavailable,     ///< no quorum of servers, or a split vote
   denied,          ///< authentication or permission error
   misconfigured,   ///< the servers cannot hold a lock
@@ -31,13 +33,15 @@ struct Verdict {
   Ending ending = Ending::unavailable;
   int value = 0;
   bool dumped_core = false;
+
+  bool is_success() const { return ending == Ending::command_exited && value == 0; }
 };
 
 /// Returns one of kOutcomes.
 const char* outcome_of(const Verdict& verdict);
 inline constexpr const char* kOutcomes[] = {
-    "success",       "failure",     "killed",      "held",    "unavailable", "denied",
-    "misconfigured", "interrupted", "not_started", "max_run", "lost",        "survivors"};
+    "success",     "failure",     "killed",  "held", "unavailable", "denied",       "misconfigured",
+    "interrupted", "not_started", "max_run", "lost", "survivors",   "already_done", "exhausted"};
 
 /// The result of a run as stored in the servers' history.
 struct RunEnd {

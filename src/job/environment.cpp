@@ -33,9 +33,10 @@ constexpr std::array kManagerVariables = {
     kWatchdogPid,
 };
 constexpr std::array kLockVariables = {
-    std::string_view("REDLOCK_NAME"),  std::string_view("REDLOCK_KEY"),
-    std::string_view("REDLOCK_TOKEN"), std::string_view("REDLOCK_FENCE"),
-    std::string_view("REDLOCK_SLOT"),  std::string_view("REDLOCK_TTL_MS"),
+    std::string_view("REDLOCK_NAME"),       std::string_view("REDLOCK_KEY"),
+    std::string_view("REDLOCK_TOKEN"),      std::string_view("REDLOCK_FENCE"),
+    std::string_view("REDLOCK_SLOT"),       std::string_view("REDLOCK_TTL_MS"),
+    std::string_view("REDLOCK_OCCURRENCE"),
 };
 
 template <class List>
@@ -158,7 +159,12 @@ std::vector<std::string> lock_environment(const config::LeaseDetails& facts) {
       "REDLOCK_TOKEN=" + facts.token.get(), fmt::format("REDLOCK_FENCE={}", facts.fence.get()),
       fmt::format("REDLOCK_TTL_MS={}", facts.ttl.ms())};
   if (facts.slot > 0) environment.push_back(fmt::format("REDLOCK_SLOT={}", facts.slot));
+  add_occurrence(environment, facts.occurrence);
   return environment;
+}
+
+void add_occurrence(std::vector<std::string>& environment, const std::string& id) {
+  if (!id.empty()) environment.push_back("REDLOCK_OCCURRENCE=" + id);
 }
 
 SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {

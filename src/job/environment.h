@@ -26,6 +26,8 @@ std::vector<std::string> filter_environment(char* const* inherited,
 
 /// The variables that describe the lock to COMMAND.
 std::vector<std::string> lock_environment(const config::LeaseDetails& facts);
+/// Appends REDLOCK_OCCURRENCE unless `id` is empty.
+void add_occurrence(std::vector<std::string>& environment, const std::string& id);
 
 /// Owns COMMAND's arguments and environment in the form that exec takes.
 class ExecArguments {

@@ -57,13 +57,15 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     if (!holder || !fence || !ttl) continue;
     if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
     if (is_unrelated_run(*holder)) continue;
+    const char* const occurrence = value("REDLOCK_OCCURRENCE");
     leases.push_back(
         {.name = lock.name,
          .key = LockKey(key),
          .token = Token(token),
          .fence = FencingToken(*fence),
          .ttl = Duration::milliseconds(static_cast<std::int64_t>(*ttl)),
-         .slot = static_cast<std::uint32_t>(parse_variable(value("REDLOCK_SLOT")).value_or(0))});
+         .slot = static_cast<std::uint32_t>(parse_variable(value("REDLOCK_SLOT")).value_or(0)),
+         .occurrence = occurrence == nullptr ? "" : occurrence});
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "redis/history.h"
+#include "redis/occurrence_record.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {
@@ -52,6 +53,10 @@ Command Commands::acquire(const Request& request) const {
   std::vector keys{key.get(), history_argument(request), fence_key(key)};
   std::vector arguments{identity_.token(request.attempt).get(), ttl_argument(request), min_fence,
                         min_uptime_argument(identity_, heals)};
+  if (request.reads_starts) {
+    return with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
+                           std::to_string(request.max_starts));
+  }
   if (!has_slots()) return eval_command(scripts::kAcquire, keys, arguments);
   for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
   arguments.push_back("#" + std::to_string(slot_of(request) + 1));
@@ -64,11 +69,13 @@ Command Commands::renew(const Request& request, FencingToken fence) const {
   if (fence != FencingToken()) keys.push_back(fence_key(key));
   std::vector arguments{identity_.token(request.attempt).get(), ttl_argument(request),
                         std::to_string(fence.get())};
+  if (request.start) return with_occurrence(scripts::kRenewOnce, keys, arguments, request);
   if (identity_.outer_fence) arguments.emplace_back("joined");
   return eval_command(scripts::kRenew, keys, arguments);
 }
 
 Command Commands::release(const Request& request) const {
+  if (request.start_only) return with_occurrence(scripts::kRecordStart, {}, {}, request);
   const std::string& key = identity_.key_of(request.attempt).get();
   const std::string history = history_argument(request);
   const std::string token = identity_.token(request.attempt).get();
@@ -78,12 +85,17 @@ Command Commands::release(const Request& request) const {
     if (request.history != HistoryKey::none) arguments.push_back(result);
     return eval_command(scripts::kRecordEnd, {history, history}, arguments);
   }
+  std::vector keys{key, history};
+  std::vector arguments{token, keep_argument(request), result};
   if (!request.hand_over) {
-    return eval_command(scripts::kRelease, {key, history}, {token, keep_argument(request), result});
+    if (request.start) return with_occurrence(scripts::kReleaseOnce, keys, arguments, request);
+    return eval_command(scripts::kRelease, keys, arguments);
   }
-  const std::string slot = has_slots() ? ":" + std::to_string(slot_of(request)) : "";
-  return eval_command(scripts::kReleaseAndNotify, {key, history, waiters_key(identity_.key)},
-                      {token, keep_argument(request), result, slot});
+  keys.push_back(waiters_key(identity_.key));
+  arguments.push_back(has_slots() ? ":" + std::to_string(slot_of(request)) : "");
+  if (!request.start) return eval_command(scripts::kReleaseAndNotify, keys, arguments);
+  return with_occurrence(scripts::kReleaseOnceAndNotify, keys, arguments, request,
+                         request.notifies_all ? occurrence_channel() : "");
 }
 
 Command Commands::queue(const Request& request) const {
@@ -94,6 +106,24 @@ Command Commands::queue(const Request& request) const {
   if (!has_slots()) return eval_command(scripts::kQueue, keys, arguments);
   for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
   return eval_command(scripts::kQueueForSlots, keys, arguments);
+}
+
+/// Appends the key and the arguments of lua/lib/occurrence.lua, and then `last`.
+Command Commands::with_occurrence(const char* script, std::vector<std::string> keys,
+                                  std::vector<std::string> arguments, const Request& request,
+                                  const std::string& last) const {
+  std::optional<core::Start> start = request.start;
+  if (start && start->token.empty()) start->token = identity_.token(start->attempt).get();
+  keys.resize(4, occurrence_key(identity_.key));
+  arguments.resize(4);
+  arguments.insert(arguments.end(), {encode_occurrence(identity_.occurrence),
+                                     start ? format_start(*start) : "", last});
+  return eval_command(script, keys, arguments);
+}
+
+std::string Commands::occurrence_channel() const {
+  if (identity_.occurrence.empty()) return {};
+  return notification_channel(identity_.key) + "once:" + encode_occurrence(identity_.occurrence);
 }
 
 /// Without a history, the lock key is the placeholder, because the user is permitted to access it.

@@ -27,6 +27,8 @@ struct Request : core::Request {
   HistoryKey history = HistoryKey::standard;
   /// release: only record the end of the run, without accessing the lock.
   bool history_only = false;
+  /// release: only record `start`, without accessing the lock.
+  bool start_only = false;
 };
 
 class Commands {
@@ -38,12 +40,17 @@ class Commands {
   Command script(const Request& request) const;
   /// The Pub/Sub channel on which this run receives wait queue notifications.
   const std::string& channel() const { return channel_; }
+  /// The channel shared by all that wait for the occurrence; empty if the run has none.
+  std::string occurrence_channel() const;
 
  private:
   Command acquire(const Request& request) const;
   Command renew(const Request& request, FencingToken fence) const;
   Command release(const Request& request) const;
   Command queue(const Request& request) const;
+  Command with_occurrence(const char* script, std::vector<std::string> keys,
+                          std::vector<std::string> arguments, const Request& request,
+                          const std::string& last = "") const;
   std::string history_argument(const Request& request) const;
   std::string ttl_argument(const Request& request) const;
   std::uint32_t slot_of(const Request& request) const;

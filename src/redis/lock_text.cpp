@@ -14,10 +14,11 @@ namespace {
 
 constexpr std::string_view kFenceSuffix = ":fence";
 constexpr std::string_view kWaitersSuffix = ":waiters";
-/// History keys end in "}:fence", so that versions without a history do not list them as locks, and
-/// ACL patterns for the fencing counters cover them.
+/// The keys of histories and occurrence records end in "}:fence", so that older versions do not
+/// list them as locks, and ACL patterns for the fencing counters cover them.
+constexpr std::string_view kOccurrenceOpen = ":once{";
 constexpr std::string_view kHistoryOpen = ":history{";
-constexpr std::string_view kHistoryClose = "}:fence";
+constexpr std::string_view kBracedSuffix = "}:fence";
 constexpr std::size_t kRunIdDigits = 32;
 
 /// A Redis Cluster hash tag is the non-empty text between the first '{' and the next '}'.
@@ -147,13 +148,21 @@ std::string history_key(const LockKey& key, HistoryKey which) {
   RR_ASSERT(which != HistoryKey::none);
   std::string text = auxiliary_key(key, kHistoryOpen);
   if (which == HistoryKey::tagged) text += last_hash_tag(auxiliary_key(key, ""));
-  return text.append(kHistoryClose);
+  return text.append(kBracedSuffix);
+}
+
+std::string occurrence_key(const LockKey& key) {
+  return auxiliary_key(key, kOccurrenceOpen)
+      .append(last_hash_tag(auxiliary_key(key, "")))
+      .append(kBracedSuffix);
 }
 
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key) {
   if (!key.ends_with(kFenceSuffix)) return std::nullopt;
   LockKey lock{std::string(without_braces(key.substr(0, key.rfind(kHistoryOpen))))};
   if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
+  lock = LockKey(std::string(without_braces(key.substr(0, key.rfind(kOccurrenceOpen)))));
+  if (key == occurrence_key(lock)) return lock;
   lock = LockKey(std::string(without_braces(key.substr(0, key.size() - kFenceSuffix.size()))));
   return key == fence_key(lock) ? std::optional(lock) : std::nullopt;
 }

@@ -18,7 +18,7 @@
 namespace redlock::redis {
 
 /// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if the key could
-/// collide with an auxiliary key (fencing counter, history or wait queue) of another lock.
+/// collide with an auxiliary key (such as the fencing counter) of another lock.
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 
 /// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
@@ -51,7 +51,10 @@ enum class HistoryKey {
 };
 /// The history key for `key`, which has no slot suffix. `which` must not be `none`.
 std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
-/// The inverse of fence_key() and history_key(); nullopt for any other key.
+/// The key of the occurrence record, {KEY}:once{KEY}:fence. It has the hash slot of `key` whether a
+/// server hashes the first or the last braces.
+std::string occurrence_key(const LockKey& key);
+/// The inverse of fence_key(), history_key() and occurrence_key(); nullopt for any other key.
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key);
 /// The prefix of the lock's notification channels. Each waiter appends its run ID.
 std::string notification_channel(const LockKey& key);
@@ -110,6 +113,8 @@ struct LockIdentity {
   bool checks_eviction = false;
   /// There are several servers, so each must report its run_id to detect duplicates.
   bool multiple_servers = false;
+  /// The ID of the run's occurrence; empty if it has none.
+  std::string occurrence;
 
   const LockKey& key_of(core::Attempt attempt) const {
     return slots[core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()))];

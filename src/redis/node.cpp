@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/printable.h"
 #include "redis/error_reply.h"
+#include "redis/occurrence_record.h"
 #include "redis/server_info.h"
 
 namespace redlock::redis {
@@ -30,6 +31,15 @@ Node::Notification parse_notification(const std::string& message) {
   if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
   notification.turns = std::min(notification.turns, 9U);
   return notification;
+}
+
+/// Whether the request has written something that must survive a failover: a lease, or the success
+/// of an occurrence.
+bool needs_replication(const core::Request& request, core::ReplyCode code) {
+  if (request.kind != core::RequestKind::release) return code == core::ReplyCode::granted;
+  const bool executed = code == core::ReplyCode::granted || code == core::ReplyCode::gone ||
+                        code == core::ReplyCode::foreign;
+  return executed && request.end && request.start && request.end->verdict.is_success();
 }
 
 bool is_listed(const Url& url, const Endpoint& endpoint) {
@@ -96,7 +106,8 @@ void Node::send(const core::Request& request) {
 void Node::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
     session_->command({"UNSUBSCRIBE", commands_.channel()});
-    expect(CommandKind::unsubscribe, {});
+    expect(CommandKind::ignored, {});
+    send_for_occurrence_channel("UNSUBSCRIBE");
   }
   const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
@@ -111,7 +122,7 @@ void Node::send_script(const Request& request) {
   }
   if (follows_ask_) {
     session_->command({"ASKING"});
-    expect(CommandKind::asking, {});
+    expect(CommandKind::ignored, {});
   }
   Request sent = request;
   sent.history = std::max(request.history, history_);
@@ -121,7 +132,15 @@ void Node::send_script(const Request& request) {
   // Pipelined with the script, to minimize the window in which a notification is missed.
   session_->command({"SUBSCRIBE", commands_.channel()});
   expect(CommandKind::subscribe, request);
+  send_for_occurrence_channel("SUBSCRIBE");
   subscribed_ = true;
+}
+
+/// A separate command, because a command with two channels has two replies, but only one error.
+void Node::send_for_occurrence_channel(const char* command) {
+  if (identity_.occurrence.empty()) return;
+  session_->command({command, commands_.occurrence_channel()});
+  expect(CommandKind::ignored, {});
 }
 
 void Node::expect(CommandKind command, const Request& request) {
@@ -138,8 +157,7 @@ bool Node::PendingReply::completes_request() const {
     case CommandKind::role:
     case CommandKind::wait:
       return true;
-    case CommandKind::unsubscribe:
-    case CommandKind::asking:
+    case CommandKind::ignored:
     case CommandKind::cluster_slots:
     case CommandKind::cluster_nodes:
     case CommandKind::memory:
@@ -221,8 +239,7 @@ void Node::on_reply(const Reply& reply) {
       return sinks_.notice(name_ +
                            ": the server may evict locks when its memory is full; use another "
                            "server, or see redlock-run --check");
-    case CommandKind::unsubscribe:
-    case CommandKind::asking:
+    case CommandKind::ignored:
       return;
   }
 }
@@ -267,17 +284,29 @@ bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& re
   RR_UNREACHABLE();
 }
 
-void Node::on_script_reply(const Request& request, const Reply& reply) {
-  if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
-  const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
-                                               request.kind == core::RequestKind::heal);
-  ParsedReply parsed =
-      joins ? parse_join_reply(reply, *identity_.outer_fence) : parse_reply(request.kind, reply);
+ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply) const {
   // AUTH succeeded earlier, so the credentials have expired.
   if (url_.has_password() && requires_authentication(reply.text)) {
-    parsed = {with_reason(core::ReplyCode::failed, server_error_text(reply.text)),
-              FollowUp::reconnect};
+    return {with_reason(core::ReplyCode::failed, server_error_text(reply.text)),
+            FollowUp::reconnect};
   }
+  const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
+                                               request.kind == core::RequestKind::heal);
+  if (joins) return parse_join_reply(reply, *identity_.outer_fence);
+  ParsedReply parsed =
+      request.reads_starts ? parse_once_reply(reply) : parse_reply(request.kind, reply);
+  if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
+    parsed.outcome.reason = invalid_record_text(identity_.key);
+  } else if ((request.reads_starts || request.start) && is_key_denied(reply.text)) {
+    parsed.outcome.reason +=
+        " (an occurrence also requires the key '" + printable(occurrence_key(identity_.key)) + "')";
+  }
+  return parsed;
+}
+
+void Node::on_script_reply(const Request& request, const Reply& reply) {
+  if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
+  ParsedReply parsed = parse_script_reply(request, reply);
   if (request.kind == core::RequestKind::queue) {
     pending_replies_.front().provisional = std::move(parsed);
     return;
@@ -286,9 +315,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
     send_script(simple);
     return session_->flush();
   }
-  if (parsed.outcome.reply_code == core::ReplyCode::granted && identity_.wait_replicas > 0 &&
-      request.kind != core::RequestKind::release) {
-    // A renewal must also reach the replicas to survive a failover.
+  if (identity_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
     return send_wait({.request = request,
                       .provisional = std::move(parsed),
                       .wait_timeout = std::min(kFirstWait, identity_.replica_timeout),

@@ -97,8 +97,7 @@ class Node {
     role,
     wait,
     subscribe,
-    unsubscribe,
-    asking,
+    ignored,  ///< its reply affects no outcome
     cluster_slots,
     cluster_nodes,
     memory
@@ -134,6 +133,8 @@ class Node {
 
   // Requests and replies (node.cpp, node_redirect.cpp).
   void send_script(const Request& request);
+  void send_for_occurrence_channel(const char* command);
+  ParsedReply parse_script_reply(const Request& request, const Reply& reply) const;
   void expect(CommandKind command, const Request& request);
   void on_events(const Session::Events& events);
   void warn_if_denied(const Reply& reply, const char* what) const;

@@ -21,6 +21,11 @@ bool Node::is_redirected(Request request, const Reply& reply) {
     redirected_.push_back(request);
   } else if (needs_fewer_keys(reply) && drop_optional_key(request)) {
     reroute(request);
+  } else if (request.start_only &&
+             parse_reply(request.kind, reply).outcome.reply_code == core::ReplyCode::granted) {
+    request.start_only = false;
+    request.start.reset();
+    reroute(request);
   } else if (request.history_only && reply.kind != Reply::Kind::error) {
     request.history_only = false;
     request.history = HistoryKey::none;

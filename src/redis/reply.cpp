@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
+#include "redis/occurrence_record.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {
@@ -192,6 +193,9 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
     return unexpected();
   }
   const Code code{reply.elements.front().integer};
+  if (code == Code::invalid_record && has_types(reply, {kInteger})) {
+    return {with_reason(ReplyCode::invalid_record, "invalid occurrence record")};
+  }
   switch (kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
@@ -204,6 +208,20 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
       return parse_queue(reply);
   }
   RR_UNREACHABLE();
+}
+
+ParsedReply parse_once_reply(Reply reply) {
+  // Errors and {INVALID_RECORD} have no starts.
+  if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
+  std::optional<core::Starts> starts = parse_starts(reply.elements.back().text);
+  if (!starts || reply.elements.back().kind != kText) return unexpected();
+  reply.elements.pop_back();
+  const bool finished =
+      has_types(reply, {kInteger}) && Code{reply.elements[0].integer} == Code::finished;
+  ParsedReply parsed = finished ? ParsedReply{with_reason(ReplyCode::finished, "")}
+                                : parse_reply(RequestKind::acquire, reply);
+  parsed.outcome.starts = std::move(starts);
+  return parsed;
 }
 
 ParsedReply parse_join_reply(const Reply& reply, FencingToken fence) {

@@ -44,6 +44,9 @@ struct ParsedReply {
 /// Parses the reply to the script for `kind` (redis/lua).
 ParsedReply parse_reply(core::RequestKind kind, const Reply& reply);
 
+/// Parses the reply to an acquire with `reads_starts`.
+ParsedReply parse_once_reply(Reply reply);
+
 /// Parses the reply to the renewal with which a run joins another run's lease: granted, with
 /// `fence`, or misconfigured if that lease has ended.
 ParsedReply parse_join_reply(const Reply& reply, FencingToken fence);

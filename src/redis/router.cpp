@@ -66,9 +66,12 @@ bool needs_fewer_keys(const Reply& reply) {
 
 bool drop_optional_key(Request& request) {
   if (request.kind == core::RequestKind::renew) {
-    return std::exchange(request.fence, {}) != FencingToken();
+    return !request.start && std::exchange(request.fence, {}) != FencingToken();
   }
   if (std::exchange(request.hand_over, false)) return true;
+  if (request.kind == core::RequestKind::release && request.start) {
+    return !std::exchange(request.start_only, true);
+  }
   if (request.history == HistoryKey::none || request.history_only) return false;
   if (request.kind == core::RequestKind::release) {
     request.history_only = true;

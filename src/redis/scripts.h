@@ -21,6 +21,8 @@ enum class Code : std::int64_t {
   stale_attempt = -3,
   invalid_counter = -4,
   below_min_uptime = -5,
+  finished = -6,
+  invalid_record = -7,
 };
 
 inline constexpr std::int64_t kPttlNoExpiry = -1;
@@ -32,6 +34,11 @@ extern const char kRenew[];
 extern const char kRelease[];
 extern const char kReleaseAndNotify[];
 extern const char kRecordEnd[];
+extern const char kAcquireOnce[];
+extern const char kRenewOnce[];
+extern const char kReleaseOnce[];
+extern const char kReleaseOnceAndNotify[];
+extern const char kRecordStart[];
 extern const char kQueue[];
 extern const char kQueueForSlots[];
 extern const char kStatus[];

@@ -101,7 +101,7 @@ std::string FailureReasons::of_release() const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (!lease_.may_have_key(NodeIndex(i))) continue;
+    if (!lease_.may_have_key(NodeIndex(i)) && !lease_.needs_record(NodeIndex(i))) continue;
     const std::string reason =
         report.reason.empty() ? pending_(i) : strip_trailing_period(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));

@@ -34,6 +34,9 @@ const char* name_of(core::ReplyCode reply_code) {
       return "gone";
     case core::ReplyCode::below_min_uptime:
       return "young";
+    case core::ReplyCode::finished:
+      return "finished";
+    case core::ReplyCode::invalid_record:
     case core::ReplyCode::failed:
       return "failed";
     case core::ReplyCode::refused:

@@ -10,6 +10,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "report/occurrence_text.h"
 
 namespace redlock::report {
 namespace {
@@ -19,6 +20,8 @@ struct Metric {
   const char* type;
   const char* help;
 };
+
+constexpr std::string_view kOccurrenceInfo = "redlock_run_last_occurrence_info";
 
 /// Do not reword the help texts. node_exporter drops a metric whose text differs between files, as
 /// it would after an upgrade until every job has run again.
@@ -34,6 +37,7 @@ constexpr Metric kMetrics[] = {
     {"redlock_run_last_renewals", "gauge", "Renewals of the lease when COMMAND ran last."},
     {"redlock_run_last_least_left_seconds", "gauge",
      "What was left of the lease at its latest renewal when COMMAND ran last."},
+    {kOccurrenceInfo, "gauge", "Occurrence and outcome of the last run that had an occurrence."},
 };
 
 /// Keyed by series: `name{labels}`.
@@ -102,6 +106,13 @@ std::string metrics_text(const LockName& name, const RunRecord& record,
   const std::string ended = fmt::format("{:.3f}", static_cast<double>(record.ended_ms) / 1e3);
   set("redlock_run_last_end_timestamp_seconds", ended);
   set("redlock_run_last_wait_seconds", seconds(record.waited));
+  if (!record.occurrence.empty()) {
+    const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, lock);
+    std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
+    values[fmt::format(R"({}occurrence="{}",outcome="{}"}})", series,
+                       escaped_label(printable_occurrence(record.occurrence)),
+                       core::outcome_of(verdict))] = "1";
+  }
   if (record.command) {
     set("redlock_run_last_duration_seconds", seconds(record.ran));
     set("redlock_run_last_exit_status", std::to_string(end.code));
@@ -109,8 +120,7 @@ std::string metrics_text(const LockName& name, const RunRecord& record,
     values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", lock));
     if (record.min_remaining)
       set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
-    const bool success = verdict.ending == core::Ending::command_exited && verdict.value == 0;
-    if (success) set("redlock_run_last_success_timestamp_seconds", ended);
+    if (verdict.is_success()) set("redlock_run_last_success_timestamp_seconds", ended);
     // The 0 lets alerts detect a job that never succeeds. Hosts that never ran it export nothing.
     values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", lock), "0");
   }

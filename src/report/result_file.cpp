@@ -1,6 +1,7 @@
 #include "report/result_file.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 #include <variant>
 
@@ -8,6 +9,7 @@
 #include "base/json.h"
 #include "os/clock.h"
 #include "report/format.h"
+#include "report/occurrence_text.h"
 
 namespace redlock::report {
 namespace {
@@ -42,8 +44,10 @@ std::string json_of(const RunRecord::Server& server) {
 
 }  // namespace
 
-Recorder::Recorder(const core::Run& run, std::vector<std::string> servers)
-    : run_(run), servers_(std::move(servers)) {}
+Recorder::Recorder(const core::Run& run, std::vector<std::string> servers, std::string occurrence)
+    : run_(run), servers_(std::move(servers)) {
+  record_.occurrence = std::move(occurrence);
+}
 
 void Recorder::on_input(const core::RunInput& input, TimePoint now) {
   if (std::holds_alternative<core::Begin>(input)) {
@@ -75,6 +79,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
     record_.loss = lost->why;
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     if (!record_.loss) record_.loss = released->loss;
+    record_.recorded = granted_ && run_.lease().result() && released->recorded;
   }
 }
 
@@ -92,6 +97,7 @@ RunRecord Recorder::record(TimePoint now) const {
   record.ended_ms = os::wall_ms();
   record.waited = granted_.value_or(now) - began_;
   if (granted_) record.held = now - *granted_;
+  record.other_starts = run_.lease().other_starts();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = run_.lease().report(NodeIndex(i));
     record.servers.push_back({servers_[i], report.reply_code, report.reason});
@@ -117,6 +123,13 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
       .json("command", record.command ? json_of(*record.command, record.ran) : "null")
       .number("fencing_token", fence == 0 ? std::nullopt : std::optional(fence));
   if (record.slot > 0) object.number("slot", record.slot);
+  if (!record.occurrence.empty()) {
+    std::vector<std::string> attempts;
+    std::ranges::transform(record.other_starts, std::back_inserter(attempts), start_json);
+    object.text("occurrence", record.occurrence)
+        .flag("recorded", record.recorded)
+        .json("other_attempts", json_array(attempts));
+  }
   object.number("renewals", record.renewals)
       .number("least_left_ms",
               record.min_remaining ? std::optional(record.min_remaining->ms()) : std::nullopt)

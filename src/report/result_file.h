@@ -32,6 +32,12 @@ struct RunRecord {
   /// The minimum remaining lease time at any renewal; nullopt without renewals.
   std::optional<Duration> min_remaining = {};
   std::optional<core::Loss> loss = {};
+  /// The ID of the occurrence; empty if there is none.
+  std::string occurrence = {};
+  /// Its starts by other runs.
+  core::Starts other_starts = {};
+  /// Whether a quorum has stored this run's result for it.
+  bool recorded = false;
   struct Server {
     std::string name;
     core::ReplyCode reply_code = core::ReplyCode::unknown;
@@ -43,7 +49,7 @@ struct RunRecord {
 class Recorder {
  public:
   /// `run` must outlive this object; `servers` holds the names by node index.
-  Recorder(const core::Run& run, std::vector<std::string> servers);
+  Recorder(const core::Run& run, std::vector<std::string> servers, std::string occurrence);
 
   /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);

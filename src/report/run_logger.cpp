@@ -106,6 +106,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
       const bool interactive = ::isatty(STDERR_FILENO) == 1;
       log_.write(interactive ? LogLevel::warning : LogLevel::error, kDefaultServerWarning);
     }
+    warn_about_long_wait();
     if (config_.lock.wait > Duration()) schedule_progress(now);
   } else if (std::holds_alternative<core::Tick>(input)) {
     if (due_at_ + kHostDelay < now) delayed_at_ = now;

@@ -57,6 +57,7 @@ class RunLogger {
   // run_logger_acquire.cpp
   std::string describe_holder(TimePoint now) const;
   std::string timeout_prefix(TimePoint now) const;
+  void warn_about_long_wait();
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
   void log_gave_up(core::Refusal why, TimePoint now);
@@ -73,6 +74,13 @@ class RunLogger {
   void log_or_defer(std::string text);
   void log_released(const core::Released& released, TimePoint now);
   void log_server_warnings(TimePoint now, bool last);
+
+  // run_logger_occurrence.cpp
+  std::string occurrence_name() const;
+  void log_occurrence_start();
+  void log_already_done();
+  void log_exhausted();
+  void log_unrecorded();
 
   // run_logger_job.cpp
   void log_finished(const core::Verdict& verdict);

@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -33,10 +34,25 @@ std::string RunLogger::describe_holder(TimePoint now) const {
 
 std::string RunLogger::timeout_prefix(TimePoint now) const {
   const Duration waited = now - started_at_;
+  if (config_.lock.occurrence.limits_wait && waited >= config_.lock.wait) {
+    return fmt::format("gave up after {} because the next occurrence is due: ",
+                       format_duration(waited));
+  }
   if (config_.lock.wait > Duration())
     return fmt::format("gave up after {}: ", format_duration(waited));
   if (waited < config_.lock.timing.connect_timeout) return {};
   return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
+}
+
+void RunLogger::warn_about_long_wait() {
+  const config::LockConfig& lock = config_.lock;
+  if (lock.once_per == Duration() || lock.occurrence.exists()) return;
+  const Duration cooldown = std::max(core::cooldown_of(lock.once_per), lock.min_hold);
+  if (lock.wait < cooldown) return;
+  log_.warning(
+      fmt::format("-w outlasts the {} for which --once-per retains the lock, so a waiting host "
+                  "repeats the job; use --schedule or --once-for, or a shorter -w",
+                  format_duration(cooldown)));
 }
 
 void RunLogger::log_ignored_options() {
@@ -60,6 +76,7 @@ void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
           ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
           : "";
   log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
+  if (config_.lock.occurrence.exists()) log_occurrence_start();
 }
 
 void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
@@ -76,6 +93,12 @@ void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
       }
       break;
     }
+    case core::Refusal::already_done:
+      log_already_done();
+      break;
+    case core::Refusal::exhausted:
+      log_exhausted();
+      break;
     case core::Refusal::split:
       log_.error(
           fmt::format("{}split vote: no client acquired {} of the {} servers, so COMMAND may not "
@@ -135,6 +158,8 @@ void RunLogger::log_unavailable(TimePoint now) {
 void RunLogger::log_unlocked() {
   log_.error(
       "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
+  if (!config_.lock.occurrence.exists()) return;
+  log_.error(occurrence_name() + " may already be done, and this run will not be recorded");
 }
 
 /// Not a warning: without notifications the wait is slower but still correct.

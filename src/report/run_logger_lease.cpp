@@ -61,6 +61,7 @@ void RunLogger::log_or_defer(std::string text) {
 }
 
 void RunLogger::log_released(const core::Released& released, TimePoint now) {
+  if (!released.recorded) log_unrecorded();
   if (loss_logged_) return;
   if (released.free && granted_) log_server_warnings(now, true);
   if (released.loss) {

@@ -49,6 +49,8 @@ bool was_killed(const core::Verdict& verdict) {
       return true;
     case core::Ending::command_exited:
     case core::Ending::held:
+    case core::Ending::already_done:
+    case core::Ending::exhausted:
     case core::Ending::unavailable:
     case core::Ending::denied:
     case core::Ending::misconfigured:
@@ -73,7 +75,9 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                 .wait = config.lock.wait,
                 .retakes = config.lock.on_lost == config::OnLost::retake,
                 .min_hold = config.lock.min_hold,
-                .id = os::random_id()},
+                .id = os::random_id(),
+                .once = config.lock.occurrence.exists(),
+                .max_starts = config.lock.occurrence.max_starts},
       .supervision = {.timing = config.lock.timing,
                       .max_run = config.job.max_run,
                       .min_hold = config.lock.min_hold,
@@ -125,6 +129,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   identity_.slots = config.lock.slot_keys;
   if (config.lock.outer_lease) identity_.outer_fence = config.lock.outer_lease->fence;
   identity_.run_id = run_.lease().config().id;
+  identity_.occurrence = config.lock.occurrence.id;
   identity_.ttl = config.lock.timing.ttl;
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
   identity_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
@@ -140,7 +145,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
     names.push_back(nodes_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
-    recorder_ = std::make_unique<report::Recorder>(run_, names);
+    recorder_ = std::make_unique<report::Recorder>(run_, names, config.lock.occurrence.id);
   }
   const auto pending = [this](std::size_t node) { return nodes_[node]->pending(); };
   logger_ = std::make_unique<report::RunLogger>(config, run_, std::move(names), pending, log_);

@@ -24,7 +24,11 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
   const auto manager = config_.job.notify == config::Notify::child ? job::ManagerVariables::kept
                                                                    : job::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
-  if (unlocked) return job::filter_environment(context_.environment, {}, manager);
+  if (unlocked) {
+    auto environment = job::filter_environment(context_.environment, {}, manager);
+    job::add_occurrence(environment, config_.lock.occurrence.id);
+    return environment;
+  }
   std::optional<config::LeaseDetails> facts = config_.lock.outer_lease;
   auto environment = job::filter_environment(context_.environment, facts, manager);
   if (!facts) {
@@ -34,7 +38,8 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
              .token = token(effect.attempt),
              .fence = effect.fence,
              .ttl = config_.lock.timing.ttl,
-             .slot = slots > 1 ? core::slot_of(effect.attempt, slots) + 1 : 0};
+             .slot = slots > 1 ? core::slot_of(effect.attempt, slots) + 1 : 0,
+             .occurrence = config_.lock.occurrence.id};
   }
   std::ranges::move(job::lock_environment(*facts), std::back_inserter(environment));
   return environment;

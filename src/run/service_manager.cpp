@@ -90,8 +90,10 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
     // Otherwise a signal was only forwarded, and COMMAND may keep running.
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
-  } else if (std::holds_alternative<core::GaveUp>(effect)) {
+  } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
+    // A Type=notify service that exits without READY=1 has failed, even with status 0.
+    if (gave_up->why == core::Refusal::already_done) return send("READY=1\nSTATUS=already done");
     unlocked_ = true;
     send(fmt::format("STATUS=could not acquire the lock {}", name_));
   }

@@ -1,39 +1,8 @@
--- Resets the TTL of the lock key if it holds TOKEN. Returns an error or one of:
---   {OK, 1 if the fencing counter is now at least FENCE, otherwise 0}
---   {HELD, PTTL, holder}
---   {WRONG_TYPE}
---   {NOT_FOUND}
---#include lib/common.lua
+-- Renews a lease.
+--#include lib/renew.lua
 
-local LOCK_KEY = KEYS[1]
--- Optional. Without it, FENCE is ignored.
-local FENCE_KEY = KEYS[2]
-local TOKEN = ARGV[1]
-local TTL_MS = ARGV[2]
-local FENCE = ARGV[3]
 -- Present if the run has joined an outer run's lease, whose --min-hold it must not shorten.
 local JOINED = ARGV[4]
 
--- A failure (SET denied, wrong type) does not fail the renewal.
-local function raise_counter()
-  local counter = redis.pcall('GET', FENCE_KEY)
-  counter = not is_error(counter) and tonumber(counter or '0')
-  if not counter then return false end
-  return counter >= tonumber(FENCE) or not is_error(redis.pcall('SET', FENCE_KEY, FENCE))
-end
-
-local ttl = TTL_MS
-if JOINED then ttl = ('%.0f'):format(math.max(ttl, redis.call('PTTL', LOCK_KEY))) end
-
-local holder = redis.pcall('GET', LOCK_KEY)
-if is_wrong_type(holder) then return {WRONG_TYPE} end
-if is_error(holder) then return holder end
-if not holder then return {NOT_FOUND} end
-if holder ~= TOKEN then
-  return {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES)}
-end
-
--- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
-local reply = redis.pcall('PEXPIRE', LOCK_KEY, ttl)
-if is_error(reply) then return reply end
-return {OK, FENCE_KEY and raise_counter() and 1 or 0}
+if not JOINED then return renew(TTL_MS) end
+return renew(('%.0f'):format(math.max(TTL_MS, redis.call('PTTL', LOCK_KEY))))

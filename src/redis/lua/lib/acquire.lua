@@ -34,14 +34,15 @@ end
 --   {STALE_ATTEMPT}
 --   {INVALID_COUNTER}
 --   {BELOW_MIN_UPTIME, uptime in seconds}
-local function acquire(slot)
+--   `refusal`, if it is given and the key would otherwise be acquired
+local function acquire(slot, refusal)
   local server, uptime = server_info()
   local holder = redis.pcall('GET', LOCK_KEY)
   if is_wrong_type(holder) then holder = '' end
   if is_error(holder) then return holder end
 
   local run = TOKEN:match('^%x+%.')
-  -- RUNID.0 is a reservation for this run; see release_and_notify.lua.
+  -- RUNID.0 is a reservation for this run; see notify.lua.
   if holder == run .. '0' then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
@@ -49,11 +50,14 @@ local function acquire(slot)
     end
     if is_superseded_by(holder) then return {STALE_ATTEMPT} end
   end
+  if uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+    refusal = refusal or {BELOW_MIN_UPTIME, uptime}
+  end
   -- The key of an earlier attempt proves nothing: a snapshot may have restored it over a
   -- contender's. It is deleted, because the client sends no release after this reply.
-  if holder ~= TOKEN and uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+  if refusal and holder ~= TOKEN then
     if holder then redis.pcall('DEL', LOCK_KEY) end
-    return {BELOW_MIN_UPTIME, uptime}
+    return refusal
   end
 
   local counter = redis.pcall('GET', FENCE_KEY)

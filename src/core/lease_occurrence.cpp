@@ -1,0 +1,122 @@
+// Running an occurrence once: reading its record, and recording our start and its result.
+//
+// Every acquire of an attempt reads the record. A single server records the start in the same
+// request. Several servers record it with a renewal after the vote, so that a lost vote leaves
+// nothing behind and any one copy of a start counts. The next holder's quorum intersects ours, and
+// acquires each key after we have lost it, so it reads that start: invariant (8).
+//
+// A release carries the result, or cancels a start whose COMMAND was not executed.
+#include <algorithm>
+
+#include "core/lease.h"
+
+namespace redlock::core {
+
+void Lease::add_occurrence(Request& request, const NodeState& node) const {
+  Start own{.run = config_.id, .attempt = attempt_};
+  if (request.kind == RequestKind::release) {
+    const bool follows_start = node.pending && node.pending->records;
+    if (!needs_record(node) && !follows_start) return;
+    own.state = Start::State::cancelled;
+    request.start = result_.value_or(own);
+    // Without a limit, a failure concerns only the next waiter.
+    request.notifies_all =
+        result_ && (result_->state == Start::State::succeeded || config_.max_starts > 0);
+  } else if (state_ == State::acquiring) {
+    // Once granted, the lease must not depend on the record.
+    request.reads_starts = request.kind == RequestKind::acquire;
+    if (request.reads_starts && nodes_.size() > 1) return;
+    request.start = own;
+    request.max_starts = config_.max_starts;
+  }
+}
+
+void Lease::read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome) {
+  const bool granted_or_ending =
+      state_ == State::held || state_ == State::lost || state_ == State::releasing;
+  if (!outcome.starts || granted_or_ending) return;
+  const Starts& starts = *outcome.starts;
+  node.may_have_start = std::ranges::any_of(starts, [this](const Start& start) {
+    return start.run == config_.id && start.state == Start::State::running;
+  });
+  if (request.attempt == attempt_) node.starts = starts;
+  // A success stays true, so one copy is enough, even in the reply to an earlier attempt.
+  if (const Start* const success = find_success(starts)) {
+    node.has_result = true;
+    if (!result_) result_ = *success;
+  }
+}
+
+Starts Lease::other_starts() const {
+  Starts all;
+  if (result_) all.push_back(*result_);
+  for (const NodeState& node : nodes_) {
+    if (node.starts) merge(all, *node.starts);
+  }
+  std::erase_if(all,
+                [this](const Start& start) { return !start.counts() || start.run == config_.id; });
+  return all;
+}
+
+std::size_t Lease::records_read() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(nodes_, [](const NodeState& node) { return node.starts.has_value(); }));
+}
+
+/// Servers that have lost their data can form a quorum, so the others get the node timeout to
+/// report a success. The wait is short if COMMAND cannot start anyway, and leaves half of the time
+/// for the rest of the attempt.
+bool Lease::waits_for_records() {
+  if (!result_ && records_read() < quorum()) return false;
+  const Duration limit = result_ || is_held() ? max_linger() : config_.timing.node_timeout;
+  records_until_ = std::min(records_until_, now_ + std::min(limit, (give_up_at_ - now_) / 2));
+  return now_ < records_until_ &&
+         std::ranges::any_of(
+             nodes_, [](const NodeState& node) { return !node.replied && !node.report.overdue; });
+}
+
+/// A start without an end may still succeed as long as its run may hold the lock.
+bool Lease::is_exhausted() const {
+  const Starts starts = other_starts();
+  if (config_.max_starts == 0 || starts.size() < config_.max_starts) return false;
+  if (grant_count() >= quorum()) return true;
+  if (records_read() < quorum()) return false;
+  return std::ranges::none_of(nodes_, [&starts](const NodeState& node) {
+    const auto holder = std::ranges::find(starts, node.report.holder_id, &Start::run);
+    return node.replied && holder != starts.end() && holder->state == Start::State::running;
+  });
+}
+
+void Lease::set_own_result(const Verdict& verdict) {
+  // Another host may be able to execute COMMAND, so this start is cancelled instead.
+  if (verdict.ending == Ending::not_executable || verdict.ending == Ending::not_started) return;
+  result_ = {.run = config_.id,
+             .attempt = attempt_,
+             .state = verdict.is_success() ? Start::State::succeeded : Start::State::failed,
+             .outcome = outcome_of(verdict),
+             .value = verdict.value};
+}
+
+/// A result goes to all servers, which also repairs those that have lost or missed a success.
+bool Lease::needs_record(const NodeState& node) const {
+  return result_ ? !node.has_result : node.may_have_start;
+}
+
+/// The server has executed a request, and stored its start if it had one.
+void Lease::confirm_record(NodeState& node, const PendingRequest& request) {
+  if (request.records == Start::State::running) {
+    node.has_start = true;
+  } else if (request.records == Start::State::cancelled) {
+    node.may_have_start = false;
+  } else if (request.records) {
+    node.has_result = true;
+  }
+}
+
+bool Lease::is_result_recorded() const {
+  const auto count =
+      static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::has_result));
+  return !end_ || !result_ || count >= quorum();
+}
+
+}  // namespace redlock::core

@@ -1,0 +1,53 @@
+// An occurrence is one unit of work under a lock, such as a scheduled time or a version. Each
+// server records its starts, at most one per run. Records are merged by union, so the order in
+// which they are written or read does not matter.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/strong.h"
+
+namespace redlock::core {
+
+/// Numbers one run's attempts to acquire the lock, from 1. The token consists of the run ID and
+/// this number, so a late release for one attempt cannot delete the key of a later one. The option
+/// --attempts is unrelated: it limits the starts of an occurrence.
+using Attempt = Strong<struct AttemptTag, std::uint32_t>;
+
+/// The largest limit on starts. Must equal MAX_STARTS in redis/lua/lib/occurrence.lua.
+inline constexpr std::uint32_t kMaxStarts = 100;
+
+/// One run's start of an occurrence.
+struct Start {
+  enum class State {
+    running,    ///< no end is recorded: COMMAND is running, or its host has died
+    cancelled,  ///< COMMAND was not executed after all, so the start does not count
+    failed,
+    succeeded,
+  };
+
+  std::string run = {};  ///< as Outcome::holder_id
+  Attempt attempt = {};
+  State state = State::running;
+  /// failed: outcome_of() the verdict, and its value.
+  std::string outcome = {};
+  int value = 0;
+  /// The run's token, not sanitized. Empty in a request for this run's own start.
+  std::string token = {};
+
+  bool counts() const { return state != State::cancelled; }
+};
+
+/// The starts of one occurrence. A server lists the last updated first.
+using Starts = std::vector<Start>;
+
+/// Adds `others` to `starts`. Of two entries of one run, that of the later attempt is kept, and
+/// within an attempt the one that has ended.
+void merge(Starts& starts, const Starts& others);
+
+/// Points into `starts`; nullptr if none has succeeded.
+const Start* find_success(const Starts& starts);
+
+}  // namespace redlock::core

@@ -1,0 +1,6 @@
+-- Records START without accessing the lock key. Used while a hash slot migration has put the lock
+-- and its occurrence record on different nodes.
+--#include lib/common.lua
+--#include lib/occurrence.lua
+
+return {record_start(read_record()) and OK or INVALID_RECORD}

@@ -1,0 +1,25 @@
+// Describes an occurrence and its starts, as printable text and as JSON.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "core/occurrence.h"
+
+namespace redlock::report {
+
+/// An occurrence ID with control characters escaped; a valid one is never truncated.
+std::string printable_occurrence(std::string_view id);
+
+/// Where and when the run started: "on web-07 at 2026-12-25 02:30:01".
+std::string origin_text(const core::Start& start);
+/// How a run ended, given that it no longer holds the lock: "exited with status 3".
+std::string ending_text(const core::Start& start);
+/// The start with the latest time; the first of those in a tie. `starts` must not be empty.
+const core::Start& latest_start(const core::Starts& starts);
+
+/// An object with host, pid, began, outcome, exit_status and signal. The outcome is `unfinished` if
+/// no end is recorded.
+std::string start_json(const core::Start& start);
+
+}  // namespace redlock::report
