@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "e2e/once_job.h"
 #include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
@@ -218,6 +219,29 @@ TEST_CASE("metrics have the same help texts as in the released version") {
   const std::string released = help_texts(Version::format2);
   REQUIRE(contains(released, "redlock_run_runs_total"));
   CHECK(contains(help_texts(Version::current), released));
+}
+
+TEST_CASE("released versions share a queue with occurrences, and do not list their records") {
+  if (!has_released()) return;
+  for (const Version old : {Version::format1, Version::format2}) {
+    Quorum quorum(1);
+    const OnceJob once(quorum.arguments());
+    Run holder = once.hold({"--once-for", "x"});
+    Run waiter = job(old, quorum, {"-w", "inf"}, {"exit", "3"}).start();
+    waiter.run_until([&] { return quorum[0].exists("{lock:job}:waiters"); });
+    once.finish();
+    CHECK_EXIT(waiter.wait(), exit_with(3));
+    CHECK(contains(once.run("x").err, "already done"));
+    // The documented command line for a mixed fleet.
+    CHECK_EXIT(once.launch({"--once-for", "y", "--once-per", "1h"}).run(), exit_with(0));
+    CHECK_EXIT(job(old, quorum, {"--once-per", "1h"}, {}).run(), exit_with(75));
+    const std::string listing = Launch({program_of(old), "-r", quorum[0].url(),
+                                        old == Version::format1 ? "--list" : "--history"})
+                                    .run()
+                                    .out;
+    CHECK(contains(listing, "job"));
+    CHECK_FALSE(contains(listing, "once{"));
+  }
 }
 
 }  // namespace

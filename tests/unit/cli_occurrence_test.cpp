@@ -1,0 +1,74 @@
+// The options --once-for, --schedule and --attempts.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "cli/occurrence_options.h"
+#include "support/text.h"
+#include "unit/option_driver.h"
+
+TEST_SUITE_BEGIN("cli_occurrence");
+
+namespace redlock::cli {
+namespace {
+
+TEST_CASE("invalid occurrence options are usage errors that name the cause") {
+  const std::vector<std::pair<Words, std::string>> cases{
+      {{"--once-for", ""}, "the ID is empty"},
+      {{"--once-for="}, "the ID is empty"},
+      {{"--once-for", std::string(129, 'x')}, "longer than 128 bytes"},
+      {{"--schedule", ""}, "empty"},
+      {{"--schedule", "0 30 2 * * *"}, "fields"},
+      {{"--schedule", "@reboot"}, "@reboot"},
+      {{"--schedule", "0 0 30 2 *"}, "never"},
+      {{"--schedule", "@daily", "--once-for", "x"}, "mutually exclusive"},
+      {{"--schedule", "@daily", "--slots", "2"}, "--slots"},
+      {{"--attempts", "2"}, "requires --schedule or --once-for"},
+      {{"--once-for", "x", "--attempts", "0"}, "--attempts"},
+      {{"--once-for", "x", "--attempts", "101"}, "100"},
+  };
+  for (auto [args, cause] : cases) {
+    args.insert(args.end(), {"job", "true"});
+    const UsageError error = usage_error(args);
+    CAPTURE(error.message);
+    CHECK(error.code == 64);
+    CHECK(test::contains(error.message, cause));
+  }
+  CHECK(test::contains(usage_error({"--once-for", "x", "--break", "job"}).message, "--break"));
+  CHECK(test::contains(usage_error({"job", "true"}, {{"REDLOCK_RUN_SCHEDULE", "@daily"}}).message,
+                       "use --schedule on the command line"));
+}
+
+TEST_CASE("--attempts defaults to 1 with --schedule, and to no limit with --once-for") {
+  variables = {};
+  const auto limit = [](Words args) {
+    args.insert(args.end(), {"job", "true"});
+    return std::get<config::Config>(parse_options(args, fake_getenv)).lock.occurrence.max_starts;
+  };
+  CHECK(limit({"--schedule", "@daily"}) == 1);
+  CHECK(limit({"--schedule", "@daily", "--attempts", "inf"}) == 0);
+  CHECK(limit({"--once-for", "x"}) == 0);
+  CHECK(limit({"--once-for", "x", "--attempts", "3"}) == 3);
+}
+
+TEST_CASE("the wait ends when the next occurrence is due") {
+  variables = {{"CRON_TZ", "UTC"}};
+  const auto resolved = [](Duration wait) {
+    Settings settings;
+    settings.schedule = "0 9,12 * * *";
+    settings.lock.wait = wait;
+    resolve_occurrence(settings, fake_getenv, 11LL * 3'600'000 + 250);
+    return settings.lock;
+  };
+  CHECK(resolved(Duration()).occurrence.id == "1970-01-01T09:00");
+  CHECK(resolved(Duration()).wait == Duration());
+  CHECK(resolved(Duration::seconds(60)).wait == Duration::seconds(60));
+  CHECK(resolved(Duration::infinite()).wait == Duration::milliseconds(3'599'750));
+  CHECK(resolved(Duration::infinite()).occurrence.limits_wait);
+}
+
+}  // namespace
+}  // namespace redlock::cli
+
+TEST_SUITE_END();

@@ -1,0 +1,88 @@
+// How a lease reads and writes the record of an occurrence.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "support/lease_driver.h"
+
+TEST_SUITE_BEGIN("core_occurrence");
+
+namespace redlock::test {
+namespace {
+
+core::LeaseConfig once_config(std::size_t nodes, std::uint32_t max_starts) {
+  core::LeaseConfig config = lease_config(nodes, Duration::infinite());
+  config.use_queue = true;
+  config.id = "own";
+  config.once = true;
+  config.max_starts = max_starts;
+  return config;
+}
+
+/// A reply to an acquire: held by `holder`, or granted if that is empty.
+core::Outcome with_starts(core::Starts starts, const std::string& holder = "") {
+  core::Outcome outcome;
+  outcome.reply_code = holder.empty() ? core::ReplyCode::granted : core::ReplyCode::held;
+  outcome.fence = FencingToken(7);
+  outcome.holder = outcome.holder_id = holder;
+  outcome.remaining = Duration::seconds(3);
+  outcome.starts = std::move(starts);
+  return outcome;
+}
+
+TEST_CASE("a lost vote records no start") {
+  LeaseDriver driver(once_config(3, 1));
+  driver.begin();
+  driver.reply(0, with_starts({}));
+  driver.reply(1, with_starts({}, "a"));
+  driver.reply(2, with_starts({}, "b"));
+  REQUIRE(driver.sent.back().request.kind == core::RequestKind::release);
+  for (const core::Send& send : driver.sent) CHECK_FALSE(send.request.start);
+}
+
+TEST_CASE("one cancellation outweighs a stale start, and a quorum must record the new one") {
+  LeaseDriver driver(once_config(3, 1));
+  driver.begin();
+  driver.reply(0, with_starts({{.run = "a"}}));
+  driver.reply(1, with_starts({{.run = "a", .state = core::Start::State::cancelled}}));
+  CHECK_FALSE(only<core::Granted>(driver.reply(2, with_starts({{.run = "a"}}))));
+  CHECK(driver.sent.back().request.start);
+  CHECK_FALSE(only<core::Granted>(driver.grant(0)));
+  CHECK(only<core::Granted>(driver.grant(1)));
+}
+
+TEST_CASE("starts on different servers add up") {
+  LeaseDriver driver(once_config(3, 2));
+  driver.begin();
+  driver.reply(0, with_starts({{.run = "a"}}));
+  driver.reply(1, with_starts({}));
+  driver.reply(2, with_starts({{.run = "b"}}));
+  driver.grant(0);
+  driver.grant(1);
+  CHECK(only<core::GaveUp>(driver.grant(2)).value_or(core::GaveUp{}).why ==
+        core::Refusal::exhausted);
+}
+
+TEST_CASE("a start whose reply was lost is cancelled") {
+  LeaseDriver driver(once_config(1, 1));
+  driver.begin();
+  driver.reply(0, core::ReplyCode::unknown);
+  CHECK(driver.sent.back().request.start.value_or(core::Start()).state ==
+        core::Start::State::cancelled);
+}
+
+TEST_CASE("a waiter reads the record again if the holder changed before it subscribed") {
+  for (const bool changed : {false, true}) {
+    LeaseDriver driver(once_config(1, 0));
+    driver.begin();
+    driver.reply(0, with_starts({}, changed ? "previous" : "other"));
+    driver.queue(0, Duration::seconds(3));
+    CHECK((driver.lease.wakeup() <= driver.now) == changed);
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
