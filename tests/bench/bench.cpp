@@ -5,6 +5,7 @@
 // bench handoff ROUNDS SEED SECTION WORK < PEERS
 // bench stampede PORT SECTION WORK < PEERS
 // bench refusals PORT WORK COMMAND [ARG]...
+// bench once ROUNDS PORT SECTION WORK COMMAND [ARG]...
 //
 // Benchmark driver for scripts/bench, which starts the servers and lists the programs to compare.
 //
@@ -12,9 +13,9 @@
 //   peers       runs the compared programs in shuffled rounds
 //   monitor     records when requests reach the server
 //   contention  runs concurrent contenders for one lock
-//   cost, phases, holding, waiting   report sections
-//   floor, floor_tls, pubsub         baseline programs for locking and waiting
-//   stamp, section                   COMMANDs that record timestamps
+//   cost, phases, holding, waiting, once   report sections
+//   floor, floor_tls, pubsub               baseline programs for locking and waiting
+//   stamp, section                         COMMANDs that record timestamps
 #include <arpa/inet.h>
 #include <fmt/format.h>
 #include <netinet/in.h>
@@ -78,6 +79,9 @@ int run(const std::vector<std::string>& args) {
     report_stampede(read_peers(), parse_port(args[1]), args[2], args[3]);
   } else if (part == "refusals" && args.size() > 3) {
     report_refusals({args.begin() + 3, args.end()}, parse_port(args[1]), args[2]);
+  } else if (part == "once" && args.size() > 5) {
+    report_once({args.begin() + 5, args.end()}, std::atoi(args[1].c_str()), parse_port(args[2]),
+                args[3], args[4]);
   } else {
     fatal("invalid arguments; see the usage at the top of bench.cpp");
   }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <fstream>
 #include <memory>
@@ -93,9 +94,10 @@ ContentionResult run_contention(const ContentionPlan& plan, const std::string& w
       fatal(plan.argv[0] + " ended with wait status " + std::to_string(status));
     }
   }
-  ContentionResult result{read_sections(record), clock_ms() - start_ms};
+  const std::chrono::nanoseconds ended = std::chrono::steady_clock::now().time_since_epoch();
+  ContentionResult result{read_sections(record), clock_ms() - start_ms, ended.count()};
   const std::size_t expected = plan.expected_status == 0 ? pids.size() : 0;
-  if (result.sections.size() != expected) fatal("not every COMMAND ran");
+  if (result.sections.size() != (plan.once ? 1 : expected)) fatal("wrong number of COMMANDs ran");
   for (const double gap : result.gaps()) {
     if (gap < 0) fatal(plan.argv[0] + " let two COMMANDs run at once");
   }

@@ -22,12 +22,16 @@ struct ContentionPlan {
   /// Delay between process starts.
   double spacing_ms = 0;
   int expected_status = 0;
+  /// Only one contender is expected to run the section.
+  bool once = false;
 };
 
 struct ContentionResult {
   /// Sorted by start time.
   std::vector<Section> sections;
   double wall_ms = 0;
+  /// When the last contender had exited, on the clock of `sections`.
+  std::int64_t ended_ns = 0;
 
   /// From the end of one COMMAND to the beginning of the next, ms.
   std::vector<double> gaps() const;

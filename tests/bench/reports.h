@@ -34,4 +34,9 @@ void report_stampede(const std::vector<Peer>& peers, std::uint16_t port, const s
 void report_refusals(const std::vector<std::string>& argv, std::uint16_t port,
                      const std::string& work);
 
+/// Cost of a run and of a skip with --once-for, and the time until 10 and 100 waiters have exited
+/// after a success. `argv` starts redlock-run with servers that include the one on `port`.
+void report_once(const std::vector<std::string>& argv, int rounds, std::uint16_t port,
+                 const std::string& section, const std::string& work);
+
 }  // namespace redlock::bench
