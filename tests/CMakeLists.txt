@@ -3,7 +3,7 @@
 #   model/*.cpp   other than tests: the model checker
 #   e2e/*.cpp     other than tests: helper programs, each named after its file
 #   chaos         fault injection, contenders and invariant checks
-#   clients       other lock clients, run by tests and scripts/bench
+#   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
 #   fuzz          fuzz target for the parsers; see scripts/fuzz
 #   bench         programs for scripts/bench, built by target `bench`
@@ -103,7 +103,8 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
-  redis/reply redis/server_info redis/lock_status redis/url)
+  redis/reply redis/server_info redis/lock_status redis/url
+  schedule/cron schedule/cron_parse schedule/occurrence schedule/posix_tz)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)

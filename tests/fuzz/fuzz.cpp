@@ -1,5 +1,5 @@
-// libFuzzer target for the parsers of external input: URLs, durations, names, tokens and replies.
-// The first byte selects the parser. Built and run by scripts/fuzz.
+// libFuzzer target for the parsers of external input: URLs, durations, names, tokens, replies and
+// schedules. The first byte selects the parser. Built and run by scripts/fuzz.
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -15,6 +15,8 @@
 #include "redis/reply.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
+#include "schedule/occurrence.h"
+#include "schedule/posix_tz.h"
 
 namespace redlock {
 namespace {
@@ -71,6 +73,36 @@ void fuzz_names(std::string_view text) {
     require(redis::fence_key(key.value()) != redis::waiters_key(key.value()));
   }
   if (const auto holder = redis::parse_holder(text)) require(is_printable(holder->host));
+}
+
+/// Four bytes select the time and one transition of the zone; the rest is the expression.
+void fuzz_schedule(std::string_view text) {
+  if (text.size() < 4) return;
+  const Result<schedule::Cron> cron = schedule::parse_cron(text.substr(4));
+  if (!cron) {
+    require(is_printable(cron.error().message));
+    return;
+  }
+  const auto number = [&](std::size_t i) {
+    return std::int64_t{static_cast<unsigned char>(text[i])} - 128;
+  };
+  const std::int64_t transition = 1'800'000'000 + number(0) * 1'000'800;
+  const std::int64_t now = transition + number(1) * number(1) * number(1);
+  const schedule::UtcOffset zone = [&](std::int64_t time) {
+    return number(time < transition ? 2 : 3) * 300;
+  };
+  const auto at = [&](std::int64_t time) {
+    return schedule::current_occurrence(cron.value(), zone, time - schedule::kLookAheadSeconds);
+  };
+  const schedule::Occurrence current = at(now);
+  require(current.next_due > now);
+  const schedule::Occurrence last_second = at(current.next_due - 1);
+  require(last_second.id == current.id && last_second.next_due == current.next_due);
+  require(at(current.next_due).id != current.id);
+}
+
+void fuzz_posix_tz(std::string_view text) {
+  if (schedule::is_posix_tz(text)) require(is_printable(std::string(text)));
 }
 
 /// Builds an arbitrary reply from the fuzzer's input.
@@ -142,8 +174,8 @@ void fuzz_reply(std::string_view text) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace redlock;
   if (size == 0) return 0;
-  constexpr std::array kTargets = {fuzz_url, fuzz_password_redaction, fuzz_duration, fuzz_names,
-                                   fuzz_reply};
+  constexpr std::array kTargets = {fuzz_url,   fuzz_password_redaction, fuzz_duration, fuzz_names,
+                                   fuzz_reply, fuzz_schedule,           fuzz_posix_tz};
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
   kTargets.at(data[0] % kTargets.size())(text);
   return 0;

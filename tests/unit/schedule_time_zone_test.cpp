@@ -1,0 +1,101 @@
+// Selection and validation of the time zone. Requires tzdata.
+#include <doctest/doctest.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdint>
+#include <ctime>
+#include <string>
+#include <utility>
+
+#include "schedule/time_zone.h"
+#include "support/temp_dir.h"
+#include "support/text.h"
+#include "unit/civil_time.h"
+
+namespace redlock::schedule {
+namespace {
+
+/// Replaces the environment with one variable for the lifetime of this object.
+class ZoneEnvironment {
+ public:
+  explicit ZoneEnvironment(std::string variable) : variable_(std::move(variable)) { ::tzset(); }
+  ZoneEnvironment(const ZoneEnvironment&) = delete;
+  ZoneEnvironment& operator=(const ZoneEnvironment&) = delete;
+  ~ZoneEnvironment() {
+    environ = original_;
+    ::tzset();
+  }
+
+ private:
+  std::string variable_;
+  std::array<char*, 2> array_ = {variable_.data(), nullptr};
+  char** original_ = std::exchange(environ, array_.data());
+};
+
+std::int64_t july_offset(const char* cron_tz, const char* tz = nullptr) {
+  const Result<UtcOffset> zone = time_zone(cron_tz, tz);
+  REQUIRE_MESSAGE(zone.ok(), zone.error().message);
+  return zone.value()(test::parse_utc("2024-07-01T00:00"));
+}
+
+std::int64_t libc_july_offset() {
+  // 2024-07-01. parse_utc() would reload the zone and hide a failure to restore it.
+  const std::time_t time = 1'719'792'000;
+  std::tm local{};
+  return ::localtime_r(&time, &local)->tm_gmtoff;
+}
+
+TEST_CASE("the zone is CRON_TZ, then TZ, then the system's") {
+  CHECK(july_offset("Europe/Berlin", "invalid") == 7200);
+  CHECK(july_offset("", "Asia/Kolkata") == 19800);
+  CHECK(july_offset(nullptr, ":America/St_Johns") == -9000);
+  CHECK(july_offset(nullptr, "/usr/share/zoneinfo/Asia/Tokyo") == 32400);
+  CHECK(july_offset(nullptr, "") == 0);
+  const ZoneEnvironment without_tz("LANG=C");
+  const std::int64_t system = libc_july_offset();
+  const ZoneEnvironment with_tz("TZ=XXX-1:23");
+  CHECK(july_offset(nullptr, nullptr) == system);
+  CHECK(july_offset("/etc/localtime", "XXX-1:23") == system);
+}
+
+TEST_CASE("UTC and POSIX TZ strings work without tzdata") {
+  const test::TempDir empty;
+  const ZoneEnvironment environment("TZDIR=" + empty.path());
+  for (const char* name : {"UTC", ":UTC", "Etc/UTC", "GMT", "UTC0"}) CHECK(july_offset(name) == 0);
+  CHECK(july_offset("CET-1CEST,M3.5.0,M10.5.0/3") == 7200);
+  CHECK(july_offset("<+0545>-5:45") == 20700);
+  CHECK(july_offset("<-02>2<-01>,M3.5.0/-1,M10.5.0/0") == -3600);
+  CHECK(july_offset("AAA+3BBB1:00:00,J60/26,300") == -3600);
+  CHECK(july_offset("EST5EDT") == -14400);
+  CHECK_FALSE(time_zone("Europe/Berlin", nullptr).ok());
+}
+
+TEST_CASE("an unknown zone is an error that names the variable") {
+  for (const std::string name :
+       {"Europe/Berlim", "Europe", "zone.tab", "CEST", "+02:00", "A1", "UTC+25", "UTC+1:60",
+        "Etc/GMT+99", "<+01-1", "CET-1 ", "CET-1CEST,M3.5.0", "CET-1CEST,M13.5.0,M10.5.0",
+        "CET-1CEST,J1,J99x", "/dev/null"}) {
+    CAPTURE(name);
+    const Result<UtcOffset> zone = time_zone(name.c_str(), "UTC");
+    REQUIRE_FALSE(zone.ok());
+    CHECK(test::contains(zone.error().message, "unknown time zone '" + name + "' in CRON_TZ"));
+    CHECK(test::contains(time_zone(nullptr, name.c_str()).error().message, "' in TZ"));
+  }
+}
+
+TEST_CASE("a zone lookup preserves the environment and the C library's zone") {
+  for (const std::string variable : {"TZ=Asia/Tokyo", "TZ=XXX-1:23", "LANG=C"}) {
+    const ZoneEnvironment environment(variable);
+    char** const captured = environ;
+    const std::int64_t offset = libc_july_offset();
+    CHECK(july_offset("Pacific/Chatham") == 45900);
+    CHECK(libc_july_offset() == offset);
+    CHECK((environ == captured));
+    CHECK(std::string(captured[0]) == variable);
+    CHECK((captured[1] == nullptr));
+  }
+}
+
+}  // namespace
+}  // namespace redlock::schedule
