@@ -2,9 +2,11 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <array>
 #include <string>
 #include <vector>
 
+#include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -28,12 +30,13 @@ printf %s "$1" | crontab -
 exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
 )";
 
-/// Starts cron on a simulated host whose clock immediately reaches `minute` (Unix time).
-Run start_cron(const Sandbox& sandbox, const std::string& crontab, long minute) {
+/// Starts cron on a simulated host whose clock immediately reaches 02:30. Jobs read the real clock,
+/// so they get `zone` as TZ, which cron itself ignores.
+Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone) {
   const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
   if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
-  return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", crontab,
-                 std::to_string(minute - 30), library})
+  return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", "TZ=" + zone + "\n" + crontab,
+                 std::to_string(kHalfPastTwo - 30), library})
       .under(sandbox.command_prefix())
       .start();
 }
@@ -52,19 +55,20 @@ TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent"
   sandbox.install_stub("/usr/local/bin/fetch-orders");
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
   const std::string crontab = recipe("A crontab").at(0);
+  const std::string zone = NightlyZones().first_night();
 
   sandbox.server().reset_counters();
-  Run first = start_cron(sandbox, crontab, kHalfPastTwo);
+  Run first = start_cron(sandbox, crontab, zone);
   wait_for_jobs(sandbox, first, 4);
   CHECK(sandbox.ran() == "poll: fetch-orders [--new]\n");
-  const std::string today = Launch({"date", "+%F"}).run().out;
+  const std::string today = Launch({"date", "+%F"}).env("TZ", zone).run().out;
   const std::string dump = "/srv/" + today.substr(0, 10) + ".sql";
   CHECK(sandbox.read(dump) == "by dump\n");
 
   // The second host's clock is behind.
   sandbox.server().reset_counters();
   sandbox.write(dump, "");
-  Run second = start_cron(sandbox, crontab, kHalfPastTwo);
+  Run second = start_cron(sandbox, crontab, zone);
   wait_for_jobs(sandbox, second, 2);
   CHECK(sandbox.ran() == "poll: fetch-orders [--new]\n");
   CHECK(sandbox.read(dump) == "");
@@ -79,9 +83,10 @@ TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
     return contains(text, " * * * ");
   });
   REQUIRE(crontab != examples.end());
+  const std::string zone = NightlyZones().first_night();
   for (const long long requests : {2, 1}) {
     sandbox.server().reset_counters();
-    Run cron = start_cron(sandbox, *crontab, kHalfPastTwo);
+    Run cron = start_cron(sandbox, *crontab, zone);
     wait_for_jobs(sandbox, cron, requests);
     CHECK(sandbox.ran() == "nightly: report\n");
   }
@@ -97,17 +102,37 @@ TEST_CASE("the README's setup with a password runs the job once on each of two d
       {"CONFIG", "SET", "requirepass", password.substr(0, password.find('\n'))});
   sandbox.write("/etc/redlock-run.conf", readme_block("redis = "), 0600);
   const std::string crontab = readme_block(" * * * ");
-  constexpr long kDay = 24L * 3600;
-  for (const long day : {0L, 1L}) {
+  const NightlyZones zones;
+  std::string expected;
+  for (const std::string& zone : {zones.first_night(), zones.second_night()}) {
+    expected += "nightly: report\n";
     for (const long long requests : {2, 1}) {
       sandbox.server().reset_counters();
-      Run cron = start_cron(sandbox, crontab, kHalfPastTwo + day * kDay);
+      Run cron = start_cron(sandbox, crontab, zone);
       wait_for_jobs(sandbox, cron, requests);
+      CHECK(sandbox.ran() == expected);
     }
-    const std::string once = "nightly: report\n";
-    CHECK(sandbox.ran() == (day == 0 ? once : once + once));
-    sandbox.server().del("lock:nightly");  // simulates the end of the period
+    // An extra manual run is not refused and does not suppress the next night's run.
+    CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(0));
   }
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("crontab with retries: a failing job is attempted on three of four waiting hosts") {
+  Sandbox sandbox;
+  sandbox.write("/srv/backup",
+                "#!/bin/sh\necho failed >> /srv/ran\n"
+                "until [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",
+                0755);
+  const std::string crontab = recipe("Retries on other hosts").at(0);
+  const std::string zone = NightlyZones().first_night();
+  const auto start = [&] { return start_cron(sandbox, crontab, zone); };
+  std::array hosts{start(), start(), start(), start()};
+  REQUIRE(wait_until(
+      [&] { return sandbox.server().command({"ZCARD", "{lock:backup}:waiters"}).integer == 3; }));
+  sandbox.write("/srv/go", "");
+  for (Run& cron : hosts) wait_for_jobs(sandbox, cron, 0);
+  CHECK(sandbox.ran() == "failed\nfailed\nfailed\n");
   CHECK(sandbox.mail() == "");
 }
 

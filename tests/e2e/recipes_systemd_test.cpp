@@ -1,8 +1,10 @@
-// Runs the documented and the installed systemd units on two simulated hosts.
+// Runs the documented and the installed systemd units on simulated hosts.
 #include <doctest/doctest.h>
 
+#include <ctime>
 #include <string>
 
+#include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/sandbox.h"
@@ -24,38 +26,133 @@ std::string unit_diagnostics(const SystemdHost& host, const std::string& unit) {
   return result.out + result.err + (result.termination == exit_with(0) ? "" : result.termination);
 }
 
-TEST_CASE("systemd timer: the job runs on one of two hosts, and the unit succeeds on both") {
+const std::string kReportService = "redlock-run@report.service";
+const std::string kReportTimer = "redlock-run@report.timer";
+
+std::string drop_in_path(const std::string& unit, const std::string& name) {
+  return "/etc/systemd/system/" + unit + ".d/" + name + ".conf";
+}
+
+void set_report_zone(const Sandbox& sandbox, const std::string& zone) {
+  sandbox.write(drop_in_path(kReportService, "zone"),
+                "[Service]\nEnvironment=CRON_TZ=" + zone + "\n");
+}
+
+/// Gives the host private Persistent= state, in which the timer last triggered three days ago.
+void simulate_downtime(const SystemdHost& host) {
+  const ProcessResult result =
+      host.shell(
+              "mount -t tmpfs tmpfs /var/lib/systemd && mkdir /var/lib/systemd/timers && "
+              "touch -d '3 days ago' /var/lib/systemd/timers/stamp-" +
+              kReportTimer)
+          .run();
+  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
+}
+
+/// Waits until the service has ended `count` times on all hosts together, each time successfully.
+void wait_for_report_results(const Sandbox& sandbox, int count) {
+  std::string expected;
+  for (int i = 0; i < count; ++i) expected += "success\n";
+  REQUIRE_MESSAGE(wait_until([&] { return sandbox.read("/srv/results").starts_with(expected); }),
+                  sandbox.read("/srv/results"));
+}
+
+TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-up and delays") {
   Sandbox sandbox;
   sandbox.install_stub("/etc/redlock-run/report");
   const auto blocks = recipe("A systemd timer");
   REQUIRE(blocks.size() == 2);
   write_files(sandbox, blocks[0]);
+  sandbox.write(drop_in_path(kReportTimer, "z-delay"),
+                "[Timer]\nRandomizedDelaySec=500ms\nAccuracySec=1ms\n");
+  sandbox.write(drop_in_path(kReportService, "results"),
+                "[Service]\nExecStopPost=sh -c 'printenv SERVICE_RESULT >> /srv/results'\n");
+  const NightlyZones zones;
+  set_report_zone(sandbox, zones.first_night());
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
-  CHECK(unit_diagnostics(first, "redlock-run@report.service") == "");
-  CHECK(unit_diagnostics(first, "redlock-run@report.timer") == "");
+  const SystemdHost late(sandbox);
+  CHECK(unit_diagnostics(first, kReportService) == "");
+  CHECK(unit_diagnostics(first, kReportTimer) == "");
+  for (const SystemdHost* host : {&first, &second, &late}) simulate_downtime(*host);
+
+  // All hosts have missed the trigger. Two catch up together.
   for (const SystemdHost* host : {&first, &second}) {
     CHECK_EXIT(host->shell(blocks[1]).run(), exit_with(0));
-    CHECK(contains(host->property("redlock-run@report.timer", "NextElapseUSecRealtime"),
-                   " 02:30:00 "));
   }
-  CHECK(sandbox.ran() == "");
-
-  // Trigger the timer now instead of at 02:30.
-  sandbox.write("/etc/systemd/system/redlock-run@report.timer.d/now.conf",
-                "[Timer]\nOnActiveSec=0\n");
-  const std::string service = "redlock-run@report.service";
-  for (const SystemdHost* host : {&first, &second}) {
-    host->systemctl("daemon-reload");
-    host->systemctl("restart redlock-run@report.timer");
-  }
-  for (const SystemdHost* host : {&first, &second}) {
-    CHECK(wait_until([&] { return !host->property(service, "ExecMainExitTimestamp").empty(); }));
-    host->wait_for(service, "ActiveState", "inactive");
-    CHECK(host->property(service, "Result") == "success");
-    CHECK(host->property(service, "ExecMainStatus") == "0");
-  }
+  wait_for_report_results(sandbox, 2);
   CHECK(sandbox.ran() == "report: report\n");
+
+  // The lock is free when the third catches up, so only the record prevents a repeat.
+  CHECK(!sandbox.server().exists("lock:report"));
+  CHECK_EXIT(late.shell(blocks[1]).run(), exit_with(0));
+  wait_for_report_results(sandbox, 3);
+  CHECK(sandbox.ran() == "report: report\n");
+  CHECK(wait_until([&] {
+    return contains(late.property(kReportTimer, "NextElapseUSecRealtime"), " 02:30:00 ");
+  }));
+
+  // The next night's trigger, moved to two seconds from now.
+  set_report_zone(sandbox, zones.second_night());
+  sandbox.write(drop_in_path(kReportTimer, "z-soon"),
+                "[Timer]\nOnCalendar=@" + std::to_string(std::time(nullptr) + 2) + "\n");
+  for (const SystemdHost* host : {&first, &second, &late}) host->systemctl("daemon-reload");
+  wait_for_report_results(sandbox, 6);
+  CHECK(sandbox.ran() == "report: report\nreport: report\n");
+}
+
+TEST_CASE("systemd service: without a drop-in, a second host skips the job during --min-hold") {
+  Sandbox sandbox;
+  sandbox.install_stub("/etc/redlock-run/report");
+  sandbox.write("/etc/redlock-run.conf", "redis = redis://lock-server\n");
+  const SystemdHost first(sandbox);
+  const SystemdHost second(sandbox);
+  first.systemctl("start " + kReportService);
+  second.systemctl("start " + kReportService);
+  CHECK(sandbox.ran() == "report: report\n");
+  sandbox.server().del("lock:report");  // simulates the end of the hold
+  second.systemctl("start " + kReportService);
+  CHECK(sandbox.ran() == "report: report\nreport: report\n");
+}
+
+TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting host takes over") {
+  Sandbox sandbox;
+  std::string files = recipe("A systemd timer")[0];
+  files.insert(files.rfind('"'), " --attempts 3 -w 2h");
+  write_files(sandbox, files);
+  set_report_zone(sandbox, NightlyZones().first_night());
+  sandbox.write("/etc/redlock-run/report",
+                "#!/bin/sh\n[ ! -e /srv/ran ] || exec echo retry >> /srv/ran\n"
+                "echo first > /srv/ran\nuntil [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",
+                0755);
+  const SystemdHost first(sandbox);
+  const SystemdHost second(sandbox);
+  Run failing = first.shell("systemctl start " + kReportService).start();
+  REQUIRE(wait_until([&] { return sandbox.ran() == "first\n"; }));
+  Run waiting = second.shell("systemctl start " + kReportService).start();
+  REQUIRE(wait_until([&] { return sandbox.server().exists("{lock:report}:waiters"); }));
+  sandbox.write("/srv/go", "");
+  CHECK_EXIT(failing.wait(), exit_with(1));
+  CHECK_EXIT(waiting.wait(), exit_with(0));
+  CHECK(sandbox.ran() == "first\nretry\n");
+}
+
+TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails if exhausted") {
+  Sandbox sandbox;
+  sandbox.install_stub("/srv/migrate");
+  sandbox.write("/etc/redlock-run.conf", "redis = redis://lock-server\n");
+  sandbox.write("/etc/systemd/system/migrate@.service",
+                "[Service]\nType=notify\nRemainAfterExit=yes\n"
+                "ExecStart=redlock-run --once-for %i --attempts 1 migrate /srv/migrate\n");
+  CHECK_EXIT(sandbox.shell("redlock-run --once-for v1 migrate true").run(), exit_with(0));
+  CHECK_EXIT(sandbox.shell("redlock-run --once-for v2 migrate false").run(), exit_with(1));
+  const SystemdHost host(sandbox);
+  host.systemctl("start migrate@v1");
+  host.wait_for("migrate@v1", "SubState", "exited");
+  CHECK(host.property("migrate@v1", "StatusText") == "already done");
+  CHECK_EXIT(host.shell("systemctl start migrate@v2").run(), exit_with(1));
+  CHECK(host.property("migrate@v2", "ExecMainStatus") == "75");
+  CHECK(sandbox.ran() == "");
 }
 
 TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is down") {
@@ -63,25 +160,23 @@ TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is do
   write_files(sandbox, recipe("A systemd timer")[0]);
   sandbox.write("/etc/redlock-run/report", "#!/bin/sh\nexit 75\n", 0755);
   const SystemdHost host(sandbox);
-  const std::string unit = "redlock-run@report.service";
-  CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
-  CHECK(host.property(unit, "ExecMainStatus") == "75");
+  CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
+  CHECK(host.property(kReportService, "ExecMainStatus") == "75");
   sandbox.server().stop();
-  CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
-  CHECK(host.property(unit, "ExecMainStatus") == "69");
+  CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
+  CHECK(host.property(kReportService, "ExecMainStatus") == "69");
 }
 
 TEST_CASE("systemd timer: the job does not run if the server setting is malformed or missing") {
   Sandbox sandbox;
   sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost host(sandbox);
-  const std::string unit = "redlock-run@report.service";
   for (const char* setting :
        {"export REDLOCK_RUN_REDIS=redis://lock-server", "redis = redis://x", ""}) {
     CAPTURE(std::string(setting));
     sandbox.write("/etc/default/redlock-run", std::string(setting) + "\n");
-    CHECK(host.shell("systemctl start " + unit).run().termination == exit_with(1));
-    CHECK(host.property(unit, "ExecMainStatus") == "64");
+    CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
+    CHECK(host.property(kReportService, "ExecMainStatus") == "64");
   }
   CHECK(sandbox.ran() == "");
 }

@@ -48,6 +48,43 @@ TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") 
   CHECK(sandbox.ran() == "begin production\nend\nbegin production\nend\n");
 }
 
+TEST_CASE("CI: a retry repeats the step only after a failure, and a new pipeline runs it again") {
+  Sandbox sandbox;
+  const std::string job = recipe("A CI step").at(0);
+  const auto run = [&](const std::string& pipeline) {
+    return sandbox.shell(after(job, "- "))
+        .env("REDLOCK_RUN_REDIS", after(job, "REDLOCK_RUN_REDIS: "))
+        .env("CI_PIPELINE_ID", pipeline)
+        .run();
+  };
+  sandbox.write("/srv/publish.sh", "#!/bin/sh\nexit 3\n", 0755);
+  CHECK_EXIT(run("41"), exit_with(3));
+  sandbox.write("/srv/publish.sh", "#!/bin/sh\necho $CI_PIPELINE_ID >> /srv/ran\n", 0755);
+  for (const char* pipeline : {"41", "41", "42", "41"}) CHECK_EXIT(run(pipeline), exit_with(0));
+  CHECK(sandbox.ran() == "41\n42\n");
+}
+
+TEST_CASE("migration: replicas start only after one of them has migrated successfully") {
+  Sandbox sandbox;
+  const std::string script = recipe("One migration").at(0);
+  CHECK(contains(readme_block("--once-for"), after(script, "redlock-run ")));
+  const Launch replica =
+      sandbox.shell(script).env("REDLOCK_RUN_REDIS", "redis://lock-server").env("VERSION", "1.4");
+  sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
+  sandbox.write("/srv/migrate", "#!/bin/sh\nexit 3\n", 0755);
+  CHECK_EXIT(replica.run(), exit_with(3));
+
+  sandbox.write("/srv/migrate",
+                "#!/bin/sh\nuntil [ -e go ]; do sleep 0.02; done\necho migrate >> /srv/ran\n",
+                0755);
+  std::array replicas{replica.start(), replica.start(), replica.start()};
+  REQUIRE(wait_until(
+      [&] { return sandbox.server().command({"ZCARD", "{lock:migrate}:waiters"}).integer == 2; }));
+  sandbox.write("/srv/go", "");
+  for (Run& run : replicas) CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK(sandbox.ran() == "migrate\nserve\nserve\nserve\n");
+}
+
 TEST_CASE("a self-locking script locks and keeps its arguments when run by path, PATH or sh") {
   Sandbox sandbox;
   sandbox.install_stub("/usr/local/bin/import-orders");
@@ -209,12 +246,15 @@ TEST_CASE("the monitoring recipe reports a job without a recent success to cron 
 
 TEST_CASE("every recipe has a test") {
   const std::vector<std::string> tested{
-      "A crontab for all hosts",          // recipes_cron_test.cpp
+      "A crontab for all hosts",          // recipes_cron_test.cpp, and the next one
+      "Retries on other hosts",           //
       "A systemd timer",                  // recipes_systemd_test.cpp, and the next two
       "A unit that came with a package",  //
       "A warning when a job has not run",
       "One leader, with the others ready to follow",
       "One deployment at a time, from any pipeline",
+      "A CI step that a retry does not repeat",
+      "One migration for all replicas",
       "A script that takes its own lock",
       "A container",
       "Instead of another wrapper"};
@@ -232,8 +272,8 @@ TEST_CASE("the man page's examples work as documented") {
   RedisServer one(sandbox.server_at("127.0.0.2"));
   RedisServer two(sandbox.server_at("127.0.0.3"));
   RedisServer three(sandbox.server_at("127.0.0.4"));
-  for (const char* program :
-       {"/usr/local/bin/report", "/srv/deploy.sh", "/srv/backup.sh", "/srv/import.sh"}) {
+  for (const char* program : {"/usr/local/bin/report", "/srv/deploy.sh", "/srv/migrate",
+                              "/srv/backup.sh", "/srv/import.sh"}) {
     sandbox.install_stub(program);
   }
   sandbox.write("/srv/spool/old.tmp", "");
@@ -253,7 +293,8 @@ TEST_CASE("the man page's examples work as documented") {
   }
   CHECK(elsewhere == 3);
   CHECK(sandbox.ran() ==
-        "deploy: deploy.sh [production]\nnightly: report\nbackup: backup.sh\nimport: import.sh\n");
+        "deploy: deploy.sh [production]\nmigrate: migrate\n"
+        "nightly: report\nbackup: backup.sh\nimport: import.sh\n");
   CHECK(sandbox.exists("/srv/spool/new"));
   CHECK(!sandbox.exists("/srv/spool/old.tmp"));
   // A short run can finish before the third server grants the lock.

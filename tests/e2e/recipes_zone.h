@@ -1,0 +1,32 @@
+// Controls the local time that --schedule sees, without changing any clock.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <cstdlib>
+#include <ctime>
+#include <string>
+
+namespace redlock::test {
+
+/// POSIX TZ strings in which the local time at construction is 02:30:00, on two consecutive days.
+/// They keep a test from crossing a scheduled time by accident.
+class NightlyZones {
+ public:
+  std::string first_night() const { return zone(seconds_west_); }
+  std::string second_night() const { return zone(seconds_west_ - kDay); }
+
+ private:
+  static constexpr std::time_t kDay = 24L * 3600;
+  static constexpr std::time_t kTimeOfDay = 150L * 60;
+
+  static std::string zone(std::time_t seconds_west) {
+    const std::time_t seconds = std::abs(seconds_west);
+    return fmt::format("TEST{}{}:{:02}:{:02}", seconds_west < 0 ? '-' : '+', seconds / 3600,
+                       seconds / 60 % 60, seconds % 60);
+  }
+
+  std::time_t seconds_west_ = (std::time(nullptr) - kTimeOfDay) % kDay;
+};
+
+}  // namespace redlock::test
