@@ -319,7 +319,7 @@ ParsedReply check_wait_reply(const ParsedReply& granted, std::int64_t required,
   }
   if (reply.integer >= required) return granted;
   return {with_reason(ReplyCode::failed,
-                      fmt::format("only {} of {} replicas acknowledged the lock (--wait-replicas)",
+                      fmt::format("only {} of {} replicas acknowledged the write (--wait-replicas)",
                                   reply.integer, required)),
           FollowUp::none};
 }

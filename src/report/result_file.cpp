@@ -1,5 +1,7 @@
 #include "report/result_file.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -55,6 +57,7 @@ void Recorder::on_input(const core::RunInput& input, TimePoint now) {
     record_.began_ms = os::wall_ms();
   } else if (std::holds_alternative<core::Started>(input)) {
     started_ = now;
+    record_.recorded = false;
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
     record_.command = ended->status;
     if (started_) record_.ran = now - *started_;
@@ -79,7 +82,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
     record_.loss = lost->why;
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     if (!record_.loss) record_.loss = released->loss;
-    record_.recorded = granted_ && run_.lease().result() && released->recorded;
+    if (started_) record_.recorded = released->recorded;
   }
 }
 
@@ -127,7 +130,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
     std::vector<std::string> attempts;
     std::ranges::transform(record.other_starts, std::back_inserter(attempts), start_json);
     object.text("occurrence", record.occurrence)
-        .flag("recorded", record.recorded)
+        .json("recorded", record.recorded ? fmt::to_string(*record.recorded) : "null")
         .json("other_attempts", json_array(attempts));
   }
   object.number("renewals", record.renewals)

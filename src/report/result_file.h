@@ -36,8 +36,8 @@ struct RunRecord {
   std::string occurrence = {};
   /// Its starts by other runs.
   core::Starts other_starts = {};
-  /// Whether a quorum has stored this run's result for it.
-  bool recorded = false;
+  /// Whether a quorum has stored this run's result for it; nullopt if COMMAND did not run.
+  std::optional<bool> recorded = {};
   struct Server {
     std::string name;
     core::ReplyCode reply_code = core::ReplyCode::unknown;

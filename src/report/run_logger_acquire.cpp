@@ -25,7 +25,13 @@ bool in_foreground() {
 }  // namespace
 
 std::string RunLogger::describe_holder(TimePoint now) const {
-  if (slots() == 1) return holder_text(run_.lease(), config_.lock.key, now);
+  if (slots() == 1) {
+    // "ran on HOST" alone would suggest that this occurrence is done.
+    const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+    const bool retained = config_.lock.occurrence.exists() && holder && holder->finished;
+    return (retained ? "the lock is retained after an earlier start, which " : "") +
+           holder_text(run_.lease(), config_.lock.key, now);
+  }
   // The reply does not identify the slot, so lock:job#1 becomes lock:job#*.
   std::string key = config_.lock.slot_keys.front().get();
   key.back() = '*';
@@ -137,10 +143,10 @@ void RunLogger::log_unavailable(TimePoint now) {
         "again, or raise --ttl",
         fmt::join(servers_, ", "));
   } else if (servers_.size() == 1) {
-    text = fmt::format(
-        "cannot get the lock: {}; see --check, or specify another server with -r or "
-        "REDLOCK_RUN_REDIS",
-        reasons_.of_refusal(false, now));
+    text = "cannot get the lock: " + reasons_.of_refusal(false, now);
+    if (run_.lease().report(NodeIndex(0)).reply_code != core::ReplyCode::invalid_record) {
+      text += "; see --check, or specify another server with -r or REDLOCK_RUN_REDIS";
+    }
   } else {
     text = fmt::format("no quorum: {} of {} servers must grant the lock, but {}; see --check",
                        core::quorum_of(servers_.size()), servers_.size(),

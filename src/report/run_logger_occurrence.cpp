@@ -25,15 +25,19 @@ void RunLogger::log_already_done() {
 void RunLogger::log_exhausted() {
   const core::Starts starts = run_.lease().other_starts();
   std::string text = "no attempts left for " + occurrence_name();
+  bool unreported = false;
   // A late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
     const core::Start& last = latest_start(starts);
+    unreported = last.state == core::Start::State::running;
     text += fmt::format(": attempt {} started {} and {}", starts.size(), origin_text(last),
                         ending_text(last));
   }
+  if (unreported) text += "; check whether its work was completed";
   if (starts.size() < core::kMaxStarts)
     text += fmt::format("; to retry, use --attempts {}", starts.size() + 1);
-  log_.warning(text);
+  // A host reports its own failure, unless it has died.
+  log_.write(unreported ? LogLevel::error : LogLevel::warning, text);
 }
 
 void RunLogger::log_unrecorded() {

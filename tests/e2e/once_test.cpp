@@ -112,7 +112,7 @@ TEST_CASE("a dead holder counts as an attempt, and one waiter takes over if any 
       const OnceJob job(quorum.arguments());
       Run holder = job.hold({"--ttl", "2s", "--once-for", "x"});
       const Launch standby =
-          job.launch({"-w", "inf", "--attempts", retries ? "2" : "1", "--once-for", "x"});
+          job.launch({"-q", "-w", "inf", "--attempts", retries ? "2" : "1", "--once-for", "x"});
       std::vector<Run> waiters = queue_once_waiters(quorum[0], standby, 3);
       holder.signal(SIGKILL);
       for (Run& waiter : waiters) {
@@ -200,6 +200,7 @@ TEST_CASE("reports escape the ID, and do not count a skip as a success") {
   const std::string before = last_success();
   CHECK(contains(launch.run().err, R"("occurrence":"a\"\n\\b")"));
   CHECK(contains(read_file(dir.file("r")), R"("outcome":"already_done","exit_status":0)"));
+  CHECK(contains(read_file(dir.file("r")), R"("recorded":null)"));
   CHECK(last_success() == before);
   const std::string metrics = read_file(dir.file("m"));
   CHECK(contains(metrics, R"(runs_total{name="job",outcome="success"} 1)"));
