@@ -142,6 +142,8 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
     const bool known = contains(history.out, last == "current" ? "\"success\"" : "\"unrecorded\"");
     CHECK_MESSAGE(known, history.out);
     quorum[0].del(kJobKey);  // simulates the end of the period
+    // The start of an unrecorded run is known only to the second, and --history shows 20 runs.
+    sleep_for(milliseconds(60));
   }
   const JobLog runs = read_log(log);
   CHECK(runs.size() == 60);
