@@ -103,7 +103,7 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
-  redis/reply redis/server_info redis/lock_status redis/url
+  redis/reply redis/server_info redis/lock_status redis/url redis/occurrence_record
   schedule/cron schedule/cron_parse schedule/occurrence schedule/posix_tz)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
@@ -120,7 +120,7 @@ foreach(server redis-7 redis-8 valkey-8)
   if(NOT EXISTS "${program}" OR server STREQUAL installed)
     continue()
   endif()
-  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release)
+  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release once_servers)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")

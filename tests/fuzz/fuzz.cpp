@@ -145,6 +145,7 @@ class ReplyBuilder {
 
 void fuzz_reply(std::string_view text) {
   const redis::Reply reply = ReplyBuilder(text).reply();
+  require(is_printable(redis::parse_once_reply(reply).outcome.reason));
   for (const auto kind :
        {core::RequestKind::acquire, core::RequestKind::heal, core::RequestKind::renew,
         core::RequestKind::release, core::RequestKind::queue}) {
