@@ -53,6 +53,11 @@ redis::Command try_commands(const LockKey& key) {
           scratch_channel(key)};
 }
 
+/// A script that declares the occurrence record together with its lock and does nothing.
+redis::Command declare_record(const LockKey& key) {
+  return redis::eval_command("return 1", {key.get(), redis::occurrence_key(key)});
+}
+
 std::optional<Duration> parse_milliseconds(std::string_view text) {
   const auto ms = parse_integer<std::uint32_t>(text);
   return ms ? std::optional(Duration::milliseconds(*ms)) : std::nullopt;
@@ -62,15 +67,17 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
 /// its clock: the first reply may be delayed while other connections are made.
 class ReplicaCheck : public redis::QueryHandler {
  public:
-  ReplicaCheck(LockKey scratch_key, std::size_t /*deployment*/) : key_(std::move(scratch_key)) {}
+  ReplicaCheck(LockKey scratch_key, bool needs_record, std::size_t /*deployment*/)
+      : key_(std::move(scratch_key)), needs_record_(needs_record) {}
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (replies.empty()) return {try_commands(key_)};
+    if (replies.empty()) return {try_commands(key_), declare_record(key_)};
     const Reply& reply = replies.front();
     if (std::exchange(tried_, true)) {
       ahead = parse_clock_offset(reply, took);
       return {};
     }
+    if (needs_record_) check_error(replies.back().text);
     check_error(reply.text);
     for (std::size_t i = 1; i + 1 < reply.elements.size(); i += 2) {
       if (is_required(reply.elements[i].text)) check_error(reply.elements[i + 1].text);
@@ -88,6 +95,7 @@ class ReplicaCheck : public redis::QueryHandler {
   }
 
   const LockKey key_;
+  const bool needs_record_;
   bool tried_ = false;
 };
 
@@ -171,7 +179,8 @@ class MasterCheck : public redis::QueryHandler {
                               try_commands(key),
                               declare_keys(redis::HistoryKey::none),
                               declare_keys(redis::HistoryKey::standard),
-                              declare_keys(redis::HistoryKey::tagged)};
+                              declare_keys(redis::HistoryKey::tagged),
+                              declare_record(key)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
     if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
@@ -197,9 +206,10 @@ class MasterCheck : public redis::QueryHandler {
     if (replies[3].text.starts_with("NOAUTH")) failure = redis::classify_unexpected(replies[3]);
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
-    if (in_cluster_) record_failure("cluster", replies[7]);
-    if (in_cluster_ && replies[8].elements.size() == 2) {
-      cluster_node_timeout = parse_milliseconds(replies[8].elements[1].text);
+    facts.record_error = replies[7].text;
+    if (in_cluster_) record_failure("cluster", replies[8]);
+    if (in_cluster_ && replies[9].elements.size() == 2) {
+      cluster_node_timeout = parse_milliseconds(replies[9].elements[1].text);
     }
     if (config_.servers.wait_replicas > 0) record_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
@@ -257,8 +267,8 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Quer
   ServerFacts& facts = node.facts;
   // With a single-server URL, clients never connect to the addresses of the replicas.
   const bool direct = config.servers.urls[node.deployment].kind != redis::Url::Kind::server;
-  for (const ReplicaCheck& replica :
-       client.query_nodes<ReplicaCheck>(node.deployment, node.replicas, node.key)) {
+  for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
+           node.deployment, node.replicas, node.key, config.lock.occurrence.exists())) {
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
     } else if (replica.failure &&

@@ -78,6 +78,8 @@ class ServerChecks {
     findings_.push_back({tone, std::move(category), std::move(text)});
   }
 
+  std::string user() const { return facts_.user.empty() ? "default" : facts_.user; }
+
   void check_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
       add(report::Severity::bad, "role",
@@ -141,13 +143,12 @@ class ServerChecks {
     }
     if (!missing.empty()) {
       add(report::Severity::bad, "rights",
-          fmt::format("missing permissions: ACL SETUSER {}{}",
-                      facts_.user.empty() ? "default" : facts_.user, missing));
+          fmt::format("missing permissions: ACL SETUSER {}{}", user(), missing));
     }
     bool has_optional = true;
     for (const OptionalPermission& permission : kOptionalPermissions)
       has_optional = check_optional(permission) && has_optional;
-    if (!missing.empty() || !has_optional) return;
+    if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
     add(report::Severity::good, "rights",
         facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
   }
@@ -160,6 +161,19 @@ class ServerChecks {
           fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
                       redis::server_error_text(facts_.history_error)));
     }
+    if (facts_.keys_error.empty() && !facts_.record_error.empty()) report_record_error();
+  }
+
+  void report_record_error() {
+    std::string text = "--schedule and --once-for cannot access their record: " +
+                       redis::classify_error(facts_.record_error).outcome.reason;
+    if (redis::is_denied_by_acl(facts_.record_error)) {
+      const LockKey pattern(redis::escape_pattern(config_.lock.prefix) + "*");
+      text +=
+          fmt::format("; allow it with ACL SETUSER {} ~{}", user(), redis::occurrence_key(pattern));
+    }
+    add(config_.lock.occurrence.exists() ? report::Severity::bad : report::Severity::warning,
+        "occurrences", std::move(text));
   }
 
   bool check_optional(const OptionalPermission& permission) {
@@ -195,7 +209,10 @@ class ServerChecks {
     const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
       return add(report::Severity::warning, "eviction",
-                 fmt::format("{}: the server may evict locks when its memory is full; {}", policy,
+                 fmt::format("{}: the server may evict locks when its memory is full{}; {}", policy,
+                             config_.lock.occurrence.exists()
+                                 ? ", and a job can run again if its occurrence record is evicted"
+                                 : "",
                              eviction_remedy()));
     }
     if (policy.empty()) return;
@@ -215,21 +232,30 @@ class ServerChecks {
     if (facts_.info.field("aof_enabled") == "1") {
       return add(report::Severity::good, "persistence", "AOF is enabled (appendonly)");
     }
-    if (config_.lock.min_uptime >= config_.lock.timing.ttl) {
+    const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
+    const char* const setting = snapshots          ? "snapshots only"
+                                : facts_.snapshots ? "none"
+                                                   : "AOF disabled, snapshot setting unknown";
+    const bool covers_ttl = config_.lock.min_uptime >= config_.lock.timing.ttl;
+    // --min-uptime protects a lease, but not a record.
+    if (config_.lock.occurrence.exists()) {
+      return add(report::Severity::warning, "persistence",
+                 fmt::format("{}: after a crash, {}a job can run again if no server still has its "
+                             "occurrence record; run {}",
+                             setting, covers_ttl ? "" : "a held lock can be acquired again, and ",
+                             kAppendOnly + config_hint()));
+    }
+    if (covers_ttl) {
       return add(report::Severity::good, "persistence",
                  "not needed for running jobs, because a restarted server is excluded from the "
-                 "quorum for one "
-                 "ttl; for --once-per and --min-hold, enable it in redis-cli, not in the "
+                 "quorum for one ttl; for --schedule, --once-for, --once-per and --min-hold, "
+                 "enable it in redis-cli, not in the "
                  "configuration file: see PERSISTENCE in redlock-run-limits(7)");
     }
-    const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
     add(report::Severity::warning, "persistence",
         fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
                     "all hosts, or run {}",
-                    snapshots          ? "snapshots only"
-                    : facts_.snapshots ? "none"
-                                       : "AOF disabled, snapshot setting unknown",
-                    printable(config_.lock.timing.ttl), kAppendOnly + config_hint()));
+                    setting, printable(config_.lock.timing.ttl), kAppendOnly + config_hint()));
   }
 
   void check_uptime() {

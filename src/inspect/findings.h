@@ -35,6 +35,8 @@ struct ServerFacts {
   /// The errors for the keys of a run without and with the history key; empty if accepted.
   std::string keys_error;
   std::string history_error;
+  /// The same for the key of the occurrence record.
+  std::string record_error;
   /// The replies are not those of a Redis server.
   bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.

@@ -12,6 +12,7 @@
 #include "inspect/history_report.h"
 #include "inspect/job_query.h"
 #include "inspect/lock_query.h"
+#include "inspect/occurrence_report.h"
 #include "os/clock.h"
 
 namespace redlock::inspect {
@@ -61,6 +62,7 @@ int show_history(const config::Config& config, redis::QueryClient& client, Log& 
   for (const JobQuery& query : queries) code = query.report_errors("--history", code, log);
   const std::int64_t now = os::wall_ms() / 1000;
   std::vector<NamedHistory> jobs = merge_histories(config, queries, now);
+  for (const NamedHistory& job : jobs) warn_about_record(job.name, job.record_problem, log);
   if (jobs.empty() && one) jobs.push_back({config.lock.name.get(), config.lock.key, {}});
   const int status =
       config.inspect.within ? within_status(jobs, *config.inspect.within, code) : code;

@@ -9,6 +9,7 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/printable.h"
+#include "inspect/occurrence_report.h"
 #include "os/signal_name.h"
 #include "report/format.h"
 #include "report/table.h"
@@ -33,12 +34,24 @@ std::string result_of(const JobRun& run) {
   return run.outcome;
 }
 
-/// STARTED, HOST, TOOK and RESULT.
-Row cells_of(const JobRun& run) {
+bool has_occurrence(const JobRun& run) {
+  return !run.occurrence.empty();
+}
+
+Row run_headings(bool with_occurrence) {
+  Row row{"STARTED", "HOST", "TOOK"};
+  if (with_occurrence) row.emplace_back("OCCURRENCE");
+  row.emplace_back("RESULT");
+  return row;
+}
+
+Row cells_of(const JobRun& run, bool with_occurrence) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.outcome == "running") took = format_duration(run.age);
-  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
-          result_of(run)};
+  Row row{report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took};
+  if (with_occurrence) row.push_back(occurrence_cell(run.occurrence));
+  row.push_back(result_of(run));
+  return row;
 }
 
 const JobRun* last_end(const JobHistory& job) {
@@ -60,6 +73,7 @@ std::string json_of(const JobRun& run) {
     object.text("host", run.origin.host).number("pid", run.origin.pid);
   }
   if (run.slot > 0) object.number("slot", run.slot);
+  if (has_occurrence(run)) object.text("occurrence", run.occurrence);
   return object.number("took_ms", run.took ? std::optional(run.took->ms()) : std::nullopt)
       .text("outcome", run.outcome)
       .number("exit_status", value_if(exited))
@@ -85,8 +99,9 @@ std::optional<std::int64_t> last_success(const JobHistory& job, std::int64_t now
 
 std::string runs_text(const JobHistory& job) {
   if (job.runs.empty()) return "";
-  std::vector<Row> rows{{"STARTED", "HOST", "TOOK", "RESULT"}};
-  for (const JobRun& run : job.runs) rows.push_back(cells_of(run));
+  const bool with_occurrence = std::ranges::any_of(job.runs, has_occurrence);
+  std::vector<Row> rows{run_headings(with_occurrence)};
+  for (const JobRun& run : job.runs) rows.push_back(cells_of(run, with_occurrence));
   const bool succeeded = std::any_of(job.runs.begin(), job.runs.end(),
                                      [](const JobRun& run) { return run.outcome == "success"; });
   if (succeeded || !job.success_age) return report::format_table(rows);
@@ -96,9 +111,12 @@ std::string runs_text(const JobHistory& job) {
 
 std::string jobs_text(const std::vector<NamedHistory>& jobs) {
   if (jobs.empty()) return "";
-  std::vector<Row> rows{{"NAME", "STARTED", "HOST", "TOOK", "RESULT"}};
+  const bool with_occurrence = std::ranges::any_of(
+      jobs, [](const NamedHistory& one) { return has_occurrence(one.job.runs.front()); });
+  std::vector<Row> rows{run_headings(with_occurrence)};
+  rows.front().insert(rows.front().begin(), "NAME");
   for (const NamedHistory& one : jobs) {
-    Row row = cells_of(one.job.runs.front());
+    Row row = cells_of(one.job.runs.front(), with_occurrence);
     row.insert(row.begin(), printable(one.name));
     rows.push_back(std::move(row));
   }
@@ -146,12 +164,13 @@ std::string history_json(const NamedHistory& one, std::int64_t now) {
   runs.reserve(one.job.runs.size());
   for (const JobRun& run : one.job.runs) runs.push_back(json_of(run));
   const std::optional<std::int64_t> success = last_success(one.job, now);
-  return JsonObject()
-      .text("name", one.name)
+  JsonObject object;
+  object.text("name", one.name)
       .text("key", one.key.get())
       .json("last_success", success ? json_string(report::utc_time(*success)) : "null")
-      .json("runs", json_array(runs))
-      .done();
+      .json("runs", json_array(runs));
+  if (!one.record_problem.text.empty()) object.text("occurrence_problem", one.record_problem.text);
+  return object.done();
 }
 
 std::string last_end_json(const JobHistory& job) {

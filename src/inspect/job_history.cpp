@@ -25,8 +25,6 @@ struct MergedRun {
 /// By run ID prefix.
 using Runs = std::map<std::string, MergedRun>;
 
-constexpr std::size_t kIdDigits = 8;
-
 /// The time since the start of the run.
 Duration time_since_start(const redis::HistoryEntry& run) {
   return run.age + run.took.value_or(Duration());
@@ -122,6 +120,14 @@ std::optional<Duration> success_age(const std::vector<JobRun>& runs,
   return latest;
 }
 
+std::string occurrence_of(const JobRun& run, const std::vector<JobRecord>& records) {
+  for (const JobRecord& record : records) {
+    const auto found = record.occurrences.find(run.id);
+    if (found != record.occurrences.end()) return found->second;
+  }
+  return {};
+}
+
 }  // namespace
 
 JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t servers,
@@ -163,6 +169,7 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
     return time_since_start(a) < time_since_start(b);
   });
   if (job.runs.size() > kMaxRuns) job.runs.resize(kMaxRuns);
+  for (JobRun& run : job.runs) run.occurrence = occurrence_of(run, records);
   job.success_age = success_age(job.runs, records);
   return job;
 }

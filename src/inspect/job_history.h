@@ -3,16 +3,21 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/strong.h"
 #include "base/time.h"
+#include "inspect/record_problem.h"
 #include "redis/history.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {
+
+/// The length of HistoryEntry::id.
+inline constexpr std::size_t kIdDigits = 8;
 
 /// The data of one job on one server.
 struct JobRecord {
@@ -21,6 +26,8 @@ struct JobRecord {
   std::vector<redis::LockStatus> locks = {};
   /// The age of the reply.
   Duration reply_age = {};
+  /// Occurrence IDs by HistoryEntry::id.
+  std::map<std::string, std::string> occurrences = {};
 };
 
 /// Adds two outcomes: `unknown` if the run ended without recording a result, and `unrecorded` if
@@ -28,6 +35,8 @@ struct JobRecord {
 struct JobRun : redis::HistoryEntry {
   /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
   std::int64_t started = 0;
+  /// Not sanitized. Empty if the run had no occurrence, or no record lists the run.
+  std::string occurrence = {};
 };
 
 struct JobHistory {
@@ -42,6 +51,7 @@ struct NamedHistory {
   std::string name;
   LockKey key;
   JobHistory job;
+  RecordProblem record_problem = {};
 };
 
 /// `records` come from those of the `servers` that have data for the job; `failed` servers did not

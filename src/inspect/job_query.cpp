@@ -26,6 +26,7 @@ struct JobRecords {
   bool is_slot = false;
   std::vector<JobRecord> servers;
   std::set<std::size_t> deployments;
+  RecordProblem problem;
 };
 
 }  // namespace
@@ -61,6 +62,8 @@ void JobQuery::read_job(const std::string& name, const LockKey& key) {
     job.record.history = std::move(history);
     job.received_at = os::EventLoop::now();
   });
+  // The lock comes last, because that command determines the server (Routing::sticky).
+  if (slots_.size() <= 1 && config_.action != config::Action::break_lock) read_occurrences(job);
   if (slots_.empty()) return read_lock(job, key);
   for (const LockKey& slot : slots_) read_lock(job, slot);
 }
@@ -98,6 +101,26 @@ void JobQuery::read_history(const LockKey& key,
        });
 }
 
+void JobQuery::read_occurrences(Job& job) {
+  send(redis::record_command(job.key), [this, &job](const redis::Reply& reply) {
+    redis::OccurrenceRecord record =
+        redis::parse_record(reply, job.key, config_.lock.occurrence.id);
+    std::map<std::string, std::string>& ids = job.record.occurrences;
+    for (const redis::Occurrence& occurrence : record.occurrences) {
+      for (const core::Start& start : occurrence.starts) {
+        // A scan reads many records, so it keeps only the latest run and those in the history.
+        const std::string run = start.run.substr(0, kIdDigits);
+        const bool needed =
+            !slots_.empty() || ids.empty() ||
+            std::ranges::count(job.record.history.runs, run, &redis::HistoryEntry::id) > 0;
+        if (needed) ids.emplace(run, occurrence.id);
+      }
+    }
+    job.occurrence_record.error = record.error;
+    if (config_.action == config::Action::status) job.occurrence_record = std::move(record);
+  });
+}
+
 void JobQuery::read_lock(Job& job, const LockKey& key) {
   // --history shows no waiters, and must work without permission for the wait queue.
   const auto queue =
@@ -130,6 +153,7 @@ std::vector<NamedHistory> merge_histories(const config::Config& config,
       if (!records.deployments.insert(query.deployment).second) continue;
       records.key = job.key;
       records.is_slot = records.is_slot || job.is_slot;
+      records.problem.add(query.server, job.occurrence_record.error);
       records.servers.push_back(job.record);
       records.servers.back().reply_age = os::EventLoop::now() - job.received_at;
     }
@@ -139,7 +163,8 @@ std::vector<NamedHistory> merge_histories(const config::Config& config,
   for (const auto& [name, records] : jobs) {
     if (records.is_slot && config.lock.name.get().empty()) continue;
     JobHistory job = merge_history(records.servers, config.servers.urls.size(), count, now);
-    if (!job.runs.empty()) histories.push_back({name, records.key, std::move(job)});
+    if (!job.runs.empty())
+      histories.push_back({name, records.key, std::move(job), records.problem});
   }
   return histories;
 }

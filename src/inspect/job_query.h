@@ -1,4 +1,4 @@
-// Reads the lock status and the run history of jobs from a server.
+// Reads the lock status, the run history and the occurrences of jobs from a server.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +12,7 @@
 #include "inspect/job_history.h"
 #include "inspect/key_scan.h"
 #include "redis/history.h"
+#include "redis/occurrence_record.h"
 
 namespace redlock::inspect {
 
@@ -23,6 +24,8 @@ class JobQuery : public KeyScan {
   struct Job {
     LockKey key;
     JobRecord record = {};
+    /// Only --status keeps more than the error.
+    redis::OccurrenceRecord occurrence_record = {};
     TimePoint received_at = {};
     /// The name refers to one slot of a job with several.
     bool is_slot = false;
@@ -39,6 +42,7 @@ class JobQuery : public KeyScan {
   void read_job(const std::string& name, const LockKey& key);
   void read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot);
   void read_history(const LockKey& key, const std::function<void(redis::History)>& on_history);
+  void read_occurrences(Job& job);
   void read_lock(Job& job, const LockKey& key);
 
   const config::Config& config_;

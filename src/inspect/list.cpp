@@ -17,8 +17,10 @@
 #include "inspect/key_scan.h"
 #include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
+#include "inspect/occurrence_report.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
+#include "redis/occurrence_record.h"
 #include "report/format.h"
 #include "report/table.h"
 
@@ -31,6 +33,9 @@ class ListQuery : public KeyScan {
   struct Found {
     std::string name;
     std::optional<redis::LockStatus> status = {};
+    /// Of the holder on this server.
+    std::string occurrence = {};
+    std::optional<redis::RecordError> record_error = {};
   };
 
   ListQuery(const config::Config& config, std::size_t index)
@@ -57,11 +62,22 @@ class ListQuery : public KeyScan {
     read_status(
         redis::status_command(LockKey(key), LockKey(key)), [this, key](const redis::Reply& reply) {
           locks[key].status = redis::parse_lock_status(reply);
-          if (locks[key].status || failure) return;
+          if (locks[key].status) return read_occurrence(LockKey(key), locks[key]);
+          if (failure) return;
           failure = redis::classify_unexpected(reply);
           failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
         });
     return true;
+  }
+
+  void read_occurrence(const LockKey& key, Found& found) {
+    if (!redis::parse_holder(found.status->holder)) return;
+    send(redis::record_command(key), [key, &found](const redis::Reply& reply) {
+      const redis::OccurrenceRecord record = redis::parse_record(reply, key);
+      const std::string& token = found.status->holder;
+      found.occurrence = record.id_of_run(token.substr(0, token.find('.')));
+      found.record_error = record.error;
+    });
   }
 
   const config::Config& config_;
@@ -71,6 +87,17 @@ class ListQuery : public KeyScan {
 bool is_lock(const config::Config& config, const redis::LockStatus& status) {
   return !config.lock.prefix.empty() || !status.remaining.is_infinite() ||
          redis::parse_holder(status.holder).has_value();
+}
+
+void set_occurrence(NamedView& view, const std::list<ListQuery>& scans) {
+  for (const ListQuery& scan : scans) {
+    const auto entry = scan.locks.find(view.lock.key.get());
+    if (entry == scan.locks.end()) continue;
+    const ListQuery::Found& found = entry->second;
+    if (!found.status || found.status->holder != view.lock.holder->holder) continue;
+    if (view.occurrence.empty()) view.occurrence = found.occurrence;
+    view.record_problem.add(scan.server, found.record_error);
+  }
 }
 
 std::vector<NamedView> all_locks(const config::Config& config, const std::list<ListQuery>& scans) {
@@ -90,6 +117,7 @@ std::vector<NamedView> all_locks(const config::Config& config, const std::list<L
   for (auto& [key, servers] : locks) {
     views.push_back(
         {names[key], view_of(LockKey(key), std::move(servers), config.servers.urls.size())});
+    set_occurrence(views.back(), scans);
   }
   std::sort(views.begin(), views.end(),
             [](const NamedView& a, const NamedView& b) { return a.name < b.name; });
@@ -100,6 +128,9 @@ std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) 
   using Cells = std::vector<std::string>;
   std::vector<Cells> rows{{"NAME", "HOLDER", "PID", "SINCE", "ENDS IN"}};
   if (servers > 1) rows.front().emplace_back("SERVERS");
+  const bool with_occurrence =
+      std::ranges::any_of(locks, [](const NamedView& view) { return !view.occurrence.empty(); });
+  if (with_occurrence) rows.front().emplace_back("OCCURRENCE");
   for (const NamedView& view : locks) {
     const redis::LockStatus& status = *view.lock.holder;
     const std::string left =
@@ -112,6 +143,7 @@ std::string list_text(const std::vector<NamedView>& locks, std::size_t servers) 
       row[3] = report::local_time(holder->since);
     }
     if (servers > 1) row.push_back(fmt::format("{} of {}", view.lock.agreeing, servers));
+    if (with_occurrence) row.push_back(occurrence_cell(view.occurrence));
     rows.push_back(std::move(row));
   }
   return report::format_table(rows);
@@ -124,6 +156,7 @@ int list_locks(const config::Config& config, redis::QueryClient& client, Log& lo
   int code = report_failures(config, {scans.begin(), scans.end()}, log);
   for (const ListQuery& scan : scans) code = scan.report_errors("--list", code, log);
   const std::vector<NamedView> locks = all_locks(config, scans);
+  for (const NamedView& view : locks) warn_about_record(view.name, view.record_problem, log);
   if (config.output.json) {
     print(list_json(locks));
   } else if (!locks.empty()) {

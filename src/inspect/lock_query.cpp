@@ -55,6 +55,14 @@ LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client
   LockSnapshot snapshot{.slots = views_of(config, queries)};
   std::vector<NamedHistory> jobs = merge_histories(config, queries, os::wall_ms() / 1000);
   if (!jobs.empty()) snapshot.job = std::move(jobs.front().job);
+  if (config.action != config::Action::status || snapshot.slots.size() > 1) return snapshot;
+  std::vector<redis::OccurrenceRecord> records;
+  records.reserve(queries.size());
+  for (const JobQuery& query : queries) {
+    records.push_back(query.jobs.at(config.lock.name.get()).occurrence_record);
+  }
+  snapshot.occurrence =
+      occurrence_view(config.lock.occurrence, snapshot.slots.front().lock, records);
   return snapshot;
 }
 

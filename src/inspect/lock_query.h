@@ -1,6 +1,7 @@
 // Shared by the inspection commands: querying one lock, and reporting server failures.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "config/config.h"
 #include "inspect/job_history.h"
 #include "inspect/lock_report.h"
+#include "inspect/occurrence_view.h"
 #include "redis/query_client.h"
 
 namespace redlock::inspect {
@@ -16,6 +18,8 @@ struct LockSnapshot {
   /// One view for each slot.
   std::vector<NamedView> slots;
   JobHistory job = {};
+  /// Only for --status of a lock without slots.
+  std::optional<OccurrenceView> occurrence = {};
 };
 LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
 

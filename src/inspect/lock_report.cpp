@@ -151,7 +151,13 @@ JsonObject status_json(const std::string& name, const std::vector<NamedView>& sl
 std::string list_json(const std::vector<NamedView>& locks) {
   std::vector<std::string> all;
   all.reserve(locks.size());
-  for (const NamedView& view : locks) all.push_back(json_of(view, false).done());
+  for (const NamedView& view : locks) {
+    JsonObject object = json_of(view, false);
+    if (!view.occurrence.empty()) object.text("occurrence", view.occurrence);
+    const std::string& problem = view.record_problem.text;
+    if (!problem.empty()) object.text("occurrence_problem", problem);
+    all.push_back(object.done());
+  }
   return json_array(all) + '\n';
 }
 

@@ -7,6 +7,7 @@
 #include "base/json.h"
 #include "base/time.h"
 #include "inspect/lock_view.h"
+#include "inspect/record_problem.h"
 
 namespace redlock::inspect {
 
@@ -14,6 +15,9 @@ namespace redlock::inspect {
 struct NamedView {
   std::string name;
   LockView lock;
+  /// Only for --list: the holder's occurrence ID, if it has one; not sanitized.
+  std::string occurrence = {};
+  RecordProblem record_problem = {};
 };
 
 /// Without a newline: `nightly: held by web-07 (pid 4242) for 12m03s, lease ends in 21.3s`.

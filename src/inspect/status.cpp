@@ -8,17 +8,23 @@
 #include "inspect/history_report.h"
 #include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
+#include "inspect/occurrence_report.h"
 #include "os/clock.h"
 
 namespace redlock::inspect {
 
 int show_status(const config::Config& config, redis::QueryClient& client) {
-  const auto [slots, job] = query_lock(config, client);
+  const auto [slots, job, occurrence] = query_lock(config, client);
   const std::string& name = config.lock.name.get();
   if (config.output.json) {
-    print(status_json(name, slots).json("last_run", last_end_json(job)).done() + '\n');
+    JsonObject object = status_json(name, slots);
+    if (occurrence) add_occurrence(object, *occurrence);
+    print(object.json("last_run", last_end_json(job)).done() + '\n');
   } else {
     print(status_text(name, slots, os::boot_now()));
+    if (occurrence && occurrence->is_relevant) {
+      print(printable(name) + ": " + occurrence_text(*occurrence) + '\n');
+    }
     const std::string last = last_end_text(job);
     if (!last.empty()) print(printable(name) + ": " + last + '\n');
   }

@@ -1,4 +1,4 @@
-// --status: the state and the holder of a lock.
+// --status: the state, the holder and the occurrence of a lock.
 #pragma once
 
 #include "config/config.h"

@@ -34,10 +34,12 @@ std::string ending_text(const core::Start& start) {
   return "ended with the outcome " + start.outcome;
 }
 
+std::int64_t start_time(const core::Start& start) {
+  return redis::parse_holder(start.token).value_or(redis::Holder()).since;
+}
+
 const core::Start& latest_start(const core::Starts& starts) {
-  return *std::ranges::max_element(starts, {}, [](const core::Start& start) {
-    return redis::parse_holder(start.token).value_or(redis::Holder()).since;
-  });
+  return *std::ranges::max_element(starts, {}, start_time);
 }
 
 std::string start_json(const core::Start& start) {

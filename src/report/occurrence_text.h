@@ -1,6 +1,7 @@
 // Describes an occurrence and its starts, as printable text and as JSON.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -15,6 +16,8 @@ std::string printable_occurrence(std::string_view id);
 std::string origin_text(const core::Start& start);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
+/// In seconds since the epoch, by the clock of the run's host; 0 if unknown.
+std::int64_t start_time(const core::Start& start);
 /// The start with the latest time; the first of those in a tie. `starts` must not be empty.
 const core::Start& latest_start(const core::Starts& starts);
 

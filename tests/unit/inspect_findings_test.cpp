@@ -105,6 +105,18 @@ TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl")
   CHECK(faults(facts, with_min_uptime).size() == 1);
 }
 
+TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeated job") {
+  ServerFacts facts = good_server();
+  facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");
+  config::Config config = default_config();
+  config.lock.min_uptime = config.lock.timing.ttl;
+  config.lock.occurrence.id = "v1";
+  const std::vector<std::string> found = faults(facts, config);
+  REQUIRE(found.size() == 2);
+  for (const std::string& text : found) CHECK(text.find("job can run again") != std::string::npos);
+  CHECK(faults(good_server(), config).empty());
+}
+
 }  // namespace
 }  // namespace redlock::inspect
 

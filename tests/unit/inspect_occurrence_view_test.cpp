@@ -1,0 +1,94 @@
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "inspect/occurrence_report.h"
+#include "inspect/occurrence_view.h"
+
+TEST_SUITE_BEGIN("inspect.occurrence_view");
+
+namespace redlock::inspect {
+namespace {
+
+/// Runs are named by a digit, which is also their host name and their start time.
+std::string token_of_run(char run) {
+  return std::string(32, run) + ".1@" + run + ":7:" + run;
+}
+
+redis::Occurrence one_start(const std::string& id, const std::string& state, char run) {
+  return {id, redis::parse_starts("\t" + state + " " + token_of_run(run)).value()};
+}
+
+redis::OccurrenceRecord record_of_v1(const std::string& state, char run) {
+  return {.occurrences = {one_start("v1", state, run)}};
+}
+
+/// `holders` are the lock's values on the first servers; it is free on the others.
+std::string occurrence_line(const std::vector<redis::OccurrenceRecord>& records,
+                            std::vector<std::string> holders = {},
+                            const config::OccurrenceConfig& requested = {}) {
+  holders.resize(records.size());
+  std::vector<LockView::Server> servers;
+  for (const std::string& holder : holders) {
+    redis::LockStatus status;
+    status.exists = !holder.empty();
+    status.holder = holder;
+    servers.push_back({.name = "server", .status = status});
+  }
+  const auto view =
+      occurrence_view(requested, view_of(LockKey("lock:job"), servers, servers.size()), records);
+  return view ? occurrence_text(*view) : "";
+}
+
+TEST_CASE("one copy of a success is enough, but any other state needs a quorum") {
+  const redis::OccurrenceRecord bad{.error = redis::RecordError{"invalid"}};
+  CHECK(occurrence_line({bad, bad, record_of_v1("success", '1')})
+            .starts_with("occurrence 'v1': done;"));
+  CHECK(occurrence_line({bad, bad, record_of_v1("lost", '1')}) ==
+        "occurrence 'v1': unknown; server: invalid");
+  CHECK(occurrence_line({bad, bad, {}}) == "occurrence: unknown; server: invalid");
+  CHECK(occurrence_line({bad, {}, {}}, {}, {.id = "v1"}) == "occurrence 'v1': not started");
+}
+
+TEST_CASE("attempts are counted once across servers, and cancelled starts are not counted") {
+  CHECK(occurrence_line({record_of_v1("lost", '1'), record_of_v1("running", '2'),
+                         record_of_v1("failure:3", '2')})
+            .starts_with("occurrence 'v1': failed; attempt 2 started on 2 "));
+  CHECK(
+      occurrence_line({record_of_v1("running", '1'), record_of_v1("cancelled", '1'), {}}).empty());
+}
+
+TEST_CASE("a start without an end is running only while its run may hold the lock") {
+  const std::vector records(3, record_of_v1("running", '1'));
+  const std::string own = token_of_run('1');
+  const std::string other = token_of_run('2');
+  const config::OccurrenceConfig once{.id = "v1", .max_starts = 1};
+  using Holders = std::vector<std::string>;
+  for (const Holders& holders : {Holders{own, own}, Holders{other, own}}) {
+    CHECK(occurrence_line(records, holders, once)
+              .starts_with("occurrence 'v1': running; attempt 1 of 1 "));
+  }
+  for (const Holders& holders :
+       {Holders{}, Holders{own}, Holders{own, other, other}, Holders{own + '+', own + '+'}}) {
+    CHECK(occurrence_line(records, holders).starts_with("occurrence 'v1': unfinished;"));
+    CHECK(
+        occurrence_line(records, holders, once).starts_with("occurrence 'v1': no attempts left;"));
+  }
+}
+
+TEST_CASE("the default occurrence is that of the holder, or else the most recent") {
+  const redis::OccurrenceRecord record{.occurrences = {one_start("v4", "cancelled", '4'),
+                                                       one_start("v3", "success", '3'),
+                                                       one_start("v2", "running", '9')}};
+  CHECK(occurrence_line({record}, {token_of_run('9')}).starts_with("occurrence 'v2': running"));
+  // The clock of run 9 is ahead.
+  CHECK(occurrence_line({record}).starts_with("occurrence 'v3': done"));
+  const redis::OccurrenceRecord stale = record_of_v1("success", '1');
+  CHECK(occurrence_line({stale, record, stale}).starts_with("occurrence 'v3': done"));
+}
+
+}  // namespace
+}  // namespace redlock::inspect
+
+TEST_SUITE_END();
