@@ -59,7 +59,7 @@ Durations: 10 (seconds), 0.5, 500ms, 30s, 2m, 1h30m, 1d, inf. Most options can
 be set in the environment (REDLOCK_RUN_TTL=1m) or in a configuration file
 (ttl = 1m): ~/.config/redlock-run.conf or /etc/redlock-run.conf.
 
-Exit status: that of COMMAND, 0 if the occurrence is already done, or
+Exit status: that of COMMAND, 0 if the scheduled time or ID has succeeded, or
    64 usage error           75 held or exhausted    123 COMMAND may still run
    69 servers unavailable   77 access denied        124 --max-run exceeded
    70 internal error        78 configuration error  126 COMMAND not executable

@@ -141,7 +141,8 @@ constexpr Option kOptions[] = {
     {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
      kCommon | kNoVariable},
     {kOnce, "--attempts", "N",
-     "start each occurrence at most N times\n[1 with --schedule, inf with --once-for]",
+     "start COMMAND at most N times per scheduled time\nor ID [1 with --schedule, inf with "
+     "--once-for]",
      [](Settings& s, Value v) {
        s.attempts = v.text == "inf" ? 0 : v.integer(1, core::kMaxStarts);
      },
@@ -158,7 +159,7 @@ constexpr Option kOptions[] = {
        s.wait_origin = v.origin;
      },
      kCommon},
-    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if the lock is held [75]",
+    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held or out of attempts [75]",
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
     {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",
