@@ -47,12 +47,17 @@ std::uint8_t swap_tags(std::uint8_t bits) {
 void swap_clients(State& state) {
   std::swap(state.clients[0], state.clients[1]);
   std::rotate(state.numbers.begin(), state.numbers.begin() + kRuns, state.numbers.end());
+  History& history = state.history;
+  for (std::uint8_t* tags : {&history.won, &history.started, &history.succeeded}) {
+    *tags = swap_tags(*tags);
+  }
   for (Site& site : state.sites) {
     std::swap(site.views[0], site.views[1]);
     std::swap(site.links[0], site.links[1]);
     Server& server = site.server;
     if (server.owner != 0) server.owner = static_cast<std::uint8_t>(3 - server.owner);
     server.counted = swap_tags(server.counted);
+    for (std::size_t i = 0; i < kRuns; ++i) std::swap(server.record[i], server.record[i + kRuns]);
     for (std::uint8_t& tag : server.order) {
       if (tag != 0) tag = static_cast<std::uint8_t>((tag - 1 + kRuns) % (2 * kRuns) + 1);
     }
@@ -67,8 +72,9 @@ int compare(const Site& a, const Site& b) {
   return std::memcmp(&a, &b, sizeof(Site));
 }
 
-Permutation sort_sites(State& state) {
+Permutation sort_sites(State& state, std::size_t nodes) {
   Permutation order = {0, 1, 2};
+  if (nodes == 1) return order;
   auto& sites = state.sites;
   const auto arrange = [&](std::size_t a, std::size_t b) {
     if (compare(sites[a], sites[b]) <= 0) return;
@@ -95,8 +101,8 @@ Symmetry World::make_canonical(State& state) {
   if (rules_.mutant == Mutant::private_server) return symmetry;  // the servers are not symmetric
   State other = state;
   swap_clients(other);
-  symmetry.order = sort_sites(state);
-  const Permutation other_order = sort_sites(other);
+  symmetry.order = sort_sites(state, rules_.lease.nodes);
+  const Permutation other_order = sort_sites(other, rules_.lease.nodes);
   // State that is not specific to a server is compared through the lease IDs.
   for (std::size_t i = 0; i < kClients; ++i) {
     state.clients[i].lease = cache_.permuted(state.clients[i].lease, symmetry.order);

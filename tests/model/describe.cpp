@@ -9,14 +9,20 @@ namespace redlock::model {
 namespace {
 
 constexpr std::array<const char*, 4> kOperationNames = {"acquire", "heal", "renew", "release"};
-constexpr std::array<const char*, 10> kReplyNames = {
-    "granted", "held",    "foreign",       "gone",        "below_min_uptime",
-    "failed",  "refused", "misconfigured", "is_sentinel", "unknown"};
+constexpr std::array<const char*, 12> kReplyNames = {
+    "granted",        "held",   "foreign", "gone",          "below_min_uptime", "finished",
+    "invalid_record", "failed", "refused", "misconfigured", "is_sentinel",      "unknown"};
+constexpr std::array<const char*, 4> kStartNames = {"start", "cancellation", "failure", "success"};
+constexpr std::array<const char*, 4> kExitNames = {"", " after a success", " after a failure",
+                                                   " because COMMAND is not executable"};
 
 std::string describe_request(const Message& message) {
   std::string text = kOperationNames.at(static_cast<std::size_t>(message.kind));
   if (message.kind == Operation::renew && message.fence > 0) {
     text += " and raise to " + std::to_string(message.fence);
+  }
+  if (const Entry start = message.occurrence.start; start.present()) {
+    text += std::string(", recording a ") + kStartNames.at(static_cast<std::size_t>(start.state()));
   }
   return text;
 }
@@ -61,13 +67,17 @@ std::string describe_action(const Action& action, const State& before, const Sta
       return "receives " + describe_reply(first_in(link, Stage::reply));
     case Action::serve_orphan: {
       const Orphan& orphan = before.sites[action.node].server.orphans[action.arg];
-      return std::string("executes an orphaned request: ") +
-             kOperationNames.at(static_cast<std::size_t>(orphan.kind));
+      return "executes an orphaned request: " +
+             describe_request({.kind = orphan.kind, .occurrence = orphan.occurrence});
     }
     case Action::tick:
       return "wakes up";
     case Action::release:
-      return "begins to release";
+      return std::string("begins to release") + kExitNames.at(action.arg);
+    case Action::start:
+      return "starts COMMAND";
+    case Action::decline:
+      return "declines to start COMMAND";
     case Action::crash:
       return "is killed";
     case Action::disconnect:
@@ -106,6 +116,8 @@ std::string describe(const Action& action, const State& before, const State& aft
     case Action::begin:
     case Action::tick:
     case Action::release:
+    case Action::start:
+    case Action::decline:
     case Action::crash:
     case Action::pause:
     case Action::resume:
@@ -139,6 +151,13 @@ void report(const std::string& title, const Rules& rules, const Result& result) 
       "%d disconnects, %d restarts with data loss, %d pauses, %d kills\n",
       rules.runs, rules.attempts, rules.rounds, rules.delays, rules.disconnects, rules.restarts,
       rules.pauses, rules.crashes);
+  if (rules.lease.once) {
+    const std::uint32_t limit = rules.lease.max_starts;
+    std::printf(
+        "  occurrence: %zu servers, --attempts %s, at most %d %s runs and %d declined starts\n",
+        rules.lease.nodes, limit == 0 ? "inf" : std::to_string(limit).c_str(), rules.total_runs,
+        rules.sequential ? "sequential" : "concurrent", rules.declines);
+  }
   std::printf(
       "  %llu states (up to symmetry), %llu transitions, depth %u, %zu leases, %zu steps of the "
       "core, %.1f s: %s\n",

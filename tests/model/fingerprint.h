@@ -36,7 +36,11 @@ inline Fingerprint fingerprint(const void* data, std::size_t size) {
   const auto* bytes = static_cast<const unsigned char*>(data);
   for (std::size_t at = 0; at < size; at += 16) {
     std::uint64_t word[2] = {0, 0};
-    std::memcpy(word, bytes + at, size - at < 16 ? size - at : 16);
+    if (size - at >= 16) {
+      std::memcpy(word, bytes + at, 16);  // a constant size is inlined
+    } else {
+      std::memcpy(word, bytes + at, size - at);
+    }
     sum.low ^= detail::rotate_left(word[0] * kFirst, 31) * kSecond;
     sum.low = (detail::rotate_left(sum.low, 27) + sum.high) * 5 + 0x52dce729;
     sum.high ^= detail::rotate_left(word[1] * kSecond, 33) * kFirst;

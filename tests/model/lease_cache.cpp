@@ -16,6 +16,39 @@ std::int64_t relative_ns(TimePoint when, TimePoint now) {
   return (when - now).ns();
 }
 
+core::Starts starts_of(const Record& record) {
+  core::Starts starts;
+  for (std::size_t run = 0; run < kTags; ++run) {
+    if (!record[run].present()) continue;
+    starts.push_back({.run = run == 0 ? kOwnId : std::to_string(run),
+                      .attempt = core::Attempt(record[run].attempt()),
+                      .state = record[run].state()});
+  }
+  return starts;
+}
+
+RecordRequest record_request_of(const core::Request& request) {
+  RecordRequest packed;
+  if (request.reads_starts) {
+    packed.limit = request.max_starts == 0 ? RecordRequest::kNoLimit
+                                           : static_cast<std::uint8_t>(request.max_starts);
+  }
+  if (const std::optional<core::Start>& start = request.start) {
+    packed.start = Entry(start->attempt.get(), start->state);
+    if (start->run != kOwnId) packed.run = static_cast<std::uint8_t>(std::stoi(start->run));
+  }
+  return packed;
+}
+
+std::optional<core::RunEnd> end_of(Exit exit) {
+  if (exit == Exit::none) return std::nullopt;
+  core::RunEnd end;
+  end.verdict.ending =
+      exit == Exit::not_executable ? core::Ending::not_executable : core::Ending::command_exited;
+  end.verdict.value = exit == Exit::success ? 0 : 1;
+  return end;
+}
+
 core::Outcome outcome_of(const Input& input) {
   core::Outcome outcome;
   outcome.reply_code = static_cast<core::ReplyCode>(input.reply_code);
@@ -23,6 +56,7 @@ core::Outcome outcome_of(const Input& input) {
   outcome.raised = input.raised != 0;
   outcome.remaining = Duration::nanoseconds(input.remaining);
   if (input.holder != 0) outcome.holder_id = std::to_string(input.holder);
+  if (input.has_starts != 0) outcome.starts = starts_of(input.starts);
   return outcome;
 }
 
@@ -34,7 +68,7 @@ std::size_t LeaseCache::Hash::operator()(const StepKey& key) const {
 
 LeaseCache::LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bits)
     : config_(config), random_([random_bits] { return random_bits; }) {
-  static_assert(sizeof(StepKey) == 20, "no padding: compared byte by byte");
+  static_assert(sizeof(StepKey) == 28, "no padding: compared byte by byte");
   leases_.push_back(concrete());
   summaries_.emplace_back();
   permuted_.emplace_back();
@@ -43,7 +77,7 @@ LeaseCache::LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bit
 
 core::Lease LeaseCache::concrete() const {
   core::Lease lease(config_, random_);
-  for (std::size_t i = 0; i < kNodes; ++i) {
+  for (std::size_t i = 0; i < config_.nodes; ++i) {
     RR_ASSERT(lease.step(TimePoint(), core::NodeLink{NodeIndex(i), true}).empty());
   }
   return lease;
@@ -52,7 +86,7 @@ core::Lease LeaseCache::concrete() const {
 LeaseId LeaseCache::intern(const core::Lease& lease) {
   std::array<std::string, kNodes> servers;
   std::string text = LeaseText::common(lease);
-  for (std::size_t i = 0; i < kNodes; ++i) {
+  for (std::size_t i = 0; i < config_.nodes; ++i) {
     servers[i] = LeaseText::server(lease, i);
     text += '|' + servers[i];
   }
@@ -65,9 +99,10 @@ LeaseId LeaseCache::intern(const core::Lease& lease) {
   summary.state = lease.state();
   summary.attempt = static_cast<std::uint8_t>(LeaseText::attempt(lease));
   summary.round = static_cast<std::uint8_t>(LeaseText::round(lease));
+  summary.refusal = LeaseText::refusal(lease);
   summary.wakeup = relative_ns(lease.wakeup(), now);
   summary.valid_for = relative_ns(lease.valid_until(), now);
-  for (std::size_t i = 0; i < kNodes; ++i) {
+  for (std::size_t i = 0; i < config_.nodes; ++i) {
     const auto number = static_cast<std::uint32_t>(views_.size());
     summary.views[i] = views_.try_emplace(servers[i], number).first->second;
   }
@@ -88,7 +123,9 @@ core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& inp
       return core::NodeReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
                              outcome_of(input)};
     case Input::release:
-      return core::Release{kReleaseTimeout};
+      return core::Release{.limit = kReleaseTimeout, .end = end_of(input.exit)};
+    case Input::try_again:
+      return core::TryAgain{};
     case Input::abandon:
       return core::Abandon{};
   }
@@ -105,20 +142,23 @@ std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,
       converted.request = out->request.kind;
       converted.attempt = static_cast<std::uint8_t>(out->request.attempt.get());
       converted.fence = static_cast<std::uint8_t>(out->request.fence.get());
+      converted.occurrence = record_request_of(out->request);
     } else if (const auto* granted = std::get_if<core::Granted>(&effect)) {
       converted.kind = Effect::granted;
       converted.attempt = static_cast<std::uint8_t>(granted->attempt.get());
       converted.fence = static_cast<std::uint8_t>(granted->fence.get());
-      for (std::size_t i = 0; i < kNodes; ++i) {
+      for (std::size_t i = 0; i < after.config().nodes; ++i) {
         if (LeaseText::agrees(after, i)) converted.agreeing |= static_cast<std::uint8_t>(1U << i);
       }
     } else if (std::holds_alternative<core::Lost>(effect)) {
       converted.kind = Effect::lost;
-    } else if (std::holds_alternative<core::GaveUp>(effect)) {
+    } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
       converted.kind = Effect::gave_up;
+      converted.refusal = gave_up->why;
     } else if (const auto* released = std::get_if<core::Released>(&effect)) {
       converted.kind = Effect::released;
       converted.everywhere = released->everywhere;
+      converted.recorded = released->recorded;
     } else {
       continue;  // Extended is covered by valid_until()
     }

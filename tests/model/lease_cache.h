@@ -11,6 +11,7 @@
 
 #include "core/lease.h"
 #include "model/lease_text.h"
+#include "model/record.h"
 
 namespace redlock::model {
 
@@ -18,9 +19,16 @@ namespace redlock::model {
 using LeaseId = std::uint32_t;
 inline constexpr std::int64_t kNever = std::int64_t{1} << 60;
 
-/// One input, packed into 12 bytes for bytewise comparison.
+/// LeaseConfig::id of every run for an occurrence. Other runs are named by their relative_to()
+/// index and sort first, so every run loses a tie, which only lengthens its pause.
+inline constexpr const char* kOwnId = "self";
+
+/// How COMMAND ended; `none` if the run has no result.
+enum class Exit : std::uint8_t { none, success, failure, not_executable };
+
+/// One input, packed for bytewise comparison.
 struct Input {
-  enum Kind : std::uint8_t { begin, tick, link, reply, release, abandon };
+  enum Kind : std::uint8_t { begin, tick, link, reply, release, try_again, abandon };
   Kind kind = tick;
   std::uint8_t node = 0;
   std::uint8_t up = 0;          ///< link
@@ -30,6 +38,10 @@ struct Input {
   std::uint8_t raised = 0;
   std::uint8_t holder = 0;
   std::int32_t remaining = 0;
+  Record starts = {};
+  std::uint8_t has_starts = 0;
+  Exit exit = Exit::none;  ///< release
+  std::uint16_t unused = 0;
 };
 
 struct Effect {
@@ -41,6 +53,9 @@ struct Effect {
   std::uint8_t fence = 0;
   bool everywhere = false;
   std::uint8_t agreeing = 0;  ///< granted: bit mask of the servers in the fencing quorum
+  RecordRequest occurrence;   ///< send
+  core::Refusal refusal = core::Refusal::unavailable;  ///< gave_up
+  bool recorded = false;                               ///< released
   friend bool operator==(const Effect&, const Effect&) = default;
 };
 
@@ -55,6 +70,7 @@ struct LeaseSummary {
   core::Lease::State state = core::Lease::State::idle;
   std::uint8_t attempt = 0;
   std::uint8_t round = 0;
+  core::Refusal refusal = core::Refusal::unavailable;  ///< meaningful only while rolling back
   std::int64_t wakeup = kNever;
   std::int64_t valid_for = 0;
   /// IDs of the interned per-server states.

@@ -45,6 +45,12 @@ void write_since(std::string& text, TimePoint when, TimePoint min, TimePoint now
   write(text, when < min ? TimePoint::past() : when, now);
 }
 
+void write_start(std::string& text, const core::Start& start) {
+  text += start.run + '.';
+  write(text, start.attempt.get());
+  write_enum(text, start.state);
+}
+
 bool sends_releases(LeaseState state) {
   return state == LeaseState::rolling_back || state == LeaseState::pausing ||
          state == LeaseState::releasing;
@@ -57,7 +63,7 @@ bool votes_count(LeaseState state) {
 }  // namespace
 
 void LeaseText::write(std::string& text, const PendingRequest& request, TimePoint now) {
-  const auto& [id, kind, attempt, fence, sent, written_at, hand_over] = request;
+  const auto& [id, kind, attempt, fence, sent, written_at, hand_over, records] = request;
   (void)id;         // implied by the server and the request kind
   (void)hand_over;  // affects only wait queues, which are not modelled
   write_enum(text, kind);
@@ -65,6 +71,7 @@ void LeaseText::write(std::string& text, const PendingRequest& request, TimePoin
   model::write(text, fence.get());
   model::write(text, sent, now);
   model::write(text, written_at, now);
+  if (records) write_enum(text += "S ", *records);
 }
 
 // The structured bindings list every member in declaration order, so adding a member to the core
@@ -72,11 +79,12 @@ void LeaseText::write(std::string& text, const PendingRequest& request, TimePoin
 
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, random, state, now, nodes, next_request, phase_end, effects, attempt, fence,
-               attempt_began, stragglers, vote_duration, backoff, give_up, retry_by, failing_since,
-               last_held, last_refusal, rapid_attempts, ties, seen_held, skips_pause, suspending,
-               paused_at, pause, queued_pause, jitter, throttled_until, notified_attempt_at,
-               standby_until, notified_slot, ticket, round, round_began, next_round, retake_until,
-               hold_until, keep_until, end, linger_until, handing_over, untouched] = lease;
+               attempt_began, stragglers, vote_duration, result, records_until, backoff, give_up,
+               retry_by, failing_since, last_held, last_refusal, rapid_attempts, ties, seen_held,
+               skips_pause, suspending, paused_at, pause, queued_pause, jitter, throttled_until,
+               notified_attempt_at, standby_until, notified_slot, ticket, round, round_began,
+               next_round, retake_until, hold_until, keep_until, end, linger_until, handing_over,
+               untouched] = lease;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
@@ -85,11 +93,19 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
             !notified_slot);
   (void)std::tie(paused_at, pause, queued_pause, jitter, vote_duration, handing_over);
-  RR_ASSERT(!end && keep_until == TimePoint::past() &&
+  RR_ASSERT(keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());              // kept locks are not modelled
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
   RR_ASSERT(hold_until == TimePoint::past());
-  RR_ASSERT(ties == 0);  // clients have no id, which only changes the length of pauses
+  if (config.once) {
+    // Only these runs have an ID, and therefore break ties.
+    if (state != LeaseState::releasing) model::write(text, static_cast<std::uint64_t>(ties));
+    write_flags(text, {end.has_value(), seen_held && state != LeaseState::releasing});
+    if (result) write_start(text, *result);
+    if (state == LeaseState::acquiring) write_until(text, records_until, now);
+  } else {
+    RR_ASSERT(ties == 0 && !end && !result);
+  }
   // The retry deadlines have no effect with an infinite wait.
   if (config.wait.is_infinite()) {
     RR_ASSERT(give_up.is_never());
@@ -136,15 +152,16 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   if (state == LeaseState::ended) return text;
   const TimePoint now = lease.now_;
   const auto& [report, server, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
-               has_record, key_attempt, end, counter, raise_target, replied, in_queue,
-               queue_requested, notified, queue_entry, confirmed, missing, renewed_in, healed_in,
-               errors, lost_key, foreign, release_refused, release_failed] = lease.nodes_[node];
-  (void)has_record;  // run results are not modelled
+               in_history, key_attempt, end, counter, raise_target, replied, starts, has_start,
+               may_have_start, has_result, in_queue, queue_requested, notified, queue_entry,
+               confirmed, missing, renewed_in, healed_in, errors, lost_key, foreign,
+               release_refused, release_failed] = lease.nodes_[node];
   RR_ASSERT(!in_queue && !queue_requested && !notified && !queue_entry.subscribed);
   write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < lease.round_,
                      healed_in < lease.round_});
   if (sends_releases(state)) write_flags(text, {release_refused, release_failed});
-  if (may_have_key) model::write(text, key_attempt.get());
+  // A release that only writes the record also names this attempt.
+  if (may_have_key || lease.config_.once) model::write(text, key_attempt.get());
   write_until(text, end, now);
   write_since(text, confirmed, lease.round_began_, now);
   // A key loss stays relevant, but its time only if that is within the current round.
@@ -157,6 +174,8 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   if (state == LeaseState::acquiring) {
     model::write(text, counter.get());
     model::write(text, raise_target.get());
+    write_flags(text, {starts.has_value(), has_start});
+    for (const core::Start& start : starts.value_or(core::Starts())) write_start(text, start);
   }
   const auto& [reply_code, remaining, holder, holder_id, slots, notifies_next, runs, finished,
                transient, reason, previous_reason, previous_holder, round_trip, latency, overdue,
@@ -168,6 +187,12 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
       const Duration timeout = std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
       model::write(text, static_cast<std::uint64_t>(timeout.ns()));
     }
+  }
+  if (lease.config_.once) {
+    write_flags(text, {in_history, may_have_start, has_result});
+    // The pause after a lost tie depends on it.
+    if (state != LeaseState::releasing)
+      model::write(text, static_cast<std::uint64_t>(round_trip.ns()));
   }
   RR_ASSERT(server.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
   if (votes_count(state)) {
@@ -183,7 +208,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
 
 std::string LeaseText::serialize(const core::Lease& lease) {
   std::string text = common(lease);
-  for (std::size_t i = 0; i < kNodes; ++i) text += '|' + server(lease, i);
+  for (std::size_t i = 0; i < lease.nodes_.size(); ++i) text += '|' + server(lease, i);
   return text;
 }
 

@@ -35,6 +35,7 @@ class LeaseText {
   static bool agrees(const core::Lease& lease, std::size_t node);
   static unsigned attempt(const core::Lease& lease) { return lease.attempt_.get(); }
   static std::uint64_t round(const core::Lease& lease) { return lease.round_; }
+  static core::Refusal refusal(const core::Lease& lease) { return lease.last_refusal_; }
   static TimePoint now(const core::Lease& lease) { return lease.now_; }
 
  private:

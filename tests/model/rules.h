@@ -22,18 +22,39 @@ enum Property : std::uint32_t {
   one_in_flight = 1U << 9,   ///< at most one request and one release pending per server
   no_deadlock = 1U << 10,    ///< some action is enabled, and every wakeup makes progress
   all_can_end = 1U << 11,    ///< from every state, all clients terminate after Release
-  every_property = (1U << 12) - 1,
+
+  // Occurrences.
+  /// Once a quorum has stored a success, no later attempt starts COMMAND. With clocks, neither does
+  /// an earlier attempt, if the success was stored before its lease ended.
+  success_final = 1U << 12,
+  starts_limited = 1U << 13,      ///< COMMAND starts at most LeaseConfig::max_starts times
+  done_accurate = 1U << 14,       ///< already_done implies that COMMAND has succeeded
+  exhausted_accurate = 1U << 15,  ///< exhausted implies enough starts, and none with a valid lease
+  recorded_accurate = 1U << 16,   ///< Released::recorded implies that a quorum stored the result
+  lost_vote_ignored = 1U << 17,   ///< no server ever counts a run that has not won a vote
+  no_start_left = 1U << 18,       ///< after clean exits, only runs that started COMMAND count
+
+  every_property = (1U << 19) - 1,
+  occurrence_properties = every_property & ~(success_final - 1),
 };
 
 /// Injected bugs. Each violates a property, which the search must detect.
 enum class Mutant {
   none,
-  renew_recreates,     ///< a renewal recreates a missing key: a SET without confirmations
-  raise_ignored,       ///< counters are never raised: "INCR and take the maximum"
-  release_any,         ///< a release does not compare the token
-  private_server,      ///< one list entry is a different server per client: N/2 is a quorum
-  early_expiry,        ///< keys expire earlier than the drift allows
-  ignores_min_uptime,  ///< a server votes immediately after losing its data
+  renew_recreates,       ///< a renewal recreates a missing key: a SET without confirmations
+  raise_ignored,         ///< counters are never raised: "INCR and take the maximum"
+  release_any,           ///< a release does not compare the token
+  private_server,        ///< one list entry is a different server per client: N/2 is a quorum
+  early_expiry,          ///< keys expire earlier than the drift allows
+  ignores_min_uptime,    ///< a server votes immediately after losing its data
+  record_unread,         ///< an acquire treats the record as empty
+  record_after_release,  ///< a separate request records the result after the release
+  start_ignored,         ///< only the end of a start is recorded
+  cancel_ignored,        ///< a cancellation is not recorded
+  last_write_wins,       ///< a late request overwrites a newer entry of its run
+  failure_as_success,    ///< every result is recorded as a success
+  vote_records_start,    ///< each of several servers records a start when it votes
+  result_needs_key,      ///< a release records nothing once the key is lost
 };
 
 /// Without clocks: how far a client's local time may advance during an attempt.
@@ -44,7 +65,7 @@ enum class TimeAdvance {
 };
 
 struct Rules {
-  core::LeaseConfig lease;
+  core::LeaseConfig lease;  ///< `nodes` is 1 or kNodes
   /// If set, clients and servers share one clock. Otherwise a client may advance to its next
   /// wakeup, and a key may expire, at any moment.
   bool timed = false;
@@ -58,6 +79,10 @@ struct Rules {
   std::uint8_t restarts = 0;
   std::uint8_t pauses = 0;
   std::uint8_t crashes = 0;
+  /// With an occurrence: grants after which COMMAND is declined or cannot be executed.
+  std::uint8_t declines = 0;
+  /// A run begins only after the previous one has ended, whose requests may still be in flight.
+  bool sequential = false;
   std::vector<std::uint8_t> floors = {0};
   /// Release may also arrive while a client is waiting for the lock.
   bool releases_early = false;

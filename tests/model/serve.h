@@ -13,7 +13,8 @@ struct Sender {
   bool private_server = false;  ///< the request goes to the server of Mutant::private_server
 };
 
-/// Executes the request in `message` and replaces it with the reply.
+/// Executes the request in `message` and replaces it with the reply. A request for an occurrence
+/// requires a sender with a valid tag_of().
 void serve(Server& server, const Sender& sender, Message& message, const Rules& rules);
 
 void delete_key(Server& server);

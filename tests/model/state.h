@@ -1,4 +1,4 @@
-// One state of the model: two clients, three servers and the messages in flight. States are
+// One state of the model: two clients, up to three servers and the messages in flight. States are
 // compared bytewise, so they contain no padding and no absolute times.
 #pragma once
 
@@ -7,12 +7,10 @@
 #include <type_traits>
 
 #include "model/lease_cache.h"
+#include "model/record.h"
 
 namespace redlock::model {
 
-inline constexpr std::size_t kClients = 2;
-/// Maximum number of runs per client.
-inline constexpr std::size_t kRuns = 2;
 inline constexpr std::int32_t kMaxAge = 1'500'000'000;
 
 enum class Stage : std::uint8_t {
@@ -37,7 +35,8 @@ struct Message {
   std::uint8_t holder = 0;
   std::int32_t remaining = 0;
   std::uint8_t delayed = 0;  ///< time has passed since it was sent
-  std::uint8_t unused[3] = {};
+  RecordRequest occurrence = {};
+  Record starts = {};  ///< the reply, if the request reads the record
 };
 
 /// One client's connection to one server: first in, first out.
@@ -46,7 +45,8 @@ struct Link {
   /// The server has restarted and the client has not noticed. Requests are lost, but replies
   /// already in flight still arrive.
   std::uint8_t dead = 0;
-  std::uint16_t unused = 0;
+  std::uint8_t voted = 0;  ///< see World::count_vote()
+  std::uint8_t unused = 0;
   std::array<Message, 2> messages{};
   /// Age of the last request that confirmed the key here, and of the last that found it missing.
   std::int32_t confirmed = kMaxAge;
@@ -63,6 +63,7 @@ struct Orphan {
   Operation kind = Operation::acquire;
   std::uint8_t attempt = 0;
   std::uint8_t fence = 0;
+  RecordRequest occurrence = {};
 };
 
 inline constexpr std::size_t kMaxOrphans = 6;
@@ -77,11 +78,11 @@ struct Server {
   std::array<Orphan, kMaxOrphans> orphans{};
   /// The runs in the order in which their keys were set, and a bit mask of those whose fencing
   /// quorum included this server. See tag_of().
-  std::array<std::uint8_t, kClients * kRuns> order{};
+  std::array<std::uint8_t, kTags> order{};
   std::uint8_t counted = 0;
   /// Has performed an action that no client has observed yet; see World::actions().
   std::uint8_t dirty = 0;
-  std::uint16_t unused = 0;
+  Record record{};
 };
 
 /// One server with its connections.
@@ -91,6 +92,9 @@ struct Site {
   Server server;
 };
 
+/// COMMAND is modelled only with an occurrence.
+enum class Job : std::uint8_t { none, granted, running };
+
 struct Client {
   LeaseId lease = 0;     ///< 0: no process
   std::int32_t age = 0;  ///< since the lease's last step
@@ -98,6 +102,20 @@ struct Client {
   std::uint8_t floor = 0;
   std::uint8_t must_exceed = 0;  ///< the largest fencing token granted before this attempt began
   std::uint8_t paused = 0;
+  Job job = Job::none;
+  std::uint8_t after_success = 0;  ///< History::recorded when this attempt began
+  std::uint16_t unused = 0;
+};
+
+/// What has actually happened to the occurrence. Only the properties read it.
+struct History {
+  std::uint8_t won = 0;  ///< the runs that have won a vote: a bit mask by tag, like the next two
+  std::uint8_t started = 0;
+  std::uint8_t succeeded = 0;
+  std::uint8_t recorded = 0;           ///< a quorum has stored a success at some time
+  std::uint8_t recorded_in_lease = 0;  ///< and did so within `lease_left`
+  std::uint8_t unused[3] = {};
+  std::int32_t lease_left = 0;  ///< with clocks: remaining validity of the successful run, in ns
 };
 
 struct State {
@@ -105,22 +123,19 @@ struct State {
   std::array<Site, kNodes> sites{};
   std::uint32_t granted = 0;  ///< bit set of the granted fencing tokens
   /// The fencing token of each run, by tag; only with Rules::track_order.
-  std::array<std::uint8_t, kClients * kRuns> numbers{};
+  std::array<std::uint8_t, kTags> numbers{};
   std::uint8_t disconnects = 0;  ///< remaining fault budget, like the next three
   std::uint8_t restarts = 0;
   std::uint8_t pauses = 0;
   std::uint8_t crashes = 0;
   std::uint8_t faulted = 0;  ///< after a fault, keys may remain until they expire
   std::uint8_t delays = 0;
-  std::uint8_t unused[2] = {};
+  std::uint8_t declines = 0;
+  std::uint8_t unused = 0;
+  History history;
 };
 
 static_assert(std::has_unique_object_representations_v<State>, "compared byte by byte");
-
-/// A zero-based index for one run of one client.
-constexpr std::uint8_t tag_of(std::size_t client, std::uint8_t run) {
-  return static_cast<std::uint8_t>(client * kRuns + run - 1);
-}
 
 struct Action {
   enum Kind : std::uint8_t {
@@ -129,7 +144,9 @@ struct Action {
     reply,           ///< the client gets the next reply of a server
     serve_orphan,    ///< arg: index of the orphan
     tick,            ///< a client's wakeup
-    release,         ///< a client receives Release
+    release,         ///< a client receives Release; arg: an Exit
+    start,           ///< COMMAND starts
+    decline,         ///< the guard declines to start COMMAND
     crash,           ///< a client's process is killed
     disconnect,      ///< the connection is lost
     connect,         ///< a pending connection is established

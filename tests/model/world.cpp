@@ -53,6 +53,7 @@ State World::initial() const {
   state.restarts = rules_.restarts;
   state.pauses = rules_.pauses;
   state.crashes = rules_.crashes;
+  state.declines = rules_.declines;
   return state;
 }
 
@@ -138,6 +139,7 @@ void World::client_actions(const State& state, std::uint8_t index,
   if (client.lease == 0) {
     const int begun = state.clients[0].run + state.clients[1].run;
     if (client.run >= rules_.runs || begun >= rules_.total_runs) return;
+    if (rules_.sequential && state.clients[1U - index].lease != 0) return;
     for (std::size_t i = 0; i < rules_.floors.size(); ++i) {
       list.push_back({Action::begin, index, 0, rules_.floors[i]});
     }
@@ -151,7 +153,11 @@ void World::client_actions(const State& state, std::uint8_t index,
   }
   const bool may_release = rules_.releases_early || now.state == Phase::held ||
                            now.state == Phase::lost || at_search_bound(client);
-  if (may_release && !is_releasing(now)) list.push_back({Action::release, index});
+  if (client.job != Job::none) {
+    job_actions(state, index, list);
+  } else if (may_release && !is_releasing(now)) {
+    list.push_back({Action::release, index});
+  }
   if (state.crashes > 0) list.push_back({Action::crash, index});
   if (state.pauses > 0) list.push_back({Action::pause, index});
 }
@@ -171,7 +177,6 @@ void World::reply_actions(const State& state, std::uint8_t node, std::vector<Act
 void World::link_actions(const State& state, std::uint8_t client, std::uint8_t node,
                          std::vector<Action>& list) const {
   const Link& link = state.sites[node].links[client];
-  if (next_on_wire(link) != nullptr) list.push_back({Action::serve, client, node});
   if (state.clients[client].paused != 0) return;
   if (link.dead != 0) list.push_back({Action::detect_restart, client, node});
   if (waits_for_connection(link)) list.push_back({Action::connect, client, node});
@@ -204,13 +209,14 @@ void World::server_actions(const State& state, std::uint8_t node, std::vector<Ac
 /// server is `dirty` from its first action until then.
 void World::actions(const State& state, std::vector<Action>& list) const {
   list.clear();
+  const std::uint8_t nodes = to_byte(rules_.lease.nodes);
   std::size_t dirty = 0;
   for (const Site& site : state.sites) dirty += site.server.dirty;
   for (std::uint8_t client = 0; client < kClients && dirty == 0; ++client) {
     client_actions(state, client, list);
-    for (std::uint8_t node = 0; node < kNodes; ++node) link_actions(state, client, node, list);
+    for (std::uint8_t node = 0; node < nodes; ++node) link_actions(state, client, node, list);
   }
-  for (std::uint8_t node = 0; node < kNodes; ++node) {
+  for (std::uint8_t node = 0; node < nodes; ++node) {
     const bool is_dirty = state.sites[node].server.dirty != 0;
     if (dirty == 0 || rules_.timed || is_dirty) server_actions(state, node, list);
     if (dirty == 0 || (dirty == 1 && is_dirty)) reply_actions(state, node, list);
@@ -228,9 +234,10 @@ std::optional<Action> World::next_towards_termination(const State& state) const 
   const bool all_ended = std::all_of(state.clients.begin(), state.clients.end(),
                                      [](const Client& client) { return client.lease == 0; });
   if (all_ended) return std::nullopt;
-  constexpr Action::Kind kinds[] = {Action::resume,  Action::release,      Action::reply,
-                                    Action::serve,   Action::serve_orphan, Action::detect_restart,
-                                    Action::connect, Action::tick,         Action::advance_time};
+  constexpr Action::Kind kinds[] = {Action::resume,         Action::release, Action::start,
+                                    Action::reply,          Action::serve,   Action::serve_orphan,
+                                    Action::detect_restart, Action::connect, Action::tick,
+                                    Action::advance_time};
   for (const Action::Kind kind : kinds) {
     for (const Action& action : list) {
       if (action.kind == kind) return action;
@@ -258,7 +265,7 @@ std::optional<Violation> World::check_invariants(const State& state) const {
                        server.attempt == summary(client).attempt;
       if (key || server.until_min_uptime > 0) ++keys;
     }
-    if (keys < core::quorum_of(kNodes)) {
+    if (keys < quorum()) {
       if (auto found = broken(lease_backed, "a valid lease has its key on less than a quorum")) {
         return found;
       }
@@ -269,6 +276,11 @@ std::optional<Violation> World::check_invariants(const State& state) const {
     if (auto found = broken(exclusion, "two clients consider their leases valid")) return found;
   }
   if (!all_ended || in_flight || state.faulted != 0) return std::nullopt;
+  if (counts_unused_start(state)) {
+    if (auto found = broken(no_start_left, "a start counts although COMMAND was not executed")) {
+      return found;
+    }
+  }
   for (const Site& site : state.sites) {
     if (site.server.owner == 0) continue;
     if (auto found = broken(no_key_left, "a key remains after all clients exited cleanly"))

@@ -53,6 +53,7 @@ class World {
 
  private:
   const LeaseSummary& summary(const Client& client) const { return cache_.summary(client.lease); }
+  std::size_t quorum() const { return core::quorum_of(rules_.lease.nodes); }
   bool considers_lease_valid(const Client& client) const;
   /// Whether the search bounds allow the client nothing but a release.
   bool at_search_bound(const Client& client) const;
@@ -87,9 +88,10 @@ class World {
   void deliver_reply(std::uint8_t client, std::uint8_t node);
   void tick(std::uint8_t client);
   void feed(std::uint8_t client, const Input& input);
-  /// Without clocks a release does nothing that expiry could not do.
-  bool covered_by_expiry(Operation kind) const {
-    return !rules_.timed && kind == Operation::release;
+  /// Without clocks a release without a start does nothing that expiry could not do.
+  bool covered_by_expiry(const Message& message) const {
+    return !rules_.timed && message.kind == Operation::release &&
+           !message.occurrence.start.present();
   }
   bool can_prune_run(const Client& client) const;
   void perform(std::uint8_t client, const Effect& effect);
@@ -98,6 +100,18 @@ class World {
   void check_order(std::uint8_t client, const Effect& effect);
   void check_released_everywhere(std::uint8_t client);
   void record_violation(Property property, std::string what);
+
+  // The occurrence (world_occurrence.cpp).
+  void job_actions(const State& state, std::uint8_t client, std::vector<Action>& list) const;
+  void start_job(std::uint8_t client);
+  void decline_job(std::uint8_t client);
+  void end_job(std::uint8_t client, Exit exit);
+  void count_vote(std::uint8_t client, std::uint8_t node, const Message& reply);
+  void clear_votes(std::uint8_t client);
+  void observe_record(const Server& server);
+  void check_refusal(std::uint8_t client, core::Refusal why);
+  void check_result_recorded(std::uint8_t client);
+  static bool counts_unused_start(const State& state);
 
   const Rules rules_;
   LeaseCache cache_;

@@ -54,6 +54,7 @@ void World::deliver_reply(std::uint8_t index, std::uint8_t node) {
     const bool granted = message.reply_code == static_cast<std::uint8_t>(core::ReplyCode::granted);
     (granted ? link.confirmed : link.missing) = std::min(sent + client.age, kMaxAge);
   }
+  if (rules_.lease.once) count_vote(index, node, message);
   feed(index, {.kind = Input::reply,
                .node = node,
                .to_release = message.kind == Operation::release,
@@ -61,7 +62,9 @@ void World::deliver_reply(std::uint8_t index, std::uint8_t node) {
                .number = message.number,
                .raised = message.raised,
                .holder = message.holder,
-               .remaining = message.remaining});
+               .remaining = message.remaining,
+               .starts = message.starts,
+               .has_starts = message.occurrence.limit != 0});
 }
 
 /// Without clocks, the client's local time first advances to its wakeup.
@@ -86,26 +89,37 @@ void World::feed(std::uint8_t index, const Input& input) {
     input_log->push_back({index, client.lease, client.age, input, step.lease});
   client.lease = step.lease;
   client.age = 0;
-  if (summary(client).attempt != attempt) client.must_exceed = largest_of(state_->granted);
+  if (summary(client).attempt != attempt) {
+    client.must_exceed = largest_of(state_->granted);
+    client.after_success = state_->history.recorded;
+    clear_votes(index);
+  }
   for (const Effect& effect : step.effects) {
     perform(index, effect);
     if (client.lease == 0) return;
   }
-  if (can_prune_run(client)) end_process(index, false);
+  if (!can_prune_run(client)) return;
+  if (summary(client).state == core::Lease::State::rolling_back) {
+    check_refusal(index, summary(client).refusal);
+  }
+  end_process(index, false);
 }
 
 /// Without clocks only the path to the grant matters. After a grant or a failed attempt, a client
 /// only deletes keys, which expiry also models, or has requests executed, which orphans also model.
-/// So the run ends there, and the next one may begin.
+/// So the run ends there, and the next one may begin. A run for an occurrence continues until it
+/// has sent its result.
 bool World::can_prune_run(const Client& client) const {
-  if (rules_.timed) return false;
+  if (rules_.timed || client.job != Job::none) return false;
   switch (summary(client).state) {
     case core::Lease::State::acquiring:
       return false;
     case core::Lease::State::pausing:
       return at_search_bound(client);
     case core::Lease::State::rolling_back:
-      return summary(client).attempt >= rules_.attempts;
+      return summary(client).attempt >= rules_.attempts ||
+             summary(client).refusal == core::Refusal::already_done ||
+             summary(client).refusal == core::Refusal::exhausted;
     case core::Lease::State::held:
       return rules_.rounds == 0;
     case core::Lease::State::idle:
@@ -124,13 +138,16 @@ void World::perform(std::uint8_t index, const Effect& effect) {
     case Effect::send:
       return send(index, effect);
     case Effect::granted:
+      if (rules_.lease.once) state_->clients[index].job = Job::granted;
       return grant(index, effect);
     case Effect::lost:
       return;
     case Effect::released:
       if (effect.everywhere) check_released_everywhere(index);
+      if (effect.recorded) check_result_recorded(index);
       return end_process(index, false);
     case Effect::gave_up:
+      check_refusal(index, effect.refusal);
       return end_process(index, false);
   }
 }
@@ -152,7 +169,7 @@ void World::send(std::uint8_t index, const Effect& effect) {
       const std::int32_t confirmed = other.links[index].confirmed;
       if (&other != &site && confirmed < kMaxAge && confirmed <= link.missing) ++confirmations;
     }
-    if (confirmations < core::quorum_of(kNodes)) {
+    if (confirmations < quorum()) {
       record_violation(heal_confirmed, "a key is restored without the confirmations of a quorum");
     }
   }
@@ -165,7 +182,8 @@ void World::send(std::uint8_t index, const Effect& effect) {
   *free = {.stage = link.up != 0 ? Stage::wire : Stage::waiting,
            .kind = kind,
            .attempt = effect.attempt,
-           .fence = effect.fence};
+           .fence = effect.fence,
+           .occurrence = effect.occurrence};
 }
 
 void World::grant(std::uint8_t index, const Effect& effect) {

@@ -1,6 +1,7 @@
 // Transitions of servers, connections and time.
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "base/assert.h"
 #include "model/serve.h"
@@ -17,6 +18,12 @@ void age(std::int32_t& since, std::int32_t by) {
 
 void count_down(std::int32_t& left, std::int32_t by) {
   left = std::max(left - by, 0);
+}
+
+void add_orphan(Server& server, const Orphan& orphan) {
+  const auto free = std::ranges::find(server.orphans, 0, &Orphan::present);
+  RR_ASSERT(free != server.orphans.end());  // a request must not be dropped silently
+  *free = orphan;
 }
 
 }  // namespace
@@ -44,7 +51,14 @@ std::optional<Violation> World::apply(State& state, const Action& action) {
       tick(action.client);
       break;
     case Action::release:
-      feed(action.client, {.kind = Input::release});
+      end_job(action.client, Exit{action.arg});
+      feed(action.client, {.kind = Input::release, .exit = Exit{action.arg}});
+      break;
+    case Action::start:
+      start_job(action.client);
+      break;
+    case Action::decline:
+      decline_job(action.client);
       break;
     case Action::crash:
       --state.crashes;
@@ -92,6 +106,7 @@ void World::execute(std::uint8_t node, const Orphan& sender, Message& message) {
   const Server before = server;
   const bool own_server = rules_.mutant == Mutant::private_server && node == kPrivate;
   serve(server, {sender.client, sender.run, sender.floor, own_server}, message, rules_);
+  if (rules_.lease.once) observe_record(server);
   const bool changed = server.owner != before.owner || server.run != before.run ||
                        server.attempt != before.attempt || server.remaining != before.remaining;
   const bool was_foreign =
@@ -108,6 +123,13 @@ void World::serve_next(std::uint8_t client, std::uint8_t node) {
   for (Message& message : state_->sites[node].links[client].messages) {
     if (message.stage != Stage::wire) continue;
     const Client& sender = state_->clients[client];
+    if (rules_.mutant == Mutant::record_after_release && message.kind == Operation::release) {
+      add_orphan(state_->sites[node].server, {.present = 1,
+                                              .client = client,
+                                              .run = sender.run,
+                                              .kind = Operation::release,
+                                              .occurrence = std::exchange(message.occurrence, {})});
+    }
     execute(node, {.client = client, .run = sender.run, .floor = sender.floor}, message);
     return;
   }
@@ -119,8 +141,11 @@ void World::serve_orphan(std::uint8_t node, std::uint8_t which) {
   const Orphan orphan = orphans[which];
   std::copy(orphans.begin() + which + 1, orphans.end(), orphans.begin() + which);
   orphans.back() = {};
-  Message message{
-      .stage = Stage::wire, .kind = orphan.kind, .attempt = orphan.attempt, .fence = orphan.fence};
+  Message message{.stage = Stage::wire,
+                  .kind = orphan.kind,
+                  .attempt = orphan.attempt,
+                  .fence = orphan.fence,
+                  .occurrence = orphan.occurrence};
   execute(node, orphan, message);
 }
 
@@ -142,26 +167,27 @@ void World::make_orphans(std::uint8_t client, std::uint8_t node, bool broken) {
     }
   }
   for (const Message& message : site.links[client].messages) {
-    if (message.stage != Stage::wire || covered_by_expiry(message.kind)) continue;
-    const auto free = std::find_if(orphans.begin(), orphans.end(),
-                                   [](const Orphan& orphan) { return orphan.present == 0; });
-    RR_ASSERT(free != orphans.end());  // a request must not be dropped silently
-    *free = {.present = static_cast<std::uint8_t>(broken || message.delayed != 0 ? 2 : 1),
-             .client = client,
-             .run = state_->clients[client].run,
-             .connection = connection,
-             .floor = state_->clients[client].floor,
-             .kind = message.kind,
-             .attempt = message.attempt,
-             .fence = message.fence};
+    if (message.stage != Stage::wire || covered_by_expiry(message)) continue;
+    add_orphan(site.server,
+               {.present = static_cast<std::uint8_t>(broken || message.delayed != 0 ? 2 : 1),
+                .client = client,
+                .run = state_->clients[client].run,
+                .connection = connection,
+                .floor = state_->clients[client].floor,
+                .kind = message.kind,
+                .attempt = message.attempt,
+                .fence = message.fence,
+                .occurrence = message.occurrence});
   }
 }
 
 /// Removes orphans that can no longer have any effect.
 void World::drop_inert_orphans(Server& server) const {
+  if (server.orphans[0].present == 0) return;
   const auto is_inert = [&](const Orphan& orphan) {
     if (orphan.present == 0) return true;
     if (orphan.kind == Operation::acquire || orphan.kind == Operation::heal) return false;
+    if (orphan.kind == Operation::release && orphan.occurrence.start.present()) return false;
     if (rules_.mutant == Mutant::release_any || rules_.mutant == Mutant::renew_recreates) {
       return false;
     }
@@ -238,6 +264,7 @@ void World::advance_time() {
       if (orphan.present != 0) orphan.present = 2;
     }
   }
+  count_down(state_->history.lease_left, span);
   for (Client& client : state_->clients) {
     if (client.lease != 0) age(client.age, span);
   }

@@ -43,6 +43,19 @@ inline Rules without_clocks() {
   return rules;
 }
 
+/// Makes `runs` runs in total contend for one occurrence. `max_starts` is --attempts; 0: no limit.
+inline Rules for_occurrence(Rules rules, std::size_t nodes, std::uint32_t max_starts,
+                            std::uint8_t runs) {
+  rules.lease.nodes = nodes;
+  rules.lease.id = kOwnId;
+  rules.lease.once = true;
+  rules.lease.max_starts = max_starts;
+  rules.runs = runs > kClients ? kRuns : 1;
+  rules.total_runs = runs;
+  rules.properties |= occurrence_properties;
+  return rules;
+}
+
 /// Searches the whole state space, or by default only its first part.
 inline void check_sound(const std::string& title, const Rules& rules) {
   constexpr std::uint64_t kQuickStates = 100'000;
