@@ -42,6 +42,7 @@ class Unmerged {
 
 /// Whether the step gives the same result with the servers permuted.
 bool is_symmetric(LeaseCache& cache, const World::LoggedInput& logged) {
+  if (cache.config().nodes == 1) return true;
   constexpr Permutation kOrder = {1, 2, 0};     // new index to old index
   constexpr Permutation kNewIndex = {2, 0, 1};  // old index to new index
   Input input = logged.input;
@@ -76,7 +77,7 @@ std::pair<int, int> walk(const Rules& rules, int walks) {
   return {steps, mismatches};
 }
 
-TEST_CASE("cached steps match the real lease, also with the servers permuted") {
+Rules with_many_faults() {
   Rules rules = with_clocks();
   rules.runs = 2;
   rules.attempts = 3;
@@ -86,10 +87,25 @@ TEST_CASE("cached steps match the real lease, also with the servers permuted") {
   rules.restarts = 2;
   rules.pauses = 2;
   rules.releases_early = true;
-  const auto [steps, mismatches] = walk(rules, test::full_or_quick(20'000, 4'000));
+  return rules;
+}
+
+TEST_CASE("cached steps match the real lease, also with the servers permuted") {
+  const auto [steps, mismatches] = walk(with_many_faults(), test::full_or_quick(20'000, 4'000));
   MESSAGE(steps, " steps compared");
   CHECK(steps > 50'000);
   CHECK(mismatches == 0);
+}
+
+TEST_CASE("cached steps match the real lease in runs for an occurrence") {
+  for (const std::size_t nodes : {std::size_t{1}, kNodes}) {
+    Rules rules = for_occurrence(with_many_faults(), nodes, 2, 4);
+    rules.declines = 2;
+    rules.releases_early = false;  // or few walks would reach COMMAND
+    const auto [steps, mismatches] = walk(rules, test::full_or_quick(1'500, 500));
+    CHECK(steps > 5'000);
+    CHECK(mismatches == 0);
+  }
 }
 
 }  // namespace

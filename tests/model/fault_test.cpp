@@ -6,9 +6,6 @@
 namespace redlock::model {
 namespace {
 
-/// Makes the retry delay 50 ms, the maximum at this TTL, instead of 10 ms.
-constexpr std::uint64_t kLongPauses = 40'000'000;
-
 TEST_CASE("a server restart with data loss preserves mutual exclusion and is healed") {
   Rules rules = with_clocks();
   rules.restarts = 1;

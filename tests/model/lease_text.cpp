@@ -130,7 +130,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   core::Backoff next_pause = backoff;
   model::write(text, static_cast<std::uint64_t>(next_pause.next([] { return 0U; }).ns()));
   model::write(text, round);
-  if (state == LeaseState::held || sends_releases(state)) {
+  if (state == LeaseState::held) {
     model::write(text, round_began, now);
     write_until(text, next_round, now);
   }

@@ -86,5 +86,62 @@ TEST_CASE("a server that votes immediately after data loss violates mutual exclu
                with(rules, Mutant::ignores_min_uptime, exclusion));
 }
 
+TEST_CASE("an acquire that ignores the record repeats a success") {
+  Rules rules = for_occurrence(without_clocks(), kNodes, 0, 2);
+  rules.sequential = true;
+  check_caught("Mutant: the record is not read", with(rules, Mutant::record_unread, success_final));
+}
+
+TEST_CASE("a success that is recorded after the release is repeated") {
+  const Rules rules = for_occurrence(with_clocks(), 1, 0, 2);
+  check_caught("Mutant: the release is not atomic",
+               with(rules, Mutant::record_after_release, success_final));
+}
+
+TEST_CASE("recording only results exceeds the limit after a kill") {
+  Rules rules = for_occurrence(with_clocks(), kNodes, 1, 2);
+  rules.sequential = true;
+  rules.crashes = 1;
+  check_caught("Mutant: starts are not recorded",
+               with(rules, Mutant::start_ignored, starts_limited));
+}
+
+TEST_CASE("a late cancellation that overwrites a newer start exceeds the limit") {
+  Rules rules = for_occurrence(without_clocks(), 1, 1, 2);
+  rules.attempts = 2;
+  rules.declines = 1;
+  rules.disconnects = 1;
+  check_caught("Mutant: the last write wins", with(rules, Mutant::last_write_wins, starts_limited));
+}
+
+TEST_CASE("a failure that is recorded as a success makes already_done false") {
+  Rules rules = for_occurrence(with_clocks(), kNodes, 0, 2);
+  rules.sequential = true;
+  check_caught("Mutant: every result is a success",
+               with(rules, Mutant::failure_as_success, done_accurate));
+}
+
+TEST_CASE("a start that is recorded with each vote is detected") {
+  const Rules rules = for_occurrence(with_clocks(), kNodes, 1, 2);
+  check_caught("Mutant: a vote records a start",
+               with(rules, Mutant::vote_records_start, lost_vote_ignored));
+}
+
+TEST_CASE("an ignored cancellation uses up an attempt") {
+  Rules rules = for_occurrence(with_clocks(), 1, 1, 2);
+  rules.declines = 1;
+  for (const Property property : {no_start_left, exhausted_accurate}) {
+    check_caught("Mutant: cancellations are ignored",
+                 with(rules, Mutant::cancel_ignored, property));
+  }
+}
+
+TEST_CASE("a result that is dropped after expiry makes Released::recorded false") {
+  Rules rules = for_occurrence(with_clocks(), 1, 0, 1);
+  rules.pauses = 1;
+  check_caught("Mutant: a result requires the key",
+               with(rules, Mutant::result_needs_key, recorded_accurate));
+}
+
 }  // namespace
 }  // namespace redlock::model

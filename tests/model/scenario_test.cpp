@@ -67,5 +67,43 @@ TEST_CASE("a server that may have lost a contender's key does not grant a late a
   CHECK(what == "nothing");
 }
 
+/// Server 3 misses A's run and server 1 then loses its data, so only server 2 has the success.
+TEST_CASE("the last copy of a success prevents a repeat only if its server replies in time") {
+  Rules rules = for_occurrence(without_clocks(), kNodes, 0, 2);
+  rules.time_advance = TimeAdvance::any;
+  rules.restarts = 1;
+  std::vector<Action> path;
+  const auto round_trips = [&path](std::uint8_t client, std::initializer_list<std::uint8_t> nodes) {
+    for (const std::uint8_t node : nodes) {
+      path.insert(path.end(), {{Action::serve, client, node}, {Action::reply, client, node}});
+    }
+  };
+  path.push_back({Action::begin, kA});
+  round_trips(kA, {0, 1});
+  path.push_back({Action::tick, kA});  // the node timeout
+  round_trips(kA, {0, 1});
+  path.insert(path.end(), {{Action::start, kA},
+                           {Action::release, kA, 0, static_cast<std::uint8_t>(Exit::success)},
+                           {Action::serve_orphan, 0, 0},
+                           {Action::serve_orphan, 0, 1},
+                           {Action::restart, 0, 0},
+                           {Action::begin, kB}});
+  round_trips(kB, {0, 2});
+
+  bool late = false;
+  SUBCASE("in time") {
+    round_trips(kB, {1});
+  }
+  SUBCASE("late") {
+    late = true;
+  }
+  path.push_back({Action::tick, kB});
+  round_trips(kB, {0, 2});
+  path.push_back({Action::start, kB});
+  const std::optional<Violation> found = follow(rules, path);
+  REQUIRE(found.has_value() == late);
+  if (found) CHECK(found->property == success_final);
+}
+
 }  // namespace
 }  // namespace redlock::model

@@ -104,7 +104,8 @@ struct Client {
   std::uint8_t paused = 0;
   Job job = Job::none;
   std::uint8_t after_success = 0;  ///< History::recorded when this attempt began
-  std::uint16_t unused = 0;
+  std::uint8_t other_running = 0;  ///< the other client's COMMAND has been running since then
+  std::uint8_t unused = 0;
 };
 
 /// What has actually happened to the occurrence. Only the properties read it.

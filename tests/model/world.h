@@ -106,6 +106,7 @@ class World {
   void start_job(std::uint8_t client);
   void decline_job(std::uint8_t client);
   void end_job(std::uint8_t client, Exit exit);
+  void observe_attempt(std::uint8_t client);
   void count_vote(std::uint8_t client, std::uint8_t node, const Message& reply);
   void clear_votes(std::uint8_t client);
   void observe_record(const Server& server);

@@ -42,6 +42,7 @@ void World::end_process(std::uint8_t index, bool killed) {
     state_->sites[node].links[index] = {};
   }
   state_->clients[index] = {.run = state_->clients[index].run};
+  state_->clients[1U - index].other_running = 0;
 }
 
 void World::deliver_reply(std::uint8_t index, std::uint8_t node) {
@@ -89,10 +90,10 @@ void World::feed(std::uint8_t index, const Input& input) {
     input_log->push_back({index, client.lease, client.age, input, step.lease});
   client.lease = step.lease;
   client.age = 0;
-  if (summary(client).attempt != attempt) {
+  // All ended leases are one state, whose attempt is arbitrary.
+  if (summary(client).attempt != attempt && summary(client).state != core::Lease::State::ended) {
     client.must_exceed = largest_of(state_->granted);
-    client.after_success = state_->history.recorded;
-    clear_votes(index);
+    if (rules_.lease.once) observe_attempt(index);
   }
   for (const Effect& effect : step.effects) {
     perform(index, effect);

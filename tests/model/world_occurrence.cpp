@@ -1,6 +1,7 @@
 // The start and end of COMMAND in runs for an occurrence, and the properties of its record.
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "model/world.h"
 
@@ -68,6 +69,7 @@ void World::decline_job(std::uint8_t index) {
 void World::end_job(std::uint8_t index, Exit exit) {
   Client& client = state_->clients[index];
   client.job = Job::none;
+  state_->clients[1U - index].other_running = 0;
   if (exit == Exit::not_executable) --state_->declines;
   if (exit != Exit::success) return;
   History& history = state_->history;
@@ -75,6 +77,15 @@ void World::end_job(std::uint8_t index, Exit exit) {
   if (rules_.timed && considers_lease_valid(client)) {
     history.lease_left = static_cast<std::int32_t>(summary(client).valid_for - client.age);
   }
+}
+
+/// Called when the client begins an attempt.
+void World::observe_attempt(std::uint8_t index) {
+  Client& client = state_->clients[index];
+  const Client& other = state_->clients[1U - index];
+  client.after_success = state_->history.recorded;
+  client.other_running = rules_.timed && other.job == Job::running;
+  clear_votes(index);
 }
 
 /// Counts the votes independently of the lease. A single server decides the vote by itself, so
@@ -130,8 +141,8 @@ void World::check_refusal(std::uint8_t index, core::Refusal why) {
     record_violation(exhausted_accurate, "exhausted is reported, but attempts remain");
   }
   const Client& other = state_->clients[1U - index];
-  // After data loss a valid lease may have its key on less than a quorum.
-  const bool lease_visible = rules_.timed && state_->restarts == rules_.restarts;
+  // Otherwise the replies may predate the lease, and show an expired start of the same run.
+  const bool lease_visible = punctual || state_->clients[index].other_running != 0;
   if (lease_visible && other.job == Job::running && considers_lease_valid(other)) {
     record_violation(exhausted_accurate, "exhausted is reported while COMMAND may still succeed");
   }

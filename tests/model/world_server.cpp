@@ -106,7 +106,11 @@ void World::execute(std::uint8_t node, const Orphan& sender, Message& message) {
   const Server before = server;
   const bool own_server = rules_.mutant == Mutant::private_server && node == kPrivate;
   serve(server, {sender.client, sender.run, sender.floor, own_server}, message, rules_);
-  if (rules_.lease.once) observe_record(server);
+  if (rules_.lease.once) {
+    observe_record(server);
+    // success_final depends on when a success is stored, so that action must not be deferred.
+    if (has_success(server.record) && !has_success(before.record)) server.dirty = 0;
+  }
   const bool changed = server.owner != before.owner || server.run != before.run ||
                        server.attempt != before.attempt || server.remaining != before.remaining;
   const bool was_foreign =

@@ -43,7 +43,11 @@ inline Rules without_clocks() {
   return rules;
 }
 
+/// Makes the retry delay 50 ms, the maximum at this TTL, instead of 10 ms.
+inline constexpr std::uint64_t kLongPauses = 40'000'000;
+
 /// Makes `runs` runs in total contend for one occurrence. `max_starts` is --attempts; 0: no limit.
+/// Renewals, and timeouts without clocks, are disabled.
 inline Rules for_occurrence(Rules rules, std::size_t nodes, std::uint32_t max_starts,
                             std::uint8_t runs) {
   rules.lease.nodes = nodes;
@@ -52,6 +56,9 @@ inline Rules for_occurrence(Rules rules, std::size_t nodes, std::uint32_t max_st
   rules.lease.max_starts = max_starts;
   rules.runs = runs > kClients ? kRuns : 1;
   rules.total_runs = runs;
+  rules.rounds = 0;
+  rules.time_advance = TimeAdvance::none;
+  rules.random_bits = kLongPauses;
   rules.properties |= occurrence_properties;
   return rules;
 }
@@ -63,6 +70,14 @@ inline void check_sound(const std::string& title, const Rules& rules) {
   report(title, rules, result);
   CHECK_FALSE(result.violation);
   CHECK((result.complete || test::full_or_quick(false, true)));
+}
+
+/// Always searches the whole state space.
+inline void check_exhaustively(const std::string& title, const Rules& rules) {
+  const Result result = search(rules);
+  report(title, rules, result);
+  CHECK_FALSE(result.violation);
+  CHECK(result.complete);
 }
 
 inline void check_caught(const std::string& title, const Rules& rules) {
