@@ -192,5 +192,33 @@ TEST_CASE("the history check detects a release that omits the job's result") {
                          [](Plan& p) { p.broken.release_omits_result = true; }) > 0);
 }
 
+TEST_CASE("the occurrence checks detect defects of the record and of its notifications") {
+  using enum core::Start::State;
+  const std::pair<Check, Defects> cases[] = {
+      {Check::repeated, {.hidden_starts = succeeded, .finished_is_ignored = true}},
+      {Check::start_limit, {.hidden_starts = failed}},
+      {Check::false_start, {.dropped_starts = cancelled}},
+      {Check::false_done, {.running_stored_as = succeeded}},
+      {Check::false_exhausted, {.running_stored_as = failed}},
+      {Check::false_recorded, {.dropped_starts = succeeded}},
+      {Check::late_skip, {.notifications_are_lost = true}},
+  };
+  for (const auto& [check, defects] : cases) {
+    bool detected = false;
+    for (std::uint64_t seed = 1; seed <= kCheckerSeeds && !detected; ++seed) {
+      Plan plan;
+      plan.seed = seed;
+      plan.nodes = 3;
+      plan.occurrences = {0, 1, 2};
+      REQUIRE(run_simulation(plan).violations.empty());
+      plan.broken = defects;
+      const Report report = run_simulation(plan);
+      detected = !report.violations.empty() && report.violations[0].check == check;
+    }
+    const std::string name = name_of(check);
+    CHECK_MESSAGE(detected, name);
+  }
+}
+
 }  // namespace
 }  // namespace redlock::sim

@@ -10,9 +10,11 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion", "validity",   "early start",      "outlived",     "foreign key", "leaked key",
-      "heal",      "fencing",    "pending requests", "request rate", "busy loop",   "wait",
-      "liveness",  "false loss", "early exit",       "history",      "missed run",  "silent miss"};
+      "exclusion",   "validity",   "early start",     "outlived",         "foreign key",
+      "leaked key",  "heal",       "fencing",         "pending requests", "request rate",
+      "busy loop",   "wait",       "liveness",        "false loss",       "early exit",
+      "history",     "missed run", "silent miss",     "repeated",         "start limit",
+      "false start", "false done", "false exhausted", "false recorded",   "late skip"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -55,6 +57,7 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
   if (verdict.ending == core::Ending::lost) check_loss(host);
   check_wait(host, verdict);
   leave_contest(host, verdict);
+  occurrences.on_run_end(host, verdict);
   if (!survivors) check_leaked_keys(host);
 }
 
@@ -117,6 +120,7 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   }
   slot.last_fence = std::max(slot.last_fence, fence);
   slot.last_job_start = world_.schedule.now();
+  occurrences.on_job_start(host);
 }
 
 bool Checks::fencing_applies(const Host& host) const {
@@ -125,8 +129,9 @@ bool Checks::fencing_applies(const Host& host) const {
          host.attempt_began() > slots_[slot_of(host)].last_job_start + Duration::milliseconds(100);
 }
 
-void Checks::on_job_end(const Host& host) {
+void Checks::on_job_end(const Host& host, core::CommandStatus status) {
   world_.record(host.index, "job exits");
+  if (!status.signalled && status.value == 0) occurrences.on_job_success(host);
   for (Slot& slot : slots_) {
     if (slot.working == host.index) slot.working.reset();
   }

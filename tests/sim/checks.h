@@ -12,6 +12,7 @@
 
 #include "core/supervision.h"
 #include "sim/node.h"
+#include "sim/occurrence_checks.h"
 #include "sim/schedule.h"
 
 namespace redlock::sim {
@@ -29,7 +30,7 @@ enum class Check {
   heal,         ///< a key is restored only as allowed by lease.h, invariant (6)
   fencing,      ///< fencing tokens increase from job to job; see plan.h for conditions
   pending_requests,  ///< per run and server, at most one release and one other request
-  request_rate,      ///< bounded while the lease is held; see checks_rate.cpp
+  request_rate,      ///< bounded; see checks_rate.cpp
   busy_loop,         ///< idle runner wakeups are bounded; see checks_rate.cpp
   wait,              ///< a wait timeout is respected
   liveness,          ///< after faults end, a free lock is acquired within progress_limit()
@@ -38,8 +39,15 @@ enum class Check {
   history,           ///< the release after a job carries its result
   missed_run,        ///< if the lock is free and a quorum replies in time, a contender runs
   silent_miss,       ///< if none of the contenders runs, at least one of them reports an error
+  repeated,          ///< no job starts for an occurrence after its success is recorded
+  start_limit,       ///< at most --attempts jobs start for an occurrence
+  false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
+  false_done,        ///< "already done" implies that a job has succeeded
+  false_exhausted,   ///< "exhausted" implies enough starts, none of which holds the lock
+  false_recorded,    ///< a result is reported as recorded only if a quorum has stored it
+  late_skip,         ///< without faults, the waiters for a finished occurrence exit promptly
 };
-inline constexpr int kChecks = 18;
+inline constexpr int kChecks = 25;
 
 const char* name_of(Check check);
 
@@ -50,7 +58,7 @@ struct Violation {
 
 class Checks {
  public:
-  explicit Checks(World& world) : world_(world) {}
+  explicit Checks(World& world) : occurrences(world), world_(world) {}
 
   const std::vector<Violation>& violations() const { return violations_; }
   /// Public for violations that only the test driver can detect.
@@ -64,7 +72,7 @@ class Checks {
   void granted(const Host& host);
   void on_run_end(const Host& host, const core::Verdict& verdict);
   void on_job_start(const Host& host, std::uint64_t fence);
-  void on_job_end(const Host& host);
+  void on_job_end(const Host& host, core::CommandStatus status);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
   void on_reply(const Host& host, const core::NodeReply& reply);
@@ -75,6 +83,8 @@ class Checks {
   void on_key_deleted(Node& node, std::uint64_t by, std::uint32_t slot);
   void on_data_loss(Node& node);
 
+  OccurrenceChecks occurrences;
+
  private:
   /// The state of one run on one server.
   struct ServerState {
@@ -84,6 +94,7 @@ class Checks {
     core::Attempt acknowledged;               ///< `carried` when the last grant reached the run
     std::vector<core::Request> pending;       ///< requests awaiting a reply
     std::deque<TimePoint> request_times;      ///< renewals and heals within the last TTL
+    std::deque<TimePoint> waiting_times;      ///< requests before the grant, within the last second
   };
   /// The current run of a host.
   struct RunState {
@@ -119,6 +130,7 @@ class Checks {
   void check_progress();
   void check_pending(const Host& host, ServerState& server, const Message& message);
   void check_request_rate(const Host& host, ServerState& server);
+  void check_waiting_rate(const Host& host, ServerState& server);
   void check_confirmations(const Host& host, std::size_t node, TimePoint since);
   void check_wait(const Host& host, const core::Verdict& verdict);
   void check_leaked_keys(const Host& host);

@@ -13,6 +13,7 @@ namespace redlock::sim {
 
 void Checks::on_data_loss(Node& node) {
   counter_lost_ = true;
+  occurrences.on_data_loss(node);
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
     const Key* const key = node.key(slot);
     if (key == nullptr || key->run == kForeignClient) continue;
@@ -74,6 +75,7 @@ void Checks::check_validity(const Host& host) {
 void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
   const std::size_t node = host.links[reply.node.get()]->node();
   record_rejection(host, reply.outcome);
+  occurrences.on_reply(host, reply.outcome);
   switch (reply.outcome.reply_code) {
     case core::ReplyCode::gone:
     case core::ReplyCode::foreign:
@@ -84,6 +86,8 @@ void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
       break;
     case core::ReplyCode::held:
     case core::ReplyCode::below_min_uptime:
+    case core::ReplyCode::finished:
+    case core::ReplyCode::invalid_record:
     case core::ReplyCode::failed:
     case core::ReplyCode::refused:
     case core::ReplyCode::misconfigured:
@@ -125,6 +129,7 @@ void Checks::on_key_set(Node& node, const Message& message) {
                                     " on node " + std::to_string(node.index + 1));
   }
   erase_lost_key(node.index, message.run);
+  occurrences.on_key_set(node, message);
   for (const auto& host : world_.hosts) {
     if (host->run_id() == message.run) {
       state_of(*host).servers[node.index].carried = message.request.attempt;
@@ -170,7 +175,7 @@ void Checks::check_leaked_keys(const Host& host) {
     for (const auto& link : host.links) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
         const Key* const key = world_.nodes[link->node()]->key(slot);
-        if (key == nullptr || key->run != run || key->finished || link->last_fault() >= since)
+        if (key == nullptr || key->run != run || key->finished || link->unusable_until() >= since)
           continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
                                        std::to_string(link->node() + 1));

@@ -15,6 +15,9 @@ constexpr std::size_t kMaxRequests = 50;
 /// The same limit long after the last fault: three renewal rounds plus those at the window's edges,
 /// and either one heal or exponential-backoff retries on a server held by a contender.
 constexpr std::size_t kMaxFaultFreeRequests = 12;
+/// Requests per server and second of a run that waits for an occurrence. An attempt takes up to
+/// three, and a failed release is retried after ttl/50 to ttl/10.
+constexpr std::size_t kMaxWaitingRequests = 80;
 /// Runner wakeups per second with no input and no effect. They occur when a renewal or reply has
 /// moved a deadline, so there are few even with many servers.
 constexpr std::size_t kMaxIdleWakeups = 40;
@@ -32,6 +35,7 @@ void Checks::on_request(const Host& host, std::size_t entry, const Message& mess
   const bool held = message.request.kind == core::RequestKind::renew ||
                     message.request.kind == core::RequestKind::heal;
   if (held) check_request_rate(host, server);
+  if (!message.occurrence.empty() && !state_of(host).granted) check_waiting_rate(host, server);
   const std::size_t node = host.links[entry]->node();
   TimePoint& missing = state_of(host).servers[node].missing;
   if (message.request.kind == core::RequestKind::acquire) missing = TimePoint::past();
@@ -65,6 +69,15 @@ void Checks::check_request_rate(const Host& host, ServerState& server) {
         std::max(world_.counts.peak_fault_free_requests, count);
   if (count > (fault_free ? kMaxFaultFreeRequests : kMaxRequests)) {
     violate(Check::request_rate, host_name(host.index) + " exceeds the request rate limit");
+  }
+}
+
+void Checks::check_waiting_rate(const Host& host, ServerState& server) {
+  slide(server.waiting_times, world_.schedule.now(), Duration::seconds(1));
+  const std::size_t count = server.waiting_times.size();
+  world_.counts.peak_waiting_requests = std::max(world_.counts.peak_waiting_requests, count);
+  if (count > kMaxWaitingRequests) {
+    violate(Check::request_rate, host_name(host.index) + " exceeds the request rate of a waiter");
   }
 }
 

@@ -9,6 +9,7 @@ namespace redlock::sim {
 
 void FaultInjector::begin() {
   world_.schedule.in(world_.plan.fault_period, [this] { world_.end_faults(); });
+  world_.on_record_written = [this](const Node& node) { inject_after_write(node.index); };
   schedule_next();
 }
 
@@ -42,6 +43,15 @@ void FaultInjector::inject_random_fault() {
   if (world_.rng.one_in(3)) return inject_process_fault(any_host());
   const std::size_t node = any_node();
   if (node < world_.nodes.size()) inject_node_fault(node, world_.plan.timing.ttl * 5 / 2);
+}
+
+void FaultInjector::inject_after_write(std::size_t node) {
+  if (world_.plan.fault_scope != FaultScope::all || !world_.rng.one_in(3)) return;
+  world_.schedule.in(Duration(), [this, node] {
+    if (world_.is_fault_free(node)) return;
+    world_.rng.one_in(2) ? inject_random_fault()
+                         : inject_node_fault(node, world_.plan.timing.ttl * 2);
+  });
 }
 
 /// Always leaves either the runner or the guard running.

@@ -17,6 +17,8 @@ class FaultInjector {
  private:
   void schedule_next();
   void inject_random_fault();
+  /// Randomly timed faults would rarely fall between a write to the record and its reply.
+  void inject_after_write(std::size_t node);
   /// FaultScope::rolling: injects faults into one minority at a time.
   void roll();
   void inject_process_fault(Host& host);

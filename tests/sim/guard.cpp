@@ -1,6 +1,7 @@
 #include "sim/guard.h"
 
 #include <algorithm>
+#include <cerrno>
 #include <csignal>
 #include <utility>
 
@@ -44,6 +45,11 @@ void Guard::begin_job() {
     runner_gone_ ? host_.guard_ended() : host_.post(core::StartDeclined{});
     return;
   }
+  if (!spec_.executable) {
+    state_ = State::none;
+    runner_gone_ ? host_.guard_ended() : host_.post(core::ExecFailed{ENOENT});
+    return;
+  }
   state_ = State::guarding;
   const core::Timing& timing = world_.plan.timing;
   schedule_.emplace(timing.kill_after, timing.kill_margin + Duration::seconds(2));
@@ -71,7 +77,7 @@ void Guard::end_job(std::uint64_t job, core::CommandStatus status) {
   if (job != job_ || !job_alive_) return;
   job_alive_ = false;
   host_.job_ended = world_.schedule.now();
-  world_.checks.on_job_end(host_);
+  world_.checks.on_job_end(host_, status);
   process.when_running([this, job, status] {
     if (state_ != State::guarding || job != job_) return;
     host_.post(core::CommandEnded{status});

@@ -23,6 +23,7 @@ struct Job {
   Duration exit_delay;          ///< from the stop signal to exit
   Duration max_start_delay;     ///< maximum delay from Spawn to exec
   int status = 0;               ///< exit status on normal completion
+  bool executable = true;
 };
 
 class Guard {

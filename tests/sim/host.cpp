@@ -42,6 +42,10 @@ void Host::begin(const Command& command) {
   command_ = command;
   run_id_ = world_.next_run();
   world_.record(index, "starts run %v", Trace::kNone, run_id_);
+  if (!command.occurrence.empty()) {
+    world_.record(index, "runs for occurrence " + command.occurrence + ", start limit %v",
+                  Trace::kNone, command.max_starts);
+  }
   ++world_.counts.runs;
   core::RunConfig config;
   config.lease = {.nodes = links.size(),
@@ -49,7 +53,9 @@ void Host::begin(const Command& command) {
                   .timing = world_.plan.timing,
                   .wait = command.wait,
                   .min_hold = world_.plan.min_hold,
-                  .id = "run " + std::to_string(run_id_)};
+                  .id = run_name(run_id_),
+                  .once = !command.occurrence.empty(),
+                  .max_starts = command.max_starts};
   if (world_.plan.broken.gives_up_early) {
     config.lease.timing.connect_timeout = Duration::milliseconds(100);
   }
@@ -156,8 +162,9 @@ void Host::record_effect(const core::RunEffect& effect) {
                                                 "loses its lease: held by another client",
                                                 "loses its lease: keys missing"};
     world_.record(index, kMessages[static_cast<int>(lost->why)]);
-  } else if (std::holds_alternative<core::Released>(effect)) {
+  } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     world_.record(index, "has released the lease");
+    world_.checks.occurrences.on_released(*this, *released);
   }
 }
 
@@ -197,8 +204,11 @@ void Host::send(const core::Send& out) {
     floors_.resize(number, wall_ms());
     attempt_ = out.request.attempt;
     attempt_began_ = world_.schedule.now();
+    world_.checks.occurrences.on_attempt(*this);
   }
-  Message message{out.request, run_id_, world_.schedule.now(), floors_[number - 1]};
+  // A result is sent with attempt 0 to a server that has not received any acquire.
+  const std::uint64_t floor = number == 0 ? 0 : floors_[number - 1];
+  Message message{out.request, run_id_, world_.schedule.now(), floor, command_.occurrence};
   if (world_.plan.broken.release_omits_result) message.request.end.reset();
   ++world_.counts.requests;
   world_.checks.on_request(*this, out.node.get(), message);
@@ -207,7 +217,8 @@ void Host::send(const core::Send& out) {
 
 void Host::finish(const core::Verdict& what) {
   static constexpr const char* kMessages[] = {"ends: exit status %v", "ends: killed by signal %v",
-                                              "ends: held elsewhere", "ends: no quorum",
+                                              "ends: held elsewhere", "ends: already done",
+                                              "ends: exhausted",      "ends: no quorum",
                                               "ends: denied",         "ends: misconfigured",
                                               "ends: interrupted",    "ends: not executable",
                                               "ends: not started",    "ends: max-run",

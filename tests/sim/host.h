@@ -6,6 +6,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "core/run.h"
@@ -24,6 +25,8 @@ struct Command {
   Duration max_run = Duration::infinite();
   bool kill_after_signal = false;
   Job job;
+  std::string occurrence = {};   ///< the ID; empty for a plain run
+  std::uint32_t max_starts = 0;  ///< as in core::LeaseConfig
 };
 
 class Host {

@@ -55,7 +55,8 @@ void Link::try_connect(std::uint64_t number) {
   const TimePoint free = std::max(requests_blocked_until_, replies_blocked_until_);
   if (free > world_.schedule.now()) {
     if (connect_by_ <= world_.schedule.now()) return disconnect();
-    world_.schedule.at(std::min(free, connect_by_), [this, number] { try_connect(number); });
+    connect_resumes_at_ = std::min(free, connect_by_);
+    world_.schedule.at(connect_resumes_at_, [this, number] { try_connect(number); });
     return;
   }
   if (!node_.running()) return disconnect(true);
@@ -163,7 +164,10 @@ void Link::pump_requests(std::uint64_t number) {
     const core::Outcome outcome = node_.execute(message);
     if (!connection.open) continue;
     if (message.request.kind == core::RequestKind::queue) {
-      node_.subscribe(message.run, std::bind_front(&Link::notify, this, number));
+      const Node::Subscriber subscriber = std::bind_front(&Link::notify, this, number);
+      node_.subscribe(message.run, subscriber);
+      if (!message.occurrence.empty())
+        node_.subscribe_to_occurrence(message.run, message.occurrence, subscriber);
     }
     send_back(number, {.request = message.request.id, .outcome = outcome});
   }

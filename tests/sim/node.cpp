@@ -59,10 +59,13 @@ core::Outcome Node::execute(const Message& message) {
   switch (message.request.kind) {
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
-      return acquire(message);
+      return message.request.reads_starts ? acquire_once(message) : acquire(message);
     case core::RequestKind::renew:
       return renew(message);
     case core::RequestKind::release:
+      record_start(message);
+      if (message.request.hand_over && message.request.notifies_all)
+        notify_occurrence(message.occurrence);
       return release(message);
     case core::RequestKind::queue:
       return queue(message);
@@ -74,9 +77,9 @@ core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.remaining = key.expires - local();
-  outcome.holder_id =
-      key.run == kForeignClient ? "another client" : "run " + std::to_string(key.run);
-  outcome.holder = outcome.holder_id + "." + std::to_string(key.attempt.get());
+  outcome.holder_id = key.run == kForeignClient ? "another client" : run_name(key.run);
+  outcome.holder =
+      outcome.holder_id + "." + std::to_string(key.attempt.get()) + (key.finished ? "+" : "");
   outcome.notifies_next = key.run != kForeignClient;
   outcome.runs = key.attempt != core::Attempt() && !key.finished;
   outcome.finished = key.finished;
@@ -101,10 +104,12 @@ core::Outcome Node::held_with_slots(std::uint32_t slot) {
   return outcome;
 }
 
-core::Outcome Node::acquire(const Message& message) {
+core::Outcome Node::acquire(const Message& message, bool finished) {
   const bool heals = message.request.kind == core::RequestKind::heal;
   const Plan& plan = world_.plan;
   const bool checks_uptime = plan.min_uptime > Duration() && !heals;
+  const bool low_uptime =
+      checks_uptime && uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1;
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
   const Key* const held = blocking_key(message.run, slot);
@@ -114,9 +119,8 @@ core::Outcome Node::acquire(const Message& message) {
              (held->finished || held->attempt > message.request.attempt)) {
     outcome.reply_code = core::ReplyCode::failed;
     return outcome;
-  } else if (!holds(message.run, message.request.attempt) && checks_uptime &&
-             uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1) {
-    outcome.reply_code = core::ReplyCode::below_min_uptime;
+  } else if (!holds(message.run, message.request.attempt) && (finished || low_uptime)) {
+    outcome.reply_code = finished ? core::ReplyCode::finished : core::ReplyCode::below_min_uptime;
     if (held != nullptr) drop_key(message.run, slot);
     if (plan.broken.rejects_but_sets) set_key(message);
     return outcome;
@@ -135,6 +139,45 @@ core::Outcome Node::acquire(const Message& message) {
   return outcome;
 }
 
+OccurrenceRecord& Node::record() {
+  if (data_.record.expires <= local()) data_.record.entries.clear();
+  return data_.record;
+}
+
+core::Outcome Node::acquire_once(const Message& message) {
+  const std::string& id = message.occurrence;
+  const bool finished = record().is_finished(id, run_name(message.run), message.request.max_starts);
+  core::Outcome outcome = acquire(message, finished && !world_.plan.broken.finished_is_ignored);
+  if (outcome.reply_code == core::ReplyCode::granted) record_start(message);
+  record().expires = local() + kRecordTtl;
+  outcome.starts = record().starts_of(id);
+  if (world_.plan.broken.hidden_starts) {
+    std::erase_if(*outcome.starts, [this](const core::Start& start) {
+      return start.state == world_.plan.broken.hidden_starts;
+    });
+  }
+  return outcome;
+}
+
+void Node::record_start(const Message& message) {
+  if (!message.request.start) return;
+  core::Start start = *message.request.start;
+  const Defects& broken = world_.plan.broken;
+  if (start.state == broken.dropped_starts) return;
+  if (start.state == core::Start::State::running)
+    start.state = broken.running_stored_as.value_or(start.state);
+  record().add(message.occurrence, start);
+  data_.record.expires = local() + kRecordTtl;
+  world_.checks.occurrences.on_stored(*this, message);
+  if (world_.on_record_written) world_.on_record_written(*this);
+}
+
+void Node::notify_occurrence(const std::string& id) {
+  for (const auto& [run, subscription] : occurrence_subscribers_) {
+    if (subscription.first == id) subscription.second(0, 0);
+  }
+}
+
 core::Outcome Node::renew(const Message& message) {
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
@@ -147,6 +190,7 @@ core::Outcome Node::renew(const Message& message) {
     return outcome;
   }
   set_key(message);
+  record_start(message);
   if (!broken.raise_is_ignored) {
     std::uint64_t& counter = data_.slots[slot].counter;
     counter = std::max(counter, message.request.fence.get());
@@ -274,6 +318,7 @@ void Node::crash(Memory memory) {
     data_ = memory == Memory::stale ? snapshot_ : State{};
   }
   subscribers_.clear();
+  occurrence_subscribers_.clear();
   world_.for_links_of(index, [](Link& link) { link.server_crashed(); });
 }
 

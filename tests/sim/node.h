@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "core/node_io.h"
+#include "sim/occurrence_record.h"
 #include "sim/plan.h"
 #include "sim/schedule.h"
 
@@ -25,7 +26,13 @@ struct Message {
   std::uint64_t run = 0;
   TimePoint sent;           ///< true time
   std::uint64_t floor = 0;  ///< minimum fencing token: the host's wall clock (ms) at attempt start
+  std::string occurrence = {};  ///< the ID; empty if the run has none
 };
+
+/// The run's core::Outcome::holder_id and core::Start::run.
+inline std::string run_name(std::uint64_t run) {
+  return "run " + std::to_string(run);
+}
 
 struct Key {
   std::uint64_t run = 0;
@@ -65,7 +72,15 @@ class Node {
   void subscribe(std::uint64_t run, Subscriber subscriber) {
     subscribers_[run] = std::move(subscriber);
   }
-  void unsubscribe(std::uint64_t run) { subscribers_.erase(run); }
+  void subscribe_to_occurrence(std::uint64_t run, const std::string& id, Subscriber subscriber) {
+    occurrence_subscribers_[run] = {id, std::move(subscriber)};
+  }
+  void unsubscribe(std::uint64_t run) {
+    subscribers_.erase(run);
+    occurrence_subscribers_.erase(run);
+  }
+  /// Empty if the record has expired.
+  OccurrenceRecord& record();
   TimePoint local() const;
 
   /// Drops all connections and refuses new ones until start().
@@ -97,9 +112,14 @@ class Node {
     std::array<Slot, kMaxSlots> slots;
     WaitQueue waiters;
     TimePoint waiters_expire;
+    OccurrenceRecord record;
   };
 
-  core::Outcome acquire(const Message& message);
+  /// `finished`: the occurrence may not be started again.
+  core::Outcome acquire(const Message& message, bool finished = false);
+  core::Outcome acquire_once(const Message& message);
+  void record_start(const Message& message);
+  void notify_occurrence(const std::string& id);
   core::Outcome renew(const Message& message);
   core::Outcome release(const Message& message);
   core::Outcome queue(const Message& message);
@@ -121,6 +141,8 @@ class Node {
   State data_;
   State snapshot_;
   std::map<std::uint64_t, Subscriber> subscribers_;  ///< by run
+  /// The occurrence ID and the subscriber, by run.
+  std::map<std::uint64_t, std::pair<std::string, Subscriber>> occurrence_subscribers_;
   bool running_ = true;
   std::uint64_t starts_ = 0;
   std::int64_t started_at_ = 0;  ///< in seconds, on the server's clock

@@ -75,4 +75,16 @@ Plan plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan occurrence_plan_from_seed(std::uint64_t seed) {
+  Plan plan = plan_from_seed(seed);
+  Rng rng(seed * 2);
+  plan.slots = 1;
+  plan.runs_each = 5;
+  plan.occurrences.resize(static_cast<std::size_t>(rng.between(2, 6)));
+  for (std::uint32_t& limit : plan.occurrences)
+    limit = static_cast<std::uint32_t>(rng.between(0, 3));
+  if (rng.one_in(4)) plan.fault_period = Duration();
+  return plan;
+}
+
 }  // namespace redlock::sim

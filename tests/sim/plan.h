@@ -24,9 +24,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "base/time.h"
+#include "core/occurrence.h"
 #include "core/timing.h"
 
 namespace redlock::sim {
@@ -58,6 +60,10 @@ struct Defects {
   bool keys_never_expire = false;
   bool registrations_are_lost = false;  ///< queue requests are acknowledged but not stored
   bool notifications_are_lost = false;  ///< but counted as delivered
+  std::optional<core::Start::State> dropped_starts = {};  ///< acknowledged but not stored
+  std::optional<core::Start::State> hidden_starts = {};   ///< stored but not reported
+  std::optional<core::Start::State> running_stored_as = {};
+  bool finished_is_ignored = false;  ///< the key is granted regardless of the record
   // Host defects.
   bool gives_up_early = false;       ///< after 100 ms
   bool failures_are_silent = false;  ///< every failure is reported as "held"
@@ -82,6 +88,8 @@ struct Plan {
   /// treat the retained lock as free.
   Duration min_hold;
   Duration once_per;
+  /// The --attempts (0: no limit) of each occurrence that random commands choose from.
+  std::vector<std::uint32_t> occurrences;
   /// Which servers each host lists; empty: all of them.
   std::vector<std::vector<std::size_t>> views;
 
@@ -127,5 +135,7 @@ struct Plan {
 
 /// Derives the topology, TTL and faults from `seed`.
 Plan plan_from_seed(std::uint64_t seed);
+/// The same with occurrences. A quarter of these plans have no faults.
+Plan occurrence_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

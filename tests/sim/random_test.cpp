@@ -28,6 +28,8 @@ void add(Counts& sum, const Counts& counts) {
   sum.jobs += counts.jobs;
   sum.losses += counts.losses;
   sum.gave_up += counts.gave_up;
+  sum.already_done += counts.already_done;
+  sum.exhausted += counts.exhausted;
   sum.heals += counts.heals;
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
@@ -48,18 +50,17 @@ std::string end_of(const std::vector<std::string>& lines) {
 }
 
 /// On a violation, fails the test with the trace and returns false.
-bool passes(std::uint64_t seed, const Report& report) {
+bool passes(const Plan& plan, const Report& report) {
   if (report.violations.empty()) return true;
-  const Report again = run_simulation(plan_from_seed(seed), true);
-  FAIL_CHECK("SIM_SEED=" << seed << ": " << report.violations[0].text << '\n'
+  const Report again = run_simulation(plan, true);
+  FAIL_CHECK("SIM_SEED=" << plan.seed << ": " << report.violations[0].text << '\n'
                          << end_of(again.lines));
   return false;
 }
 
-TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
+void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_count) {
   const std::uint64_t one = from_environment("SIM_SEED", 0);
-  const std::uint64_t count =
-      one != 0 ? 1 : from_environment("SIM_SEEDS", test::full_or_quick(4000U, 1000U));
+  const std::uint64_t count = one != 0 ? 1 : from_environment("SIM_SEEDS", default_count);
   const std::uint64_t first =
       one != 0 ? one : from_environment("SIM_FIRST", std::random_device{}());
   const bool readable = one != 0 || from_environment("SIM_TRACE", 0) != 0;
@@ -67,10 +68,11 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
   Counts sum;
   const std::clock_t start = std::clock();
   for (std::uint64_t seed = first; seed < first + count; ++seed) {
-    const Report report = run_simulation(plan_from_seed(seed), readable);
+    const Plan plan = plan_of(seed);
+    const Report report = run_simulation(plan, readable);
     for (const std::string& line : report.lines) std::cout << line << '\n';
-    if (!passes(seed, report)) return;
-    REQUIRE(run_simulation(plan_from_seed(seed)).trace == report.trace);
+    if (!passes(plan, report)) return;
+    REQUIRE(run_simulation(plan).trace == report.trace);
     add(sum, report.counts);
   }
   const double took = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
@@ -88,20 +90,32 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
     CHECK(sum.heals > 0);
     CHECK(sum.restarts > 0);
   }
+  if (count >= 100 && !plan_of(first).occurrences.empty()) {
+    CHECK(sum.already_done > 0);
+    CHECK(sum.exhausted > 0);
+  }
   CHECK(sum.jobs > 0);
+}
+
+TEST_CASE("random simulation runs satisfy all invariants and are deterministic") {
+  check_random_plans(plan_from_seed, test::full_or_quick(4000U, 1000U));
+}
+
+TEST_CASE("random simulation runs with occurrences satisfy all invariants and are deterministic") {
+  check_random_plans(occurrence_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
   for (const std::uint64_t seed : {4036251962U, 1255727888U}) {
     const Report report = run_simulation(plan_from_seed(seed));
     CHECK(report.counts.losses > 0);
-    CHECK(passes(seed, report));
+    CHECK(passes(plan_from_seed(seed), report));
   }
 }
 
 TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the minimum uptime") {
-  const std::uint64_t seed = 3547678238;
-  CHECK(passes(seed, run_simulation(plan_from_seed(seed))));
+  const Plan plan = plan_from_seed(3547678238);
+  CHECK(passes(plan, run_simulation(plan)));
 }
 
 }  // namespace

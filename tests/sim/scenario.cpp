@@ -54,6 +54,10 @@ Command command_of(const Captured& c) {
     if (match("ignoring TERM", words, 0)) command.job.exits_on_signal = false;
     if (match("without waiting", words, 0)) command.wait = Duration();
     if (match("failing", words, 0)) command.job.status = 1;
+    if (match("not executable", words, 0)) command.job.executable = false;
+    if (match("once for ...", words, 0)) command.occurrence = words.at(2);
+    if (const auto m = match("NUMBER attempt|attempts", words, 0))
+      command.max_starts = static_cast<std::uint32_t>(m->numbers[0]);
     if (const auto m = match("waiting TIME", words, 0)) command.wait = m->times[0];
     if (const auto m = match("at most TIME", words, 0)) command.max_run = m->times[0];
     if (const auto m = match("slow to start by TIME", words, 0))
@@ -181,6 +185,8 @@ const std::vector<Statement<bool>> kExpectations = {
      }},
     ends("HOST ends by the signal", core::Ending::command_killed),
     ends("HOST ends with held", core::Ending::held),
+    ends("HOST ends with already done", core::Ending::already_done),
+    ends("HOST ends with exhausted", core::Ending::exhausted),
     ends("HOST ends with no quorum", core::Ending::unavailable),
     ends("HOST ends with misconfigured", core::Ending::misconfigured),
     ends("HOST ends with interrupted", core::Ending::interrupted),

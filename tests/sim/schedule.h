@@ -39,15 +39,19 @@ struct Clock {
   Duration offset;
   std::int64_t ppm = 0;  ///< drift from simulation time in parts per million
 
+  /// ns * ppm / divisor. The plain product would overflow within a simulated month.
+  std::int64_t drift(std::int64_t ns, std::int64_t divisor) const {
+    return ns / divisor * ppm + ns % divisor * ppm / divisor;
+  }
   TimePoint read(TimePoint sim_time) const {
-    return TimePoint::from_ns(sim_time.ns() + sim_time.ns() * ppm / 1'000'000) + offset;
+    return TimePoint::from_ns(sim_time.ns() + drift(sim_time.ns(), 1'000'000)) + offset;
   }
   /// The inverse of read(), rounded up.
   TimePoint when(TimePoint local) const {
     if (local.is_never()) return local;
     if (local <= read(TimePoint())) return TimePoint();
     const std::int64_t shown = (local - read(TimePoint())).ns();
-    TimePoint sim_time = TimePoint::from_ns(shown - shown * ppm / (1'000'000 + ppm));
+    TimePoint sim_time = TimePoint::from_ns(shown - drift(shown, 1'000'000 + ppm));
     while (read(sim_time) < local) sim_time = sim_time + Duration::nanoseconds(100);
     return sim_time;
   }

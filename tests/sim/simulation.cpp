@@ -21,6 +21,17 @@ Job random_job(World& world) {
   return job;
 }
 
+void choose_occurrence(World& world, Command& command) {
+  Rng& rng = world.rng;
+  const std::vector<std::uint32_t>& limits = world.plan.occurrences;
+  // Advancing through the IDs makes concurrent runs likely to share one that is not finished.
+  const std::size_t index = (world.counts.runs / world.plan.hosts + rng.draw() % 2) % limits.size();
+  command.occurrence = std::to_string(index);
+  command.max_starts = limits[index];
+  command.job.status = rng.one_in(2) ? 1 : 0;
+  command.job.executable = !rng.one_in(8);
+}
+
 Command random_command(World& world) {
   Rng& rng = world.rng;
   const Plan& plan = world.plan;
@@ -32,6 +43,7 @@ Command random_command(World& world) {
   }
   if (plan.max_run && rng.one_in(2)) command.max_run = rng.up_to(ttl * 2);
   command.kill_after_signal = rng.one_in(2);
+  if (!plan.occurrences.empty() && !rng.one_in(6)) choose_occurrence(world, command);
   return command;
 }
 

@@ -25,12 +25,15 @@ struct Counts {
   std::uint64_t losses = 0;
   /// Runs that ended with "held" or "unavailable".
   std::uint64_t gave_up = 0;
+  std::uint64_t already_done = 0;
+  std::uint64_t exhausted = 0;
   std::uint64_t heals = 0;
   std::uint64_t restarts = 0;
   std::uint64_t deaths = 0;
   // The peak values observed by checks_rate.cpp.
   std::size_t peak_requests = 0;
   std::size_t peak_fault_free_requests = 0;
+  std::size_t peak_waiting_requests = 0;
   std::size_t peak_idle_wakeups = 0;
 };
 
@@ -72,6 +75,8 @@ class World {
   std::vector<std::unique_ptr<Host>> hosts;
   /// Called when a host is ready for its next command.
   std::function<void(Host&)> on_run_over;
+  /// Called when a server has written its occurrence record.
+  std::function<void(Node&)> on_record_written;
 
  private:
   std::uint64_t runs_ = 0;
