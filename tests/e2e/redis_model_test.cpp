@@ -15,6 +15,7 @@
 
 #include "model/serve.h"
 #include "redis/commands.h"
+#include "redis/occurrence_record.h"
 #include "redis/reply.h"
 #include "sim/world.h"
 #include "support/redis_server.h"
@@ -27,7 +28,11 @@ namespace {
 using core::ReplyCode;
 using core::RequestKind;
 
-constexpr std::uint64_t kSequences = 40;
+constexpr std::uint64_t kSequences = 60;
+/// The sequences after this one use occurrences.
+constexpr std::uint64_t kLastPlainSequence = 40;
+/// IDs that are prefixes of each other, need encoding or are special in Lua patterns.
+constexpr const char* kIdSuffixes[] = {"", ".", " %\t\n["};
 /// Keeps fencing tokens within the model checker's eight bits.
 constexpr int kSteps = 150;
 
@@ -85,7 +90,56 @@ std::string normalize(const std::string& holder) {
   if (!holder.starts_with("run ")) return holder.substr(0, holder.find('@'));
   std::size_t digits = 0;
   const std::uint64_t run = std::stoull(holder.substr(4), &digits);
-  return run_id_of(run) + holder.substr(4 + digits);
+  return run_id_of(run) + holder.substr(0, holder.find('+')).substr(4 + digits);
+}
+
+std::string format_starts(const core::Starts& starts) {
+  std::string text;
+  for (const core::Start& start : starts) text += "\t" + redis::format_start(start);
+  return text;
+}
+
+core::Start make_start(std::uint64_t run, core::Attempt attempt, core::Start::State state) {
+  const bool failed = state == core::Start::State::failed;
+  return {.run = sim::run_name(run),
+          .attempt = attempt,
+          .state = state,
+          .outcome = failed ? "failure" : "",
+          .value = failed ? 3 : 0,
+          .token = stored_value({run, attempt, {}, {}})};
+}
+
+/// Maps the runs 1 to 4 to the model checker's clients and their runs.
+model::Sender sender_of(std::uint64_t run, std::uint64_t floor = 0) {
+  return {static_cast<std::uint8_t>(run % 2), static_cast<std::uint8_t>((run + 1) / 2),
+          static_cast<std::uint8_t>(floor)};
+}
+
+/// The model checker's tag for a run name or a run ID.
+std::uint8_t tag_of(const std::string& run) {
+  const model::Sender sender = sender_of(std::stoull(normalize(run).substr(0, 8), nullptr, 16));
+  return model::tag_of(sender.client, sender.run);
+}
+
+model::Record pack_starts(const core::Starts& starts, std::uint8_t viewer) {
+  model::Record record;
+  for (const core::Start& start : starts) {
+    record.at(model::relative_to(viewer, tag_of(start.run))) = {start.attempt.get(), start.state};
+  }
+  return record;
+}
+
+model::RecordRequest pack_request(const core::Request& request, std::uint8_t viewer) {
+  model::RecordRequest packed;
+  if (request.reads_starts) {
+    packed.limit = request.max_starts == 0 ? model::RecordRequest::kNoLimit
+                                           : static_cast<std::uint8_t>(request.max_starts);
+  }
+  if (request.start) {
+    packed.start = {request.start->attempt.get(), request.start->state};
+    packed.run = model::relative_to(viewer, tag_of(request.start->run));
+  }
+  return packed;
 }
 
 std::string format_outcome(const core::Outcome& o) {
@@ -96,6 +150,10 @@ std::string format_outcome(const core::Outcome& o) {
       normalize(o.holder), normalize(o.holder_id), o.notifies_next, o.runs, o.finished,
       o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server.empty());
   for (const std::string& holder : o.slots) text += normalize(holder) + ",";
+  if (!o.starts) return text;
+  text += " starts=" + format_starts(*o.starts);
+  for (const core::Start& start : *o.starts)
+    text += fmt::format(" {}.{}", normalize(start.run), start.attempt.get());
   return text;
 }
 
@@ -139,6 +197,7 @@ class Sequence {
         pubsub_(server.port()),
         random_(seed),
         basic_(seed % 4 == 0),
+        once_(seed > kLastPlainSequence),
         run_count_(basic_ || pick(2) == 0 ? 3 : 12),
         world_(random_plan()),
         node_(*world_.nodes[0]) {
@@ -165,12 +224,29 @@ class Sequence {
     } else if (choice < 22 && !basic_) {
       // Fills the queue beyond the eight waiters that a release considers.
       for (std::uint32_t i = 0; i < run_count_; ++i) execute(random_request(RequestKind::queue));
+    } else if (choice >= 97 && once_) {
+      ++generation_;
+      checker_.record = {};
+    } else if (choice == 96 && once_ && !basic_) {
+      advance_clock(sim::kRecordTtl.ms() / (1 + pick(2)));
     } else {
       constexpr RequestKind kinds[] = {
           RequestKind::acquire, RequestKind::acquire, RequestKind::heal, RequestKind::renew,
           RequestKind::release, RequestKind::release, RequestKind::queue};
       execute(random_request(kinds[pick(basic_ ? 6 : 7)]));
     }
+    compare_state();
+  }
+
+  /// Sends a release that records a start.
+  void record(const std::string& id, std::uint64_t run, core::Start::State state) {
+    const core::Attempt attempt(1);
+    execute({.request = {.kind = RequestKind::release,
+                         .attempt = attempt,
+                         .start = make_start(run, attempt, state)},
+             .run = run,
+             .sent = {},
+             .occurrence = id});
     compare_state();
   }
 
@@ -187,7 +263,7 @@ class Sequence {
     plan.hosts = 0;
     plan.max_drift_ppm = 0;
     plan.nodes = 1 + pick(2);
-    plan.slots = basic_ ? 1 : 1 + pick(3);
+    plan.slots = basic_ || once_ ? 1 : 1 + pick(3);
     plan.min_uptime = Duration::seconds(pick(2));
     return plan;
   }
@@ -214,6 +290,7 @@ class Sequence {
     message.floor = near_counter();
     if (pick(3) != 0) request.fence = FencingToken(near_counter());
     if (pick(2) == 0) request.end.emplace();
+    if (once_ && pick(6) != 0) add_occurrence(message);
     if (basic_) return message;
     // Lua's default number format loses digits above 10^14.
     if (pick(50) == 0) message.floor = 1'700'000'000'000'001;
@@ -224,22 +301,49 @@ class Sequence {
     return message;
   }
 
+  void add_occurrence(sim::Message& message) {
+    using enum core::Start::State;
+    core::Request& request = message.request;
+    message.occurrence = std::to_string(generation_) + kIdSuffixes[basic_ ? 0 : pick(3)];
+    if (request.kind == RequestKind::release) {
+      constexpr core::Start::State states[] = {cancelled, cancelled, failed, failed, succeeded};
+      // A reader copies the success of another run.
+      const std::uint64_t run = pick(4) == 0 ? 1 + pick(run_count_) : message.run;
+      request.start = make_start(run, request.attempt, states[pick(5)]);
+      request.notifies_all = pick(2) == 0;
+    } else if (request.kind == RequestKind::acquire || request.kind == RequestKind::renew) {
+      request.reads_starts = request.kind == RequestKind::acquire;
+      request.max_starts = pick(3);
+      // A renewal that records a start always has a fencing token.
+      request.fence = std::max(request.fence, FencingToken(1));
+      if (pick(4) != 0) request.start = make_start(message.run, request.attempt, running);
+    }
+  }
+
   void execute(const sim::Message& message) {
     const core::Request& r = message.request;
     transcript +=
         fmt::format("kind={} run={} attempt={} fence={} min_fence={} score={} notify={} keep={}\n",
                     static_cast<int>(r.kind), message.run, r.attempt.get(), r.fence.get(),
                     message.floor, r.ticket, r.hand_over, r.keep.ms());
+    if (!message.occurrence.empty()) {
+      transcript += fmt::format("  id={} limit={} notify_all={} start={}\n",
+                                redis::encode_occurrence(message.occurrence), r.max_starts,
+                                r.notifies_all, r.start ? redis::format_start(*r.start) : "");
+    }
     const core::Outcome real = execute_script(message);
     covered.emplace(r.kind, real.reply_code);
     REQUIRE(format_outcome(node_.execute(message)) == format_outcome(real));
     if (basic_) compare_model_checker(message, real);
     if (r.kind == RequestKind::queue) subscribe(message.run);
+    if (r.kind == RequestKind::queue && !message.occurrence.empty())
+      subscribe_to_occurrence(message.occurrence);
   }
 
   core::Outcome execute_script(const sim::Message& message) {
     redis::LockIdentity identity = identity_;
     identity.run_id = run_id_of(message.run);
+    identity.occurrence = message.occurrence;
     identity.token = [&](core::Attempt attempt) {
       return Token(stored_value({message.run, attempt, {}, {}}));
     };
@@ -248,7 +352,9 @@ class Sequence {
     redis::Command command = redis::Commands(identity).script({message.request, history});
     command[1].insert(0, kVirtualClock);
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
-    return redis::parse_reply(message.request.kind, convert(server_.command(command))).outcome;
+    const redis::Reply reply = convert(server_.command(command));
+    if (message.request.reads_starts) return redis::parse_once_reply(reply).outcome;
+    return redis::parse_reply(message.request.kind, reply).outcome;
   }
 
   void compare_model_checker(const sim::Message& message, const core::Outcome& real) {
@@ -262,18 +368,23 @@ class Sequence {
     model::Message modeled{.kind = static_cast<model::Operation>(message.request.kind),
                            .attempt = byte(message.request.attempt.get()),
                            .fence = byte(message.request.fence.get())};
-    model::serve(checker_, {byte(message.run % 2), byte(message.run), byte(message.floor)}, modeled,
-                 rules);
+    const std::uint8_t tag = tag_of(sim::run_name(message.run));
+    modeled.occurrence = pack_request(message.request, tag);
+    model::serve(checker_, sender_of(message.run, message.floor), modeled, rules);
+    REQUIRE(modeled.starts == pack_starts(real.starts.value_or(core::Starts()), tag));
     REQUIRE(static_cast<ReplyCode>(modeled.reply_code) == real.reply_code);
     REQUIRE(modeled.number == real.fence.get());
     if (modeled.fence != 0) REQUIRE((modeled.raised != 0) == real.raised);
     if (real.reply_code == ReplyCode::held) REQUIRE(modeled.remaining == real.remaining.ns());
     // compare_state() then checks the simulator's state against the real server.
     const sim::Key* const key = node_.key();
+    REQUIRE(checker_.record ==
+            pack_starts(node_.record().starts_of(std::to_string(generation_)), 0));
     REQUIRE(checker_.counter == node_.fencing_counter(0));
     REQUIRE((checker_.owner != 0) == (key != nullptr));
     if (key == nullptr) return;
-    REQUIRE(checker_.run == key->run);
+    REQUIRE(checker_.owner == sender_of(key->run).client + 1);
+    REQUIRE(checker_.run == sender_of(key->run).run);
     REQUIRE(checker_.attempt == key->attempt.get());
     REQUIRE(checker_.remaining == (key->expires - node_.local()).ns());
   }
@@ -304,9 +415,24 @@ class Sequence {
       real += "\n" + notification;
     notifications_.clear();
     REQUIRE(simulated == real);
+    if (once_) compare_record();
   }
 
-  void advance_clock(std::uint32_t ms) {
+  void compare_record() {
+    const sim::OccurrenceRecord& record = node_.record();
+    const std::string key = redis::occurrence_key(identity_.key);
+    const auto real = server_.get(key);
+    REQUIRE(record.entries.empty() == !real);
+    if (!real) return;
+    std::string simulated = "occurrences\n";
+    for (const auto& [id, starts] : record.entries)
+      simulated += redis::encode_occurrence(id) + format_starts(starts) + "\n";
+    REQUIRE(simulated == *real);
+    REQUIRE(std::to_string((record.expires - node_.local()).ms()) ==
+            server_.command({"HGET", "ttl", key}).text);
+  }
+
+  void advance_clock(std::int64_t ms) {
     transcript += fmt::format("advance {} ms\n", ms);
     const Duration elapsed = Duration::milliseconds(ms);
     REQUIRE(server_.command({"EVAL", kAdvanceClock, "0", std::to_string(ms)}).kind ==
@@ -325,6 +451,8 @@ class Sequence {
     node_.start();
     for (std::uint64_t run = 1; run <= run_count_; ++run)
       pubsub_.command("UNSUBSCRIBE", channel(run));
+    for (const std::string& name : occurrence_channels_) pubsub_.command("UNSUBSCRIBE", name);
+    occurrence_channels_.clear();
   }
 
   void set_foreign_key() {
@@ -347,6 +475,20 @@ class Sequence {
     });
   }
 
+  /// The real connection receives each message once, so the simulator gets one subscriber per ID.
+  void subscribe_to_occurrence(const std::string& id) {
+    redis::LockIdentity identity = identity_;
+    identity.occurrence = id;
+    const std::string name = redis::Commands(identity).occurrence_channel();
+    if (!occurrence_channels_.insert(name).second) return;
+    REQUIRE(pubsub_.command("SUBSCRIBE", name).empty());
+    const std::uint64_t unused_run = run_count_ + occurrence_channels_.size();
+    node_.subscribe_to_occurrence(unused_run, id, [this, name](std::uint32_t turns, std::uint32_t) {
+      notifications_.insert(fmt::format("{} {}", name, turns));
+      return true;
+    });
+  }
+
   void unsubscribe(std::uint64_t run) {
     transcript += fmt::format("unsubscribe run={}\n", run);
     pubsub_.command("UNSUBSCRIBE", channel(run));
@@ -358,11 +500,15 @@ class Sequence {
   std::mt19937_64 random_;
   /// Use only what the model checker supports: no slots, wait queue, retention or other clients.
   const bool basic_;
+  const bool once_;
+  /// The prefix of the current IDs. It changes because a finished occurrence stays finished.
+  int generation_ = 0;
   const std::uint32_t run_count_;
   sim::World world_;
   sim::Node& node_;
   model::Server checker_;
   redis::LockIdentity identity_;
+  std::set<std::string> occurrence_channels_;
   /// Sent by the simulator in the current step. Their order across channels is unspecified.
   std::multiset<std::string> notifications_;
 };
@@ -379,8 +525,18 @@ TEST_CASE("the server models match the Lua scripts on random request sequences")
     for (int i = 0; i < kSteps; ++i) sequence.step();
     covered.merge(sequence.covered);
   }
-  // Every possible result occurred: 4 for acquire, 3 each for heal, renew and release, 2 for queue.
-  if (single == nullptr) CHECK(covered.size() == 15);
+  // Every possible result occurred: 5 for acquire, 3 each for heal, renew and release, 2 for queue.
+  if (single == nullptr) CHECK(covered.size() == 16);
+}
+
+TEST_CASE("the simulator evicts the same starts and occurrences as the Lua scripts") {
+  using enum core::Start::State;
+  RedisServer server;
+  Sequence sequence(server, kLastPlainSequence + 1);
+  sequence.record("0", 1, succeeded);
+  for (std::uint64_t run = 2; run < 130; ++run)
+    sequence.record("0", run, run % 8 == 0 ? cancelled : failed);
+  for (int i = 1; i < 80; ++i) sequence.record(std::to_string(i % 10 == 0 ? 1 : i), 1, succeeded);
 }
 
 }  // namespace
