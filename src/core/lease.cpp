@@ -196,8 +196,11 @@ void Lease::on(const Tick&) {
     case State::acquiring:
       mark_overdue();
       if (give_up_at_ <= now_) {
-        // An aborted attempt keeps the result of the previous one.
-        fail_attempt(last_refusal_, Retry::never);
+        // An aborted attempt keeps the result of the previous one, unless the servers have since
+        // ruled out a holder that no quorum had confirmed.
+        const bool refuted = last_refusal_ == Refusal::contended && config_.slots == 1 &&
+                             max_held_by_other() == 0 && nodes_.size() - grant_count() < quorum();
+        fail_attempt(refuted ? Refusal::split : last_refusal_, Retry::never);
       } else {
         evaluate_attempt();
       }

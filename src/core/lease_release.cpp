@@ -8,7 +8,10 @@ namespace redlock::core {
 void Lease::begin_releases(TimePoint end, Duration linger) {
   phase_end_ = end;
   linger_until_ = now_ + linger;
+  // Any one copy of a start counts, so every quorum has to find its cancellation.
+  const bool started = std::ranges::any_of(nodes_, &NodeState::may_have_start);
   for (NodeState& node : nodes_) {
+    node.may_have_start = started;
     node.retry_at = now_;
     node.release_failed = false;
   }

@@ -118,5 +118,10 @@ TEST_CASE("a waiter's old key, restored from a snapshot, does not bypass the min
   CHECK(passes(plan, run_simulation(plan)));
 }
 
+TEST_CASE("a wait that expires does not report a holder that the last attempt has ruled out") {
+  const Plan plan = occurrence_plan_from_seed(3071611);
+  CHECK(passes(plan, run_simulation(plan)));
+}
+
 }  // namespace
 }  // namespace redlock::sim

@@ -47,6 +47,19 @@ expect b ends with 0
 )");
 }
 
+TEST_CASE("a cancellation reaches a quorum even if a server that has the start is down") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 2
+0s     another client locks node 1 for 5s
+0s     a runs a job of 1s, once for X, 1 attempt, not executable, slow to start by 0.5s
+20ms   node 2 goes down
+8s     node 2 comes up
+20s    node 3 goes down
+21s    b runs a job of 1s, once for X, 1 attempt
+expect b ends with 0
+)");
+}
+
 TEST_CASE("a start whose reply was lost does not count against its own run") {
   CHECK_SCENARIO(R"(
 nodes 1   ttl 3s   hosts 2
