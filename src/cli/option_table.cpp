@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cctype>
 
 #include "base/duration.h"
@@ -34,12 +35,24 @@ void store_prefix(Settings& settings, Value value) {
   settings.lock.prefix = text;
 }
 
+bool is_option_name(const std::string& text) {
+  return text == "--" || std::ranges::any_of(all_options(), [&text](const Option& option) {
+           return fmt::format(",{},", option.names).find("," + text + ",") != std::string::npos;
+         });
+}
+
 void store_occurrence(Settings& settings, Value value) {
   constexpr std::size_t kMaxIdSize = 128;
   if (value.text.empty())
     value.reject("the ID is empty; if it comes from a variable, check that it is set");
   if (value.text.size() > kMaxIdSize) {
     value.reject(fmt::format("the ID is longer than {} bytes; use a hash of it", kMaxIdSize));
+  }
+  // An unquoted empty variable makes the next argument the ID, which would then never change.
+  if (value.text.starts_with('-') && is_option_name(value.text.substr(0, value.text.find('=')))) {
+    value.reject(
+        "the ID is missing before the next option; if it comes from a variable, check that it is "
+        "set");
   }
   settings.lock.occurrence.id = value.text;
 }

@@ -195,7 +195,7 @@ void Lease::on(const Tick&) {
   switch (state_) {
     case State::acquiring:
       mark_overdue();
-      if (give_up_at_ <= now_) {
+      if (attempt_deadline() <= now_) {
         // An aborted attempt keeps the result of the previous one, unless the servers have since
         // ruled out a holder that no quorum had confirmed.
         const bool refuted = last_refusal_ == Refusal::contended && config_.slots == 1 &&

@@ -190,9 +190,11 @@ class Lease {
 
   // The occurrence (lease_occurrence.cpp).
   void add_occurrence(Request& request, const NodeState& node) const;
+  bool ends_occurrence(const NodeState& node) const;
   void read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome);
   std::size_t records_read() const;
   bool waits_for_records();
+  TimePoint attempt_deadline() const;
   bool is_exhausted() const;
   bool lacks_start(const NodeState& node) const { return config_.once && !node.has_start; }
   void set_own_result(const Verdict& verdict);

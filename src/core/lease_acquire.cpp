@@ -393,7 +393,7 @@ void Lease::fail_attempt(Refusal why, Retry retry) {
 }
 
 TimePoint Lease::acquiring_wakeup() const {
-  TimePoint when = give_up_at_;
+  TimePoint when = attempt_deadline();
   if (stragglers_until_ > now_) when = std::min(when, stragglers_until_);
   if (records_until_ > now_) when = std::min(when, records_until_);
   for (const NodeState& node : nodes_) {

@@ -15,13 +15,11 @@ namespace redlock::core {
 void Lease::add_occurrence(Request& request, const NodeState& node) const {
   Start own{.run = config_.id, .attempt = attempt_};
   if (request.kind == RequestKind::release) {
+    request.notifies_all = ends_occurrence(node);
     const bool follows_start = node.pending && node.pending->records;
     if (!needs_record(node) && !follows_start) return;
     own.state = Start::State::cancelled;
     request.start = result_.value_or(own);
-    // Without a limit, a failure concerns only the next waiter.
-    request.notifies_all =
-        result_ && (result_->state == Start::State::succeeded || config_.max_starts > 0);
   } else if (state_ == State::acquiring) {
     // Once granted, the lease must not depend on the record.
     request.reads_starts = request.kind == RequestKind::acquire;
@@ -31,11 +29,23 @@ void Lease::add_occurrence(Request& request, const NodeState& node) const {
   }
 }
 
+/// Whether all waiters on this server have to be notified. Any other failure concerns only the
+/// next.
+bool Lease::ends_occurrence(const NodeState& node) const {
+  // The last attempt may have died without notifying them.
+  if (!result_) return last_refusal_ == Refusal::exhausted;
+  if (result_->state == Start::State::succeeded) return !node.has_result;
+  return other_starts().size() + 1 == config_.max_starts;
+}
+
 void Lease::read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome) {
   const bool granted_or_ending =
       state_ == State::held || state_ == State::lost || state_ == State::releasing;
   if (!outcome.starts || granted_or_ending) return;
   const Starts& starts = *outcome.starts;
+  // A queue entry or a reservation outlives a reconnect. It must be handed over if this reply ends
+  // the wait without the lock.
+  if (ticket_ > 0) node.in_queue = true;
   node.may_have_start = std::ranges::any_of(starts, [this](const Start& start) {
     return start.run == config_.id && start.state == Start::State::running;
   });
@@ -64,15 +74,22 @@ std::size_t Lease::records_read() const {
 }
 
 /// Servers that have lost their data can form a quorum, so the others get the node timeout to
-/// report a success. The wait is short if COMMAND cannot start anyway, and leaves half of the time
-/// for the rest of the attempt.
+/// report a success. If COMMAND cannot start anyway, the wait is short and ends well within --wait.
 bool Lease::waits_for_records() {
   if (!result_ && records_read() < quorum()) return false;
-  const Duration limit = result_ || is_held() ? max_linger() : config_.timing.node_timeout;
-  records_until_ = std::min(records_until_, now_ + std::min(limit, (give_up_at_ - now_) / 2));
+  const Duration limit = result_ || is_held() ? std::min(max_linger(), (give_up_at_ - now_) / 2)
+                                              : config_.timing.node_timeout;
+  records_until_ = std::min(records_until_, now_ + limit);
   return now_ < records_until_ &&
          std::ranges::any_of(
              nodes_, [](const NodeState& node) { return !node.replied && !node.report.overdue; });
+}
+
+/// An attempt that has won the vote may exceed --wait, to read the remaining records and then
+/// record its start. Skipping the records could repeat the job, and giving up would miss it.
+TimePoint Lease::attempt_deadline() const {
+  if (records_until_.is_never() || grant_count() < quorum()) return give_up_at_;
+  return std::max(give_up_at_, records_until_ + config_.timing.node_timeout);
 }
 
 /// A start without an end may still succeed as long as its run may hold the lock.

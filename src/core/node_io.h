@@ -57,7 +57,7 @@ struct Request {
   std::uint32_t max_starts = 0;
   /// Merged into the occurrence's record: by acquire and renew if granted, by release always.
   std::optional<Start> start = {};
-  /// release with `start` and `hand_over`: also notify all that wait for this occurrence.
+  /// release with `hand_over`: also notify all that wait for this occurrence.
   bool notifies_all = false;
 };
 

@@ -93,7 +93,8 @@ Command Commands::release(const Request& request) const {
   }
   keys.push_back(waiters_key(identity_.key));
   arguments.push_back(has_slots() ? ":" + std::to_string(slot_of(request)) : "");
-  if (!request.start) return eval_command(scripts::kReleaseAndNotify, keys, arguments);
+  if (!request.start && !request.notifies_all)
+    return eval_command(scripts::kReleaseAndNotify, keys, arguments);
   return with_occurrence(scripts::kReleaseOnceAndNotify, keys, arguments, request,
                          request.notifies_all ? occurrence_channel() : "");
 }

@@ -25,7 +25,7 @@ std::string origin_text(const core::Start& start) {
 std::string ending_text(const core::Start& start) {
   if (start.state == core::Start::State::succeeded) return "succeeded";
   if (start.state == core::Start::State::running) {
-    return "recorded no result (it died or lost its connection)";
+    return "recorded no result (it died or lost the lock)";
   }
   if (start.outcome == "failure") return fmt::format("exited with status {}", start.value);
   if (start.outcome == "killed") return "was terminated by " + os::signal_name(start.value);

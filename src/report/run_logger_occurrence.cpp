@@ -30,12 +30,13 @@ void RunLogger::log_exhausted() {
   if (!starts.empty()) {
     const core::Start& last = latest_start(starts);
     unreported = last.state == core::Start::State::running;
-    text += fmt::format(": attempt {} started {} and {}", starts.size(), origin_text(last),
+    text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
+                        starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
                         ending_text(last));
   }
   if (unreported) text += "; check whether its work was completed";
-  if (starts.size() < core::kMaxStarts)
-    text += fmt::format("; to retry, use --attempts {}", starts.size() + 1);
+  text += "; to retry, use --attempts ";
+  text += starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf";
   // A host reports its own failure, unless it has died.
   log_.write(unreported ? LogLevel::error : LogLevel::warning, text);
 }

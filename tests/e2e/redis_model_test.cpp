@@ -309,7 +309,7 @@ class Sequence {
       constexpr core::Start::State states[] = {cancelled, cancelled, failed, failed, succeeded};
       // A reader copies the success of another run.
       const std::uint64_t run = pick(4) == 0 ? 1 + pick(run_count_) : message.run;
-      request.start = make_start(run, request.attempt, states[pick(5)]);
+      if (pick(8) != 0) request.start = make_start(run, request.attempt, states[pick(5)]);
       request.notifies_all = pick(2) == 0;
     } else if (request.kind == RequestKind::acquire || request.kind == RequestKind::renew) {
       request.reads_starts = request.kind == RequestKind::acquire;

@@ -88,8 +88,11 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   if (host.was_paused() || state_of(host).granted) return;
   const core::Timing& timing = world_.plan.timing;
   const Duration wait = host.command().wait;
-  const Duration limit =
+  Duration limit =
       (wait > Duration() ? wait : timing.connect_timeout) + Duration::milliseconds(450);
+  // See Lease::attempt_deadline().
+  if (!host.command().occurrence.empty() && world_.nodes.size() > 1)
+    limit = limit + timing.node_timeout * 2;
   if (world_.schedule.now() - host.began() > limit) {
     violate(Check::wait, host_name(host.index) + " gives up too late");
   }

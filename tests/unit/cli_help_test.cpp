@@ -13,7 +13,8 @@ namespace {
 
 TEST_CASE("-h fits in 24 lines and lists the common options") {
   const std::string text = short_help();
-  CHECK(text.find("--once-per") != std::string::npos);
+  CHECK(text.find("--schedule") != std::string::npos);
+  CHECK(text.find("--once-for") != std::string::npos);
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
 }
 

@@ -16,6 +16,7 @@ namespace {
 TEST_CASE("invalid occurrence options are usage errors that name the cause") {
   const std::vector<std::pair<Words, std::string>> cases{
       {{"--once-for", ""}, "the ID is empty"},
+      {{"--once-for", "-q"}, "the ID is missing"},
       {{"--once-for="}, "the ID is empty"},
       {{"--once-for", std::string(129, 'x')}, "longer than 128 bytes"},
       {{"--schedule", ""}, "empty"},

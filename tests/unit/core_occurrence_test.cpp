@@ -82,6 +82,44 @@ TEST_CASE("a waiter reads the record again if the holder changed before it subsc
   }
 }
 
+TEST_CASE("a short --wait neither skips the record of a slow server nor misses the job") {
+  core::LeaseConfig config = once_config(3, 1);
+  config.wait = Duration::milliseconds(20);
+  LeaseDriver driver(config);
+  driver.begin();
+  driver.reply(0, with_starts({}));
+  driver.reply(1, with_starts({}));
+  CHECK(driver.after(config.timing.node_timeout - Duration::milliseconds(1)).empty());
+  driver.wake();
+  driver.grant(0);
+  CHECK(only<core::Granted>(driver.grant(1)));
+}
+
+TEST_CASE("only the last permitted failure notifies all waiters") {
+  for (const std::uint32_t limit : {0U, 2U, 3U}) {
+    LeaseDriver driver(once_config(1, limit));
+    driver.begin();
+    driver.reply(0, with_starts({{.run = "a"}}));
+    driver.step(core::Release{.limit = Duration::seconds(1),
+                              .end = core::RunEnd{{core::Ending::command_exited, 1}, {}}});
+    CHECK(driver.sent.back().request.notifies_all == (limit == 2));
+  }
+}
+
+TEST_CASE("a waiter that finds the last attempt dead notifies the others, even after a reconnect") {
+  LeaseDriver driver(once_config(1, 1));
+  driver.begin();
+  driver.reply(0, with_starts({{.run = "other"}}, "other"));
+  driver.queue(0, Duration::seconds(3));
+  driver.wake();
+  // With Sentinel, every acquire uses a new connection.
+  driver.link(0, false);
+  driver.link(0, true);
+  driver.reply(0, with_starts({{.run = "other"}}, "next"));
+  CHECK(driver.sent.back().request.hand_over);
+  CHECK(driver.sent.back().request.notifies_all);
+}
+
 }  // namespace
 }  // namespace redlock::test
 

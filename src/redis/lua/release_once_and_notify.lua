@@ -1,4 +1,4 @@
--- Like release_once.lua, but hands the lock over to the next waiter.
+-- Like release_once.lua, but hands the lock over to the next waiter. START may be empty.
 --#include lib/common.lua
 --#include lib/notify.lua
 --#include lib/occurrence.lua
@@ -6,7 +6,7 @@
 -- The channel of all that wait for the occurrence, or '' if they are not to be notified.
 local OCCURRENCE_CHANNEL = ARGV[7]
 
-local recorded = record_start(read_record())
+local recorded = START == '' or record_start(read_record())
 if OCCURRENCE_CHANNEL ~= '' then redis.pcall('PUBLISH', OCCURRENCE_CHANNEL, '0') end
 local reply = release_and_notify()
 return (recorded or is_error(reply)) and reply or {INVALID_RECORD}
