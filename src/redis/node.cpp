@@ -6,8 +6,6 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
-#include "redis/error_reply.h"
-#include "redis/occurrence_record.h"
 #include "redis/server_info.h"
 
 namespace redlock::redis {
@@ -21,8 +19,6 @@ constexpr const char* kSlotsDenied =
     "ACL "
     "(+cluster|slots)";
 
-constexpr Duration kFirstWait = Duration::milliseconds(50);
-
 /// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
 Node::Notification parse_notification(const std::string& message) {
   Node::Notification notification;
@@ -31,15 +27,6 @@ Node::Notification parse_notification(const std::string& message) {
   if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
   notification.turns = std::min(notification.turns, 9U);
   return notification;
-}
-
-/// Whether the request has written something that must survive a failover: a lease, or the success
-/// of an occurrence.
-bool needs_replication(const core::Request& request, core::ReplyCode code) {
-  if (request.kind != core::RequestKind::release) return code == core::ReplyCode::granted;
-  const bool executed = code == core::ReplyCode::granted || code == core::ReplyCode::gone ||
-                        code == core::ReplyCode::foreign;
-  return executed && request.end && request.start && request.end->verdict.is_success();
 }
 
 bool is_listed(const Url& url, const Endpoint& endpoint) {
@@ -242,97 +229,6 @@ void Node::on_reply(const Reply& reply) {
     case CommandKind::ignored:
       return;
   }
-}
-
-/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
-/// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
-void Node::send_wait(PendingReply pending_reply) {
-  pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
-  session_->command({"WAIT", std::to_string(identity_.wait_replicas),
-                     std::to_string(pending_reply.wait_timeout.ms())});
-  pending_reply.wait_timeout = pending_reply.wait_timeout * 2;
-  session_->flush();
-  pending_reply.command = CommandKind::wait;
-  pending_reply.since = os::EventLoop::now();
-  pending_replies_.push_back(std::move(pending_reply));
-}
-
-/// Replaces or removes the optional part of `request` that the server may have rejected. Returns
-/// whether the request is to be sent again.
-bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& reply) {
-  const bool cross_slot = is_cross_slot(reply.text);
-  const bool helps =
-      cross_slot || parsed.follow_up == FollowUp::simplify_script || is_key_denied(reply.text);
-  if (!helps || identity_.outer_fence) return false;
-  const HistoryKey fallback =
-      cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
-  switch (request.kind) {
-    case core::RequestKind::release:
-      // The acquire has tested the permission for the history, but not for the wait queue.
-      if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
-      return std::exchange(request.history, fallback) != HistoryKey::none;
-    case core::RequestKind::acquire:
-    case core::RequestKind::heal:
-      history_ = fallback;
-      // Resending it after a release that is already in flight would leave the key behind.
-      return std::exchange(request.history, fallback) != HistoryKey::none &&
-             pending_replies_.empty();
-    case core::RequestKind::renew:
-    case core::RequestKind::queue:
-      return false;
-  }
-  RR_UNREACHABLE();
-}
-
-ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply) const {
-  // AUTH succeeded earlier, so the credentials have expired.
-  if (url_.has_password() && requires_authentication(reply.text)) {
-    return {with_reason(core::ReplyCode::failed, server_error_text(reply.text)),
-            FollowUp::reconnect};
-  }
-  const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
-                                               request.kind == core::RequestKind::heal);
-  if (joins) return parse_join_reply(reply, *identity_.outer_fence);
-  ParsedReply parsed =
-      request.reads_starts ? parse_once_reply(reply) : parse_reply(request.kind, reply);
-  if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
-    parsed.outcome.reason = invalid_record_text(identity_.key);
-  } else if ((request.reads_starts || request.start) && is_key_denied(reply.text)) {
-    parsed.outcome.reason +=
-        " (an occurrence also requires the key '" + printable(occurrence_key(identity_.key)) + "')";
-  }
-  return parsed;
-}
-
-void Node::on_script_reply(const Request& request, const Reply& reply) {
-  if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
-  ParsedReply parsed = parse_script_reply(request, reply);
-  if (request.kind == core::RequestKind::queue) {
-    pending_replies_.front().provisional = std::move(parsed);
-    return;
-  }
-  if (Request simple = request; simplify(simple, parsed, reply)) {
-    send_script(simple);
-    return session_->flush();
-  }
-  if (identity_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
-    return send_wait({.request = request,
-                      .provisional = std::move(parsed),
-                      .wait_timeout = std::min(kFirstWait, identity_.replica_timeout),
-                      .wait_budget = identity_.replica_timeout});
-  }
-  if (parsed.follow_up == FollowUp::confirm_absence ||
-      parsed.follow_up == FollowUp::explain_no_eval) {
-    if (parsed.follow_up == FollowUp::explain_no_eval && sinks_.link) {
-      sinks_.link(Link::suspect);
-    }
-    session_->command({"ROLE"});
-    session_->flush();
-    expect(CommandKind::role, request);
-    pending_replies_.back().provisional = std::move(parsed);
-    return;
-  }
-  complete(request, std::move(parsed));
 }
 
 void Node::complete(const Request& request, ParsedReply parsed) {

@@ -131,7 +131,7 @@ class Node {
   void on_ready();
   void become_ready();
 
-  // Requests and replies (node.cpp, node_redirect.cpp).
+  // Requests and replies (node.cpp, node_script_reply.cpp, node_redirect.cpp).
   void send_script(const Request& request);
   void send_for_occurrence_channel(const char* command);
   ParsedReply parse_script_reply(const Request& request, const Reply& reply) const;
