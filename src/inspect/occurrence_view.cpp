@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -90,11 +91,14 @@ std::optional<OccurrenceView> occurrence_view(const config::OccurrenceConfig& re
                                               const OccurrenceRecords& records) {
   OccurrenceView view{.id = requested.exists() ? requested.id : current_id(records, lock),
                       .max_starts = requested.max_starts};
-  view.starts = counted_starts(records, view.id);
-  std::ranges::stable_sort(view.starts, std::greater(), [&lock](const core::Start& start) {
-    return std::tuple(start.state == core::Start::State::succeeded, is_running(start, lock),
-                      report::start_time(start));
-  });
+  // Starts within the same second keep the order of the record.
+  std::multimap<std::tuple<bool, bool, std::int64_t>, core::Start, std::greater<>> ranked;
+  for (const core::Start& start : counted_starts(records, view.id)) {
+    ranked.emplace(std::tuple(start.state == core::Start::State::succeeded, is_running(start, lock),
+                              report::start_time(start)),
+                   start);
+  }
+  for (const auto& [rank, start] : ranked) view.starts.push_back(start);
   if (core::find_success(view.starts) == nullptr) check_quorum(view, lock, records);
   if (view.id.empty() && view.problem.empty()) return std::nullopt;
   view.state = state_of(view, lock);
