@@ -28,8 +28,10 @@
 #include "cli/presets.h"
 #include "inspect/break.h"
 #include "inspect/check.h"
+#include "inspect/forget.h"
 #include "inspect/history.h"
 #include "inspect/list.h"
+#include "inspect/pause.h"
 #include "inspect/status.h"
 #include "job/environment.h"
 #include "job/job_cgroup.h"
@@ -190,6 +192,15 @@ int run_inspection(const config::Config& config, const os::InheritedSignals& sig
       break;
     case config::Action::check:
       code = inspect::check_servers(config, client, log);
+      break;
+    case config::Action::pause:
+      code = inspect::pause_job(config, client, log);
+      break;
+    case config::Action::resume:
+      code = inspect::resume_job(config, client, log);
+      break;
+    case config::Action::forget:
+      code = inspect::forget_job(config, client, log);
       break;
     case config::Action::run:
       RR_UNREACHABLE();

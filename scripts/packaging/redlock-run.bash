@@ -17,11 +17,12 @@ declare -gA _redlock_run_options=(
   [--schedule]=ANY [--once-for]=ANY [--attempts]=ANY
   [--signal]=SIGNAL [-k]=ANY [--kill-after]=ANY [--kill-margin]=ANY
   [--leftover]='wait kill release' [--pgrp]='auto share own' [--notify]='self child off'
-  [--cgroup]='off auto DIR'
+  [--cgroup]='off auto DIR' [--forward]='all main'
   [--result-file]=FILE [--metrics-file]=FILE [--json]=''
   [-q]='' [--quiet]='' [-v]='' [--verbose]=''
   [-x]='' [-e]='' [--exclusive]='' [-o]='' [--close]=''
   [--status]='' [--list]='' [--history]='' [--within]=ANY [--break]='' [--yes]='' [--check]=''
+  [--pause]=ANY [--resume]='' [--forget]='' [--note]=ANY
 )
 
 # The functions below share the local variables of _redlock_run. A completion is `before` followed by a
@@ -82,7 +83,7 @@ _redlock_run_offer() {
   done
 }
 
-# Completes the names of held locks, or of jobs with --history, with a timeout of one second.
+# Completes the names that `list_option` reports (held locks or all jobs), with a timeout of one second.
 _redlock_run_locks() {
   local json names
   json=$(timeout 1 "$program" "${servers[@]}" "$list_option" --json 2> /dev/null < /dev/null) || return 0
@@ -146,8 +147,8 @@ _redlock_run_option() {
       _redlock_run_unquote "$value"
       servers+=("$option" "$plain")
       ;;
-    --history) inspecting=1 list_option=$option ;;
-    --status | --list | --break | --check) inspecting=1 ;;
+    --history | --pause | --forget) inspecting=1 list_option=--history ;;
+    --status | --list | --break | --resume | --check) inspecting=1 ;;
   esac
 }
 

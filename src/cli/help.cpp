@@ -44,6 +44,7 @@ std::string long_help() {
 redlock-run [OPTION]... NAME -c 'SHELL COMMAND'
 redlock-run [OPTION]... --status NAME | --list [GLOB] | --break NAME | --check
 redlock-run [OPTION]... --history [NAME | GLOB] [--within DUR]
+redlock-run [OPTION]... --pause DUR NAME | --resume NAME | --forget NAME
 
 Acquire the lock NAME in Redis, run COMMAND while renewing the lease, release
 the lock, and exit with COMMAND's status. Defaults are shown in brackets.
@@ -60,7 +61,7 @@ be set in the environment (REDLOCK_RUN_TTL=1m) or in a configuration file
 (ttl = 1m): ~/.config/redlock-run.conf or /etc/redlock-run.conf.
 
 Exit status: that of COMMAND, 0 if the scheduled time or ID has succeeded, or
-   64 usage error           75 held or exhausted    123 COMMAND may still run
+   64 usage error           75 held, paused (-E)    123 COMMAND may still run
    69 servers unavailable   77 access denied        124 --max-run exceeded
    70 internal error        78 configuration error  126 COMMAND not executable
    71 system error         122 lease lost           127 COMMAND not found

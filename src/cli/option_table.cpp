@@ -11,7 +11,8 @@
 namespace redlock::cli {
 namespace {
 
-using config::Action, config::Group, config::Notify, config::OnError, config::OnLost;
+using config::Action, config::Forward, config::Group, config::Notify, config::OnError,
+    config::OnLost;
 using core::Leftover;
 using Value = const OptionValue&;
 
@@ -96,14 +97,32 @@ void store_verbose(Settings& settings, Value value) {
   settings.verbose_origin = value.origin;
 }
 
-template <Action action>
-void store_action(Settings& settings, Value value) {
-  if (!value.boolean()) return;
+void set_action(Settings& settings, Value value, Action action) {
   if (settings.action != Action::run) {
     fail(fmt::format("{} and {} are mutually exclusive", settings.action_source, value.source));
   }
   settings.action = action;
   settings.action_source = value.source;
+}
+
+template <Action action>
+void store_action(Settings& settings, Value value) {
+  if (value.boolean()) set_action(settings, value, action);
+}
+
+void store_pause(Settings& settings, Value value) {
+  set_action(settings, value, Action::pause);
+  settings.inspect.pause = value.duration();
+  if (settings.inspect.pause < Duration::milliseconds(1))
+    value.reject("the duration must be at least 1ms; use --resume to end a pause");
+}
+
+void store_note(Settings& settings, Value value) {
+  // An unquoted empty variable would silently turn the next option into the note.
+  if (!value.is_preset() && is_option_name(value.text.substr(0, value.text.find('='))))
+    value.reject(
+        "the text is missing before the next option; if it comes from a variable, quote it");
+  settings.lock.note = value.text;
 }
 
 template <Information information>
@@ -124,7 +143,7 @@ constexpr std::string_view kWaiting = "Wait options";
 constexpr std::string_view kServers = "Server options";
 constexpr std::string_view kTls = "TLS options (for rediss:// URLs)";
 constexpr std::string_view kJob = "COMMAND options";
-constexpr std::string_view kInspection = "Inspection and recovery (instead of COMMAND)";
+constexpr std::string_view kInspection = "Inspection and administration (instead of COMMAND)";
 constexpr std::string_view kGeneral = "Output and configuration";
 constexpr std::string_view kFlock = "Compatibility with flock";
 
@@ -137,6 +156,8 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.slots = v.integer(1, 1000); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
      [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
+    {kLock, "--note", "TEXT", "publish TEXT and the user name with a run or pause", store_note,
+     kVerbatim},
     {kLock, "--on-error", "MODE",
      "if the servers are unavailable: fail, skip, or\nrun without the lock [fail]",
      [](Settings& s, Value v) {
@@ -172,7 +193,7 @@ constexpr Option kOptions[] = {
        s.wait_origin = v.origin;
      },
      kCommon},
-    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held or out of attempts [75]",
+    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held, paused or exhausted [75]",
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
     {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",
@@ -218,6 +239,12 @@ constexpr Option kOptions[] = {
      kCommon},
     {kJob, "--signal", "SIG", "signal used to stop COMMAND [TERM]",
      [](Settings& s, Value v) { s.job.stop_signal = v.signal(); }},
+    {kJob, "--forward", "MODE",
+     "forward TERM, INT and QUIT to all of the job's\nprocesses or only to COMMAND: all, main "
+     "[all]",
+     [](Settings& s, Value v) {
+       s.job.forward = v.choice<Forward>({{"all", Forward::all}, {"main", Forward::main}});
+     }},
     {kJob, "-k,--kill-after", "DUR", "send SIGKILL DUR after the stop signal\n[5s, at most ttl/4]",
      [](Settings& s, Value v) { s.kill_after = v.duration(); }},
     {kJob, "--kill-margin", "DUR", "send SIGKILL DUR before the lease expires [ttl/20]",
@@ -256,7 +283,13 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.inspect.within = v.duration(); }, kNoPreset},
     {kInspection, "--break", "", "forcibly release the lock NAME", store_action<Action::break_lock>,
      kAction | kCommon},
-    {kInspection, "--yes", "", "do not prompt for confirmation with --break",
+    {kInspection, "--pause", "DUR", "do not start NAME on any host for DUR", store_pause,
+     kAction | kNoVariable},
+    {kInspection, "--resume", "", "end the pause of NAME", store_action<Action::resume>,
+     kAction | kNoVariable},
+    {kInspection, "--forget", "", "delete the history and the occurrences of NAME",
+     store_action<Action::forget>, kAction | kNoVariable},
+    {kInspection, "--yes", "", "do not prompt with --break or --forget",
      [](Settings& s, Value v) { s.inspect.assume_yes = v.boolean(); }, kNoPreset},
     {kInspection, "--check", "", "check the servers, permissions and settings",
      store_action<Action::check>, kAction | kCommon},

@@ -48,7 +48,8 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
 
 void check_action(const Settings& settings, const CommandLine& line) {
   using enum config::Action;
-  if (settings.inspect.assume_yes && settings.action != break_lock) fail("--yes requires --break");
+  if (settings.inspect.assume_yes && settings.action != break_lock && settings.action != forget)
+    fail("--yes requires --break or --forget");
   if (settings.inspect.within && settings.action != history) fail("--within requires --history");
   if (settings.action != run && !line.rest.empty()) {
     fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND",

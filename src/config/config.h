@@ -24,6 +24,9 @@ enum class Group {
   own,
 };
 
+/// Which processes receive a forwarded TERM, INT or QUIT (--forward).
+enum class Forward { all, main };
+
 /// Which process notifies the service manager (--notify).
 enum class Notify { self, child, off };
 
@@ -41,7 +44,7 @@ enum class OnLost {
   warn,    ///< continue, even if another copy is running
 };
 
-enum class Action { run, status, list, history, break_lock, check };
+enum class Action { run, status, list, history, break_lock, check, pause, resume, forget };
 
 /// The unit of work that is to succeed only once (--once-for, --schedule).
 struct OccurrenceConfig {
@@ -82,6 +85,8 @@ struct LockConfig {
   };
   std::vector<HoldOption> hold_options;
   OccurrenceConfig occurrence;
+  /// --note; not sanitized. If set, even if empty, a run publishes its user name.
+  std::optional<std::string> note;
 };
 
 struct JobConfig {
@@ -90,6 +95,7 @@ struct JobConfig {
   /// With an explicit -k, SIGKILL also follows forwarded signals.
   bool kill_after_given = false;
   int stop_signal = SIGTERM;
+  Forward forward = Forward::all;
   Duration max_run = Duration::infinite();
   core::Leftover leftover = core::Leftover::wait;
   Group group = Group::automatic;
@@ -116,7 +122,9 @@ struct InspectConfig {
   std::string glob = "*";
   /// --history fails unless there was a success within this time.
   std::optional<Duration> within;
-  /// --break does not prompt for confirmation.
+  /// The value of --pause; may be infinite.
+  Duration pause;
+  /// --break and --forget do not prompt for confirmation.
   bool assume_yes = false;
 };
 

@@ -20,6 +20,7 @@ ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_
     case core::Ending::already_done:
       return {.code = 0};
     case core::Ending::held:
+    case core::Ending::paused:
     case core::Ending::exhausted:
       return {.code = held_code};
     case core::Ending::unavailable:

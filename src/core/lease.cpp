@@ -258,6 +258,8 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
                   .hand_over = releases && (handing_over_ || (follows_acquire && may_have_waiters)),
                   .keep = ends ? kept_for() : life,
                   .end = ends ? end_ : std::nullopt};
+  if (kind == RequestKind::acquire) request.checks_pause = state_ == State::acquiring;
+  if (kind == RequestKind::queue) request.checks_pause = node.report.paused;
   if (config_.once) add_occurrence(request, node);
   std::optional<PendingRequest>& pending = releases ? node.pending_release : node.pending;
   RR_ASSERT(!pending);  // invariant (2)
@@ -298,6 +300,7 @@ void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
   report.notifies_next = outcome.notifies_next;
   report.runs = outcome.runs;
   report.finished = outcome.finished;
+  report.paused = outcome.paused;
   report.transient = outcome.transient;
   report.reason = outcome.reason;
   report.uptime_hidden = report.uptime_hidden || outcome.uptime_hidden;

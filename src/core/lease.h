@@ -22,6 +22,9 @@
 //     notify the next waiter. Notifications are only hints: a lost one merely delays that waiter.
 // (8) For an occurrence, Granted is emitted only if the replies show no success and fewer than
 //     `max_starts` other starts, and after a quorum has recorded our start while holding our key.
+// (9) A server on which the job is paused (--pause) grants no attempt, but still renews and
+// restores
+//     the key of a granted lease.
 #pragma once
 
 #include <cstdint>
@@ -183,7 +186,9 @@ class Lease {
   Refusal refusal_of_votes() const;
   std::size_t max_held_by_other() const;
   bool is_held() const;
-  bool is_blocked_by_finished_run() const;
+  bool is_blocked_on_purpose() const;
+  std::size_t paused_count() const;
+  void set_last_held(const NodeReport& report);
   bool may_be_held_on_unreachable() const;
   std::size_t grant_count() const;
   TimePoint acquiring_wakeup() const;

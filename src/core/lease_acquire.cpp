@@ -129,7 +129,7 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   if (state_ == State::held) {
     handle_heal_reply(index, request, outcome);
   } else if (state_ == State::acquiring) {
-    if (outcome.reply_code == ReplyCode::held) last_held_ = node.report;
+    if (outcome.reply_code == ReplyCode::held) set_last_held(node.report);
     if (outcome.reply_code == ReplyCode::granted) record_grant(node, request, outcome);
   }
 }
@@ -186,7 +186,7 @@ void Lease::evaluate_attempt() {
   if (config_.use_queue && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
   if (why == Refusal::unavailable && grant_count() + held >= quorum()) {
-    if (is_blocked_by_finished_run() || may_be_held_on_unreachable()) {
+    if (is_blocked_on_purpose() || may_be_held_on_unreachable()) {
       return fail_attempt(Refusal::contended, Retry::briefly);
     }
     why = Refusal::split;
@@ -262,10 +262,25 @@ Refusal Lease::refusal_of_votes() const {
   return Refusal::unavailable;
 }
 
-/// Whether all blocking keys were kept after a run. Even one such key proves that the job has run.
-bool Lease::is_blocked_by_finished_run() const {
+std::size_t Lease::paused_count() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(nodes_, [](const NodeState& node) { return node.report.paused; }));
+}
+
+/// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
+void Lease::set_last_held(const NodeReport& report) {
+  const auto held = static_cast<std::size_t>(std::ranges::count_if(
+      nodes_, [](const NodeState& node) { return node.report.reply_code == ReplyCode::held; }));
+  const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
+  if (report.paused == paused) last_held_ = report;
+}
+
+/// Whether all blocking keys are pauses or were kept after a run. Unlike the key of a contender,
+/// even one such key is a reason not to run.
+bool Lease::is_blocked_on_purpose() const {
   return std::ranges::all_of(nodes_, [](const NodeState& node) {
-    return !node.replied || node.report.reply_code != ReplyCode::held || node.report.finished;
+    return !node.replied || node.report.reply_code != ReplyCode::held || node.report.finished ||
+           node.report.paused;
   });
 }
 

@@ -98,6 +98,8 @@ bool Lease::is_exhausted() const {
   if (config_.max_starts == 0 || starts.size() < config_.max_starts) return false;
   if (grant_count() >= quorum()) return true;
   if (records_read() < quorum()) return false;
+  // A pause hides the holder.
+  if (paused_count() > 0) return false;
   return std::ranges::none_of(nodes_, [&starts](const NodeState& node) {
     const auto holder = std::ranges::find(starts, node.report.holder_id, &Start::run);
     return node.replied && holder != starts.end() && holder->state == Start::State::running;

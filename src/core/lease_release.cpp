@@ -90,7 +90,7 @@ void Lease::record_last_holder(const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.empty()) return;
   NodeState scratch;
   record_reply(scratch, outcome);
-  last_held_ = scratch.report;
+  set_last_held(scratch.report);
 }
 
 /// Once the lock is free on a quorum, the other servers get this long to reply.

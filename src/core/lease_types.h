@@ -134,6 +134,8 @@ struct GaveUp {
   Refusal why;
   /// A server reported a holder whose lease may still be valid.
   bool seen_held = false;
+  /// That holder is a pause.
+  bool paused = false;
 };
 /// Completes a Release.
 struct Released {
@@ -161,6 +163,7 @@ struct NodeReport {
   bool notifies_next = false;
   bool runs = false;
   bool finished = false;
+  bool paused = false;
   bool transient = false;
   std::string reason;
   /// `reason` and `holder` of the previous attempt.

@@ -61,7 +61,8 @@ void Lease::finish_rollback() {
   state_ = State::ended;
   const bool held = !final && seen_held_;
   effects_.emplace_back(GaveUp{.why = held ? Refusal::held : last_refusal_,
-                               .seen_held = last_held_ && last_held_->may_be_held(now_)});
+                               .seen_held = last_held_ && last_held_->may_be_held(now_),
+                               .paused = last_held_ && last_held_->paused});
 }
 
 bool Lease::is_throttled() const {
@@ -120,7 +121,7 @@ void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
   if (!valid) return;
   node.queue_entry = outcome.queue_entry;
   ticket_ = std::max(ticket_, outcome.queue_entry.ticket);
-  if (outcome.reply_code == ReplyCode::held) last_held_ = node.report;
+  if (outcome.reply_code == ReplyCode::held) set_last_held(node.report);
   if (state_ == State::pausing) plan_next_attempt();
 }
 

@@ -59,6 +59,9 @@ struct Request {
   std::optional<Start> start = {};
   /// release with `hand_over`: also notify all that wait for this occurrence.
   bool notifies_all = false;
+  /// acquire: report a pause (--pause) as the holder. Not set once the lease has been granted.
+  /// queue: report the pause instead of the lock.
+  bool checks_pause = false;
 };
 
 /// After `failed` and `unknown` the server's state is uncertain: a request that was sent may have
@@ -110,6 +113,8 @@ struct Outcome {
   bool runs = false;
   /// held: the holder's COMMAND has ended, and the lock is kept on purpose.
   bool finished = false;
+  /// held: the job is paused. `holder` and `remaining` describe the pause, which hides any holder.
+  bool paused = false;
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
   /// queue: set if the reply is held or gone.
@@ -120,6 +125,8 @@ struct Outcome {
   std::optional<Starts> starts;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
+  /// acquire: we lack the permission to read the pause.
+  bool pause_hidden = false;
   /// below_min_uptime, any error, or notifications unavailable: the error text of the server or the
   /// system. Never contains a secret.
   std::string reason;

@@ -12,11 +12,11 @@ namespace {
 constexpr Duration kReleaseTimeout = Duration::seconds(2);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
 
-Ending ending_of(Refusal why) {
-  switch (why) {
+Ending ending_of(const GaveUp& gave_up) {
+  switch (gave_up.why) {
     case Refusal::held:
     case Refusal::contended:
-      return Ending::held;
+      return gave_up.paused ? Ending::paused : Ending::held;
     case Refusal::split:
     case Refusal::unavailable:
       return Ending::unavailable;
@@ -97,7 +97,7 @@ void Supervision::on(const Lost& lost) {
 
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
-  const Ending ending = ending_of(gave_up.why);
+  const Ending ending = ending_of(gave_up);
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
   if (!unusable || gave_up.seen_held || !config_.runs_unlocked) return finish({.ending = ending});
   state_ = State::running;

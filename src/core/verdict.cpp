@@ -12,6 +12,8 @@ const char* outcome_of(const Verdict& verdict) {
       return "killed";
     case Ending::held:
       return "held";
+    case Ending::paused:
+      return "paused";
     case Ending::already_done:
       return "already_done";
     case Ending::exhausted:

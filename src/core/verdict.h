@@ -16,6 +16,7 @@ enum class Ending {
   command_exited,  ///< value: its exit status
   command_killed,  ///< value: the terminating signal
   held,            ///< the lock is held elsewhere
+  paused,          ///< the job is paused
   already_done,    ///< the occurrence has succeeded in another run
   exhausted,       ///< the occurrence has used up --attempts
   unavailable,     ///< no quorum of servers, or a split vote
@@ -40,8 +41,9 @@ struct Verdict {
 /// Returns one of kOutcomes.
 const char* outcome_of(const Verdict& verdict);
 inline constexpr const char* kOutcomes[] = {
-    "success",     "failure",     "killed",  "held", "unavailable", "denied",       "misconfigured",
-    "interrupted", "not_started", "max_run", "lost", "survivors",   "already_done", "exhausted"};
+    "success", "failure",       "killed",       "held",        "unavailable",
+    "denied",  "misconfigured", "interrupted",  "not_started", "max_run",
+    "lost",    "survivors",     "already_done", "exhausted",   "paused"};
 
 /// The result of a run as stored in the servers' history.
 struct RunEnd {

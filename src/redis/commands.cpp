@@ -10,7 +10,13 @@
 namespace redlock::redis {
 namespace {
 
-/// MIN_UPTIME in lua/lib/acquire.lua.
+/// pause_check in lua/lib/acquire.lua.
+const char* pause_argument(const Request& request) {
+  if (request.reads_pause()) return "read";
+  return request.pause == PauseCheck::migrating ? "migrating" : "skip";
+}
+
+/// min_uptime in lua/lib/acquire.lua.
 std::string min_uptime_argument(const LockIdentity& identity, bool heals) {
   const std::int64_t ms = identity.min_uptime.ms();
   // The uptime that Redis reports may be up to 1 s too large.
@@ -50,9 +56,11 @@ Command Commands::acquire(const Request& request) const {
   const bool heals = request.kind == core::RequestKind::heal;
   const std::string min_fence = heals ? std::to_string(request.fence.get())
                                       : std::to_string(identity_.wall_ms(request.attempt));
-  std::vector keys{key.get(), history_argument(request), fence_key(key)};
-  std::vector arguments{identity_.token(request.attempt).get(), ttl_argument(request), min_fence,
-                        min_uptime_argument(identity_, heals)};
+  std::vector keys{key.get(), history_argument(request), fence_key(key),
+                   request.reads_pause() ? pause_key(identity_.key) : key.get()};
+  std::vector arguments{
+      identity_.token(request.attempt).get(), ttl_argument(request),
+      min_fence + ":" + min_uptime_argument(identity_, heals) + ":" + pause_argument(request)};
   if (request.reads_starts) {
     return with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
                            std::to_string(request.max_starts));
@@ -104,7 +112,8 @@ Command Commands::queue(const Request& request) const {
   const LockKey& first = identity_.slots.front();
   std::vector keys{first.get(), fence_key(first), waiters_key(identity_.key)};
   const std::vector arguments{identity_.run_id, std::to_string(request.ticket)};
-  if (!has_slots()) return eval_command(scripts::kQueue, keys, arguments);
+  if (request.reads_pause()) keys.front() = pause_key(identity_.key);
+  if (!has_slots() || request.reads_pause()) return eval_command(scripts::kQueue, keys, arguments);
   for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
   return eval_command(scripts::kQueueForSlots, keys, arguments);
 }
@@ -115,7 +124,7 @@ Command Commands::with_occurrence(const char* script, std::vector<std::string> k
                                   const std::string& last) const {
   std::optional<core::Start> start = request.start;
   if (start && start->token.empty()) start->token = identity_.token(start->attempt).get();
-  keys.resize(4, occurrence_key(identity_.key));
+  keys.resize(5, occurrence_key(identity_.key));
   arguments.resize(4);
   arguments.insert(arguments.end(), {encode_occurrence(identity_.occurrence),
                                      start ? format_start(*start) : "", last});

@@ -21,6 +21,13 @@ inline Command eval_command(const char* script, const std::vector<std::string>& 
   return command;
 }
 
+/// How a request with `checks_pause` uses the pause key.
+enum class PauseCheck {
+  read,
+  skip,       ///< the ACL denies the key, so only a pause in the lock key applies
+  migrating,  ///< the key cannot be read now, so an acquire only reports the holder or fails
+};
+
 /// A request of the lease, adapted to what one server accepts.
 struct Request : core::Request {
   /// acquire, heal, release: where the run is recorded.
@@ -29,6 +36,9 @@ struct Request : core::Request {
   bool history_only = false;
   /// release: only record `start`, without accessing the lock.
   bool start_only = false;
+  PauseCheck pause = PauseCheck::read;
+
+  bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
 };
 
 class Commands {

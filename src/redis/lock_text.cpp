@@ -14,12 +14,17 @@ namespace {
 
 constexpr std::string_view kFenceSuffix = ":fence";
 constexpr std::string_view kWaitersSuffix = ":waiters";
-/// The keys of histories and occurrence records end in "}:fence", so that older versions do not
-/// list them as locks, and ACL patterns for the fencing counters cover them.
+/// The keys of histories, occurrence records and pauses end in "}:fence", so that older versions do
+/// not list them as locks, and ACL patterns for the fencing counters cover them.
 constexpr std::string_view kOccurrenceOpen = ":once{";
+constexpr std::string_view kPauseOpen = ":pause{";
 constexpr std::string_view kHistoryOpen = ":history{";
 constexpr std::string_view kBracedSuffix = "}:fence";
 constexpr std::size_t kRunIdDigits = 32;
+constexpr std::string_view kNoteOpen = " [";
+/// With these limits a token stays below the 512 bytes at which all versions truncate it.
+constexpr std::size_t kMaxUserBytes = 64;
+constexpr std::size_t kMaxNoteBytes = 256;
 
 /// A Redis Cluster hash tag is the non-empty text between the first '{' and the next '}'.
 bool has_hash_tag(std::string_view key) {
@@ -53,6 +58,13 @@ std::string auxiliary_key(const LockKey& key, std::string_view suffix) {
 std::string_view last_hash_tag(std::string_view stem) {
   const std::string_view head = stem.substr(0, stem.rfind('}'));
   return head.substr(head.rfind('{') + 1);
+}
+
+/// An auxiliary key whose first and last hash tags are equal.
+std::string tagged_key(const LockKey& key, std::string_view open) {
+  return auxiliary_key(key, open)
+      .append(last_hash_tag(auxiliary_key(key, "")))
+      .append(kBracedSuffix);
 }
 
 bool is_digit(char c) {
@@ -146,23 +158,26 @@ std::string waiters_key(const LockKey& key) {
 
 std::string history_key(const LockKey& key, HistoryKey which) {
   RR_ASSERT(which != HistoryKey::none);
-  std::string text = auxiliary_key(key, kHistoryOpen);
-  if (which == HistoryKey::tagged) text += last_hash_tag(auxiliary_key(key, ""));
-  return text.append(kBracedSuffix);
+  if (which == HistoryKey::tagged) return tagged_key(key, kHistoryOpen);
+  return auxiliary_key(key, kHistoryOpen).append(kBracedSuffix);
 }
 
 std::string occurrence_key(const LockKey& key) {
-  return auxiliary_key(key, kOccurrenceOpen)
-      .append(last_hash_tag(auxiliary_key(key, "")))
-      .append(kBracedSuffix);
+  return tagged_key(key, kOccurrenceOpen);
+}
+
+std::string pause_key(const LockKey& key) {
+  return tagged_key(key, kPauseOpen);
 }
 
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key) {
   if (!key.ends_with(kFenceSuffix)) return std::nullopt;
   LockKey lock{std::string(without_braces(key.substr(0, key.rfind(kHistoryOpen))))};
   if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
-  lock = LockKey(std::string(without_braces(key.substr(0, key.rfind(kOccurrenceOpen)))));
-  if (key == occurrence_key(lock)) return lock;
+  for (const std::string_view open : {kOccurrenceOpen, kPauseOpen}) {
+    lock = LockKey(std::string(without_braces(key.substr(0, key.rfind(open)))));
+    if (key == tagged_key(lock, open)) return lock;
+  }
   lock = LockKey(std::string(without_braces(key.substr(0, key.size() - kFenceSuffix.size()))));
   return key == fence_key(lock) ? std::optional(lock) : std::nullopt;
 }
@@ -180,9 +195,24 @@ std::string escape_pattern(std::string_view text) {
   return pattern;
 }
 
+std::string format_origin(const Holder& holder) {
+  std::string text = holder.host;
+  if (!holder.user.empty()) {
+    text += fmt::format("{}{}: {}]", kNoteOpen, printable(holder.user, kMaxUserBytes),
+                        printable(holder.note, kMaxNoteBytes));
+  }
+  return fmt::format("{}:{}:{}", text, holder.pid, holder.since);
+}
+
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder) {
-  return Token(
-      fmt::format("{}.{}@{}:{}:{}", run_id, attempt.get(), holder.host, holder.pid, holder.since));
+  return Token(fmt::format("{}.{}@{}", run_id, attempt.get(), format_origin(holder)));
+}
+
+std::string without_note(std::string token) {
+  const std::size_t open = token.find(kNoteOpen);
+  const std::size_t close = token.rfind(']');
+  if (open < close && close != std::string::npos) token.erase(open, close + 1 - open);
+  return token;
 }
 
 std::optional<Holder> parse_origin(std::string_view text) {
@@ -190,7 +220,15 @@ std::optional<Holder> parse_origin(std::string_view text) {
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
   if (!pid || *pid == 0 || text.empty()) return std::nullopt;
-  return Holder{printable(text, 255), *pid, *since};
+  const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
+  Holder holder{printable(text.substr(0, open), 255), *pid, *since};
+  if (open == std::string_view::npos) return holder;
+  text.remove_suffix(1);
+  text.remove_prefix(open + kNoteOpen.size());
+  holder.user = printable(take_field(text, ":"), kMaxUserBytes);
+  take_field(text, " ");
+  holder.note = printable(text, kMaxNoteBytes);
+  return holder;
 }
 
 std::optional<Holder> parse_holder(std::string_view token) {

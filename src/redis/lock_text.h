@@ -54,7 +54,10 @@ std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::stand
 /// The key of the occurrence record, {KEY}:once{KEY}:fence. It has the hash slot of `key` whether a
 /// server hashes the first or the last braces.
 std::string occurrence_key(const LockKey& key);
-/// The inverse of fence_key(), history_key() and occurrence_key(); nullopt for any other key.
+/// The key of the pause, {KEY}:pause{KEY}:fence, with the same hash slot as the occurrence record.
+std::string pause_key(const LockKey& key);
+/// The inverse of fence_key(), history_key(), occurrence_key() and pause_key(); nullopt for any
+/// other key.
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key);
 /// The prefix of the lock's notification channels. Each waiter appends its run ID.
 std::string notification_channel(const LockKey& key);
@@ -71,12 +74,21 @@ struct Holder {
   std::int64_t since = 0;
   /// COMMAND has ended, but the lock is retained until it expires.
   bool finished = false;
+  /// Both are empty for a run without --note, and `note` requires `user`. They are escaped and
+  /// truncated when formatted or parsed.
+  std::string user = {};
+  std::string note = {};
 };
 
-/// The token `RUNID.ATTEMPT@HOST:PID:SINCE`. `holder.host` is not escaped.
+/// `HOST:PID:SINCE`, or `HOST [USER: NOTE]:PID:SINCE`, in which older versions read the note as
+/// part of the host name. `holder.host` is not escaped.
+std::string format_origin(const Holder& holder);
+/// The token `RUNID.ATTEMPT@ORIGIN`.
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
 
-/// Parses HOST:PID:SINCE, the end of a token; nullopt if malformed.
+/// Removes the user and the note from a token.
+std::string without_note(std::string token);
+/// The inverse of format_origin(); nullopt if malformed.
 std::optional<Holder> parse_origin(std::string_view text);
 /// Parses a token written by make_token(); nullopt for any other value.
 std::optional<Holder> parse_holder(std::string_view token);

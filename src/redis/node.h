@@ -186,6 +186,8 @@ class Node {
   TimePoint confirm_until_;
   /// The first history key that the server has not rejected.
   HistoryKey history_ = HistoryKey::standard;
+  /// `skip` once the ACL has denied the pause key.
+  PauseCheck pause_check_ = PauseCheck::read;
   /// A subscribed connection accepts no other command before UNSUBSCRIBE.
   bool subscribed_ = false;
   /// Set by a reply that makes the connection unusable.

@@ -54,10 +54,20 @@ bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& re
       return std::exchange(request.history, fallback) != HistoryKey::none;
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
-      history_ = fallback;
+      if (request.history != HistoryKey::none) {
+        history_ = fallback;
+      } else if (request.reads_pause() && is_key_denied(reply.text)) {
+        // The error does not name the key. The pause is dropped last, so it is never skipped merely
+        // because the history is denied.
+        pause_check_ = PauseCheck::skip;
+        history_ = HistoryKey::standard;
+      } else {
+        pause_check_ = PauseCheck::read;  // not the cause
+        return false;
+      }
+      request.history = history_;
       // Resending it after a release that is already in flight would leave the key behind.
-      return std::exchange(request.history, fallback) != HistoryKey::none &&
-             pending_replies_.empty();
+      return pending_replies_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
       return false;
@@ -76,6 +86,7 @@ ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply)
   if (joins) return parse_join_reply(reply, *identity_.outer_fence);
   ParsedReply parsed =
       request.reads_starts ? parse_once_reply(reply) : parse_reply(request.kind, reply);
+  parsed.outcome.pause_hidden = request.checks_pause && request.pause == PauseCheck::skip;
   if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
     parsed.outcome.reason = invalid_record_text(identity_.key);
   } else if ((request.reads_starts || request.start) && is_key_denied(reply.text)) {

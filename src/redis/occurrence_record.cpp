@@ -79,7 +79,7 @@ std::string format_start(const core::Start& start) {
   for (const auto& [value, name] : kStartStates) {
     if (start.state == value) text = name;
   }
-  text += " " + start.token;
+  text += " " + without_note(start.token);
   std::ranges::replace_if(text, is_ascii_control, '?');
   return text;
 }

@@ -8,6 +8,7 @@
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
 #include "redis/occurrence_record.h"
+#include "redis/pause.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {
@@ -48,6 +49,13 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   outcome.reply_code = reply_code;
   outcome.remaining = remaining_from(pttl);
   outcome.holder = holder.text.substr(0, kMaxHolderLength);
+  if (parse_pause(outcome.holder)) {
+    outcome.paused = true;
+    outcome.notifies_next = true;
+    // Servers that have different pauses still agree that the job is paused.
+    outcome.holder_id = "pause";
+    return outcome;
+  }
   // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
   // servers.
   const std::optional<Holder> parsed = parse_holder(outcome.holder);
@@ -81,6 +89,7 @@ std::optional<Outcome> parse_held(const Reply& reply) {
   set_server_id(reply.elements[3].text, outcome);
   for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
+    outcome.paused = outcome.paused && slot.paused;
     if (reply.elements[i].integer == scripts::kPttlNoKey) {
       outcome.slots.emplace_back();
       continue;

@@ -72,6 +72,11 @@ bool drop_optional_key(Request& request) {
   if (request.kind == core::RequestKind::release && request.start) {
     return !std::exchange(request.start_only, true);
   }
+  if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
+      request.reads_pause()) {
+    request.pause = PauseCheck::migrating;
+    return true;
+  }
   if (request.history == HistoryKey::none || request.history_only) return false;
   if (request.kind == core::RequestKind::release) {
     request.history_only = true;

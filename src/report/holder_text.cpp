@@ -7,36 +7,82 @@
 #include <optional>
 
 #include "base/duration.h"
+#include "base/json.h"
 #include "base/printable.h"
 #include "os/clock.h"
 #include "redis/lock_text.h"
+#include "redis/pause.h"
 #include "report/format.h"
 
 namespace redlock::report {
+namespace {
+
+/// The note ends a message, so that it cannot be mistaken for any other part.
+std::string note_suffix(const redis::Holder& holder) {
+  return holder.note.empty() ? "" : "; note: " + holder.note;
+}
+
+std::string user_and_host(const redis::Holder& holder) {
+  return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
+}
+
+/// In seconds since the epoch.
+std::int64_t end_time(Duration remaining) {
+  return (os::wall_ms() + remaining.ms()) / 1000;
+}
+
+}  // namespace
+
+std::string pause_text(const redis::Holder& origin, Duration remaining) {
+  const std::string until = remaining.is_infinite()
+                                ? "--resume"
+                                : fmt::format("{} ({} left)", local_time(end_time(remaining)),
+                                              format_duration(remaining));
+  return fmt::format("paused by {} until {}{}", user_and_host(origin), until, note_suffix(origin));
+}
+
+std::string pause_json(const redis::Holder& origin, Duration remaining) {
+  const bool ends = !remaining.is_infinite();
+  return JsonObject()
+      .text("user", origin.user)
+      .text("host", origin.host)
+      .text("since", utc_time(origin.since))
+      .json("until", ends ? json_string(utc_time(end_time(remaining))) : "null")
+      .number("ends_in_ms", ends ? std::optional(remaining.ms()) : std::nullopt)
+      .json("note", origin.note.empty() ? "null" : json_string(origin.note))
+      .done();
+}
 
 std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now) {
   if (redis::is_reservation(report.holder)) return "just released and reserved for the next waiter";
   const Duration left = std::max(report.received_at + report.remaining - now, Duration());
+  if (const auto origin = redis::parse_pause(report.holder))
+    return pause_text(*origin, report.remaining.is_infinite() ? report.remaining : left);
+  std::string note;
   std::string text = "held by another program";
   if (report.holder.empty()) {
     text = "held by another program (unknown format)";
   } else if (const std::optional<redis::Holder> holder = redis::parse_holder(report.holder)) {
+    note = note_suffix(*holder);
     if (holder->finished && !report.remaining.is_infinite()) {
-      return fmt::format("ran on {} at {}, free again in {}", holder->host,
-                         local_time(holder->since), format_duration(left));
+      return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host,
+                         holder->user.empty() ? "" : " (user " + holder->user + ")",
+                         local_time(holder->since), format_duration(left), note);
     }
     const Duration age = Duration::seconds(std::max<std::int64_t>(
         os::wall_ms() / 1000 - std::clamp<std::int64_t>(holder->since, 0, 1LL << 40), 0));
-    text = fmt::format("held by {} (pid {}) for {}", holder->host, holder->pid,
+    text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }
   if (report.remaining.is_infinite()) {
-    return text + fmt::format(
-                      "; it never expires: the key '{}' has no TTL; delete it manually if its "
-                      "holder is no longer running",
-                      printable(key.get()));
+    return text +
+           fmt::format(
+               "; it never expires: the key '{}' has no TTL; delete it manually if its "
+               "holder is no longer running",
+               printable(key.get())) +
+           note;
   }
-  return text + fmt::format(", lease ends in {}", format_duration(left));
+  return text + fmt::format(", lease ends in {}{}", format_duration(left), note);
 }
 
 std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now) {
@@ -44,8 +90,9 @@ std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint 
   if (!report) return "held elsewhere";
   const std::uint32_t slots = lease.config().slots;
   const std::string text = holder_text(*report, key, now);
-  return slots == 1 ? text
-                    : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
+  return slots == 1 || report->paused
+             ? text
+             : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }
 
 }  // namespace redlock::report

@@ -113,6 +113,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
   } else if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
     if (log_.is_enabled(LogLevel::debug)) log_reply(*reply);
     if (waiting()) log_polling_fallback(*reply);
+    log_hidden_pause(*reply);
   } else if (const auto* call = std::get_if<core::Notified>(&input)) {
     log_.debug(fmt::format(
         "{}: {}", servers_[call->node.get()],

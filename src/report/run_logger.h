@@ -64,6 +64,7 @@ class RunLogger {
   void log_unavailable(TimePoint now);
   void log_unlocked();
   void log_polling_fallback(const core::NodeReply& reply);
+  void log_hidden_pause(const core::NodeReply& reply);
   void schedule_progress(TimePoint now);
   void log_progress(TimePoint now);
 

@@ -9,6 +9,8 @@
 
 #include "base/assert.h"
 #include "base/duration.h"
+#include "base/printable.h"
+#include "redis/lock_text.h"
 #include "report/holder_text.h"
 #include "report/run_logger.h"
 
@@ -92,7 +94,7 @@ void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
       const std::string text = timeout_prefix(now) + describe_holder(now);
       // A key without a TTL blocks the job indefinitely.
       const std::optional<core::NodeReport>& holder = run_.lease().last_held();
-      if (holder && holder->remaining.is_infinite()) {
+      if (holder && !holder->paused && holder->remaining.is_infinite()) {
         log_.error(text);
       } else {
         log_.warning(text);
@@ -178,6 +180,13 @@ void RunLogger::log_polling_fallback(const core::NodeReply& reply) {
       "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
       servers_[reply.node.get()], outcome.reason));
+}
+
+/// Not a warning, which every run with an ACL from before the upgrade would print.
+void RunLogger::log_hidden_pause(const core::NodeReply& reply) {
+  if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
+  log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
+                        servers_[reply.node.get()], printable(redis::pause_key(config_.lock.key))));
 }
 
 void RunLogger::schedule_progress(TimePoint now) {

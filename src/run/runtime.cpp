@@ -16,6 +16,7 @@
 #include "os/clock.h"
 #include "os/cpu_quota.h"
 #include "os/entropy.h"
+#include "os/identity.h"
 
 namespace redlock::run {
 namespace {
@@ -49,6 +50,7 @@ bool was_killed(const core::Verdict& verdict) {
       return true;
     case core::Ending::command_exited:
     case core::Ending::held:
+    case core::Ending::paused:
     case core::Ending::already_done:
     case core::Ending::exhausted:
     case core::Ending::unavailable:
@@ -93,12 +95,6 @@ Duration wall_clock_offset() {
   return Duration::milliseconds(os::wall_ms()) - (os::boot_now() - TimePoint::from_ns(0));
 }
 
-std::string host_name() {
-  std::array<char, 256> name{};
-  if (::gethostname(name.data(), name.size() - 1) != 0) return "unknown";
-  return name.data();
-}
-
 }  // namespace
 
 Runtime::Runtime(const config::Config& config, const ProcessContext& context, Log& log)
@@ -113,7 +109,8 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
       run_(config_of(config, shares_terminal_), random_),
       service_manager_(config, run_,
                        [](const char* name) -> const char* { return std::getenv(name); }),
-      host_(host_name()),
+      host_(os::host_name()),
+      user_(config.lock.note ? os::user_name() : ""),
       guard_spec_{
           .signals = context.signals,
           .joined = config.lock.outer_lease.has_value(),
@@ -198,9 +195,12 @@ Token Runtime::token(core::Attempt attempt) {
   if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
   if (attempt != token_attempt_) {
     token_attempt_ = attempt;
-    token_ = redis::make_token(
-        identity_.run_id, attempt,
-        {.host = host_, .pid = ::getpid(), .since = attempt_start_ms(attempt) / 1000});
+    token_ = redis::make_token(identity_.run_id, attempt,
+                               {.host = host_,
+                                .pid = ::getpid(),
+                                .since = attempt_start_ms(attempt) / 1000,
+                                .user = user_,
+                                .note = config_.lock.note.value_or("")});
   }
   return token_;
 }

@@ -105,6 +105,8 @@ class Runtime {
   Duration wall_clock_offset_;
   std::deque<std::pair<core::Attempt, std::int64_t>> attempts_;
   const std::string host_;
+  /// Empty without --note.
+  const std::string user_;
   /// Caches the last result of token().
   Token token_;
   core::Attempt token_attempt_;

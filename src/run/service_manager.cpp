@@ -124,6 +124,7 @@ void ServiceManager::tick(TimePoint now) {
       const auto holder =
           held && held->may_be_held(now) ? redis::parse_holder(held->holder) : std::nullopt;
       if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
+      if (held && held->paused && held->may_be_held(now)) fields += ", which is paused";
       fields += '\n';
     }
     extend_timeout(fields, now);

@@ -178,10 +178,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     for (const core::Start& start : starts.value_or(core::Starts())) write_start(text, start);
   }
   const auto& [reply_code, remaining, holder, holder_id, slots, notifies_next, runs, finished,
-               transient, reason, previous_reason, previous_holder, round_trip, latency, overdue,
-               uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
+               paused, transient, reason, previous_reason, previous_holder, round_trip, latency,
+               overdue, uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
   (void)std::tie(notifies_next, runs, previous_reason);
-  RR_ASSERT(!finished && !transient && previous_holder.empty());
+  RR_ASSERT(!finished && !paused && !transient && previous_holder.empty());
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {
       const Duration timeout = std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);

@@ -1,21 +1,24 @@
 --#include lib/common.lua
 --#include lib/history.lua
+--#include lib/pause.lua
 
 local LOCK_KEY = KEYS[1]
 -- KEYS[2] is HISTORY_KEY, or LOCK_KEY again if no history is kept.
 local FENCE_KEY = KEYS[3]
+local PAUSE_KEY = KEYS[4]
 -- ARGV[1] is TOKEN.
 local TTL_MS = ARGV[2]
-local MIN_FENCE = ARGV[3]
--- In seconds. '0' only identifies the server; '' skips INFO.
-local MIN_UPTIME = ARGV[4]
+-- These share one argument because of the limit in ../acquire.lua.
+--   min_uptime: in seconds. '0' only identifies the server; '' skips INFO.
+--   pause_check: a PauseCheck (redis/commands.h). Unless it is 'read', PAUSE_KEY is a placeholder.
+local min_fence, min_uptime, pause_check = ARGV[3]:match('(.*):(.*):(.*)')
 
 -- 2^53 - 1: Lua numbers are doubles.
 local MAX_FENCE = 9007199254740991
 
 -- Returns the server's run_id ('' if unknown, '-' if INFO is denied) and its uptime, if known.
 local function server_info()
-  if MIN_UPTIME == '' then return '' end
+  if min_uptime == '' then return '' end
   local info = redis.pcall('INFO', 'server')
   if is_error(info) then return '-' end
   return info:match('run_id:(%w+)') or '', tonumber(info:match('uptime_in_seconds:(-?%d+)'))
@@ -31,6 +34,7 @@ end
 -- Returns an error or one of:
 --   {OK, fencing token, server}
 --   {HELD, PTTL, holder ('' if the key is not a string), server}
+--   {HELD, PTTL, pause, server, paused = true}, whether or not the lock is held
 --   {STALE_ATTEMPT}
 --   {INVALID_COUNTER}
 --   {BELOW_MIN_UPTIME, uptime in seconds}
@@ -41,16 +45,22 @@ local function acquire(slot, refusal)
   if is_wrong_type(holder) then holder = '' end
   if is_error(holder) then return holder end
 
+  local pause = pause_check == 'read' and redis.pcall('GET', PAUSE_KEY)
+  if is_error(pause) and not is_wrong_type(pause) then return pause end
+  pause = is_pause(pause)
+    and {HELD, redis.call('PTTL', PAUSE_KEY), pause:sub(1, MAX_HOLDER_BYTES), server, paused = true}
+  refusal = pause or refusal
+
   local run = TOKEN:match('^%x+%.')
   -- RUNID.0 is a reservation for this run; see notify.lua.
   if holder == run .. '0' then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
-      return {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
+      return pause or {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
     end
     if is_superseded_by(holder) then return {STALE_ATTEMPT} end
   end
-  if uptime and MIN_UPTIME ~= '0' and uptime < tonumber(MIN_UPTIME) then
+  if uptime and min_uptime ~= '0' and uptime < tonumber(min_uptime) then
     refusal = refusal or {BELOW_MIN_UPTIME, uptime}
   end
   -- The key of an earlier attempt proves nothing: a snapshot may have restored it over a
@@ -59,13 +69,14 @@ local function acquire(slot, refusal)
     if holder then redis.pcall('DEL', LOCK_KEY) end
     return refusal
   end
+  if pause_check == 'migrating' then return {err = 'TRYAGAIN the hash slot is being migrated'} end
 
   local counter = redis.pcall('GET', FENCE_KEY)
   if is_wrong_type(counter) then return {INVALID_COUNTER} end
   if is_error(counter) then return counter end
   counter = tonumber(counter or '0')
   if not (counter and counter >= 0 and counter < MAX_FENCE) then return {INVALID_COUNTER} end
-  local fence = ('%.0f'):format(math.max(counter + 1, tonumber(MIN_FENCE)))
+  local fence = ('%.0f'):format(math.max(counter + 1, tonumber(min_fence)))
 
   -- Write the counter first: if the server is out of memory, nothing is acquired.
   local reply = redis.pcall('SET', FENCE_KEY, fence)

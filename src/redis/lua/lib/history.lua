@@ -56,7 +56,8 @@ local function record_run(result, slot, fence)
   end
   if result ~= '' then
     if result:find('success', 1, true) then success = clock end
-    local origin = (TOKEN:match('@(.*)') or ''):gsub('%c', '?')
+    -- The note is omitted, because it would displace other entries.
+    local origin = (TOKEN:match('@(.*)') or ''):gsub(' %[.*%]', ''):gsub('%c', '?')
     entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
     count = count + 1
   elseif not found then

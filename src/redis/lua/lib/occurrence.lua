@@ -9,7 +9,7 @@
 --#include lib/common.lua
 
 -- Every script that includes this file takes these arguments; unused positions are padded.
-local RECORD_KEY = KEYS[4]
+local RECORD_KEY = KEYS[5]
 local OCCURRENCE = ARGV[5]
 -- 'STATE TOKEN', or '' if there is nothing to record.
 local START = ARGV[6]

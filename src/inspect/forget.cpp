@@ -1,0 +1,141 @@
+#include "inspect/forget.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "base/json.h"
+#include "base/printable.h"
+#include "config/exit_code.h"
+#include "inspect/confirm.h"
+#include "inspect/history_report.h"
+#include "inspect/lock_query.h"
+#include "inspect/update.h"
+#include "os/clock.h"
+#include "redis/history.h"
+#include "redis/pause.h"
+
+namespace redlock::inspect {
+namespace {
+
+class ForgetUpdate : public Update {
+ public:
+  /// `slots` must have a status for this server, and no running holder.
+  ForgetUpdate(const config::Config& config, const std::vector<NamedView>& slots, std::size_t index)
+      : Update(config) {
+    const LockKey& key = config.lock.key;
+    update(redis::eval_command(redis::scripts::kForgetOccurrences,
+                               {key.get(), redis::occurrence_key(key)}),
+           [this, &slots, index](redis::scripts::Code code) {
+             started = code == redis::scripts::Code::held;
+             had_record = code == redis::scripts::Code::ok;
+             if (!started) forget_runs(slots, index);
+           });
+  }
+
+  /// A run has acquired the lock in the meantime, so nothing was deleted.
+  bool started = false;
+  bool had_record = false;
+
+ private:
+  void forget_runs(const std::vector<NamedView>& slots, std::size_t index) {
+    std::uint64_t fence = 0;
+    for (const NamedView& slot : slots) {
+      const redis::LockStatus& status = slot.lock.servers[index].status.value();
+      const std::string& key = slot.lock.key.get();
+      fence = std::max(fence, status.fence);
+      if (status.exists)
+        update(redis::eval_command(redis::scripts::kRelease, {key, key}, {status.holder, "", ""}));
+    }
+    forget_history(redis::HistoryKey::standard, fence);
+    forget_history(redis::HistoryKey::tagged, 0);
+    update(redis::resume_command(redis::pause_key(config().lock.key)));
+    update(redis::resume_command(config().lock.key.get()));
+  }
+
+  void forget_history(redis::HistoryKey which, std::uint64_t fence) {
+    update(redis::eval_command(redis::scripts::kForgetHistory,
+                               {redis::history_key(config().lock.key, which)},
+                               {std::to_string(fence), std::to_string(redis::kHistoryTtl.ms())}));
+  }
+};
+
+/// Returns the exit status: 0 if every server has replied and none has a running holder.
+int check_forgettable(const LockSnapshot& snapshot, Log& log) {
+  for (const NamedView& slot : snapshot.slots) {
+    for (const LockView::Server& server : slot.lock.servers) {
+      if (!server.status) {
+        log.error(server.name + ": " + server.error +
+                  "; nothing was deleted, because --forget requires all servers");
+        return server.refused ? config::kExitDenied : config::kExitUnavailable;
+      }
+      if (!server.status->exists || redis::parse_pause(server.status->holder)) continue;
+      const auto holder = redis::parse_holder(server.status->holder);
+      if (holder && holder->finished) continue;
+      log.error(
+          "the lock is held, so nothing was deleted; wait until the job has ended, or use --break");
+      return config::kExitHeld;
+    }
+  }
+  return 0;
+}
+
+int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
+  int code = 0;
+  for (const ForgetUpdate& update : updates) {
+    if (update.failure) {
+      log.error(update.server + ": " + update.failure->reason);
+      code = update.failure->reply_code == core::ReplyCode::refused ? config::kExitDenied
+                                                                    : config::kExitUnavailable;
+    } else if (update.started) {
+      log.error(update.server + ": the job has just started");
+      code = config::kExitHeld;
+    }
+  }
+  if (code != 0) log.error("some of the job's data may have been deleted; repeat --forget");
+  return code;
+}
+
+}  // namespace
+
+int forget_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  const std::string name = printable(config.lock.name.get());
+  LockSnapshot snapshot = query_lock(config, client);
+  if (!config.output.json) {
+    print(status_text(config.lock.name.get(), snapshot.slots, os::boot_now()));
+    if (const std::string last = last_end_text(snapshot.job); !last.empty())
+      print(name + ": " + last + '\n');
+  }
+  int code = check_forgettable(snapshot, log);
+  if (code == 0) {
+    code = confirm(config, "forget the job",
+                   "Delete the history, the occurrences and any cooldown or pause? Completed "
+                   "occurrences can then run again.",
+                   log);
+  }
+  if (code == 0 && !config.inspect.assume_yes) {
+    // A run may have started during the prompt.
+    snapshot = query_lock(config, client);
+    code = check_forgettable(snapshot, log);
+  }
+  bool forgotten = false;
+  if (code == 0) {
+    const auto updates = client.query<ForgetUpdate>(redis::Scope::one, config, snapshot.slots);
+    code = report_forget_errors(updates, log);
+    forgotten = code == 0 && (!snapshot.job.runs.empty() ||
+                              std::ranges::any_of(updates, &ForgetUpdate::had_record));
+  }
+  if (config.output.json) {
+    print(JsonObject()
+              .text("name", config.lock.name.get())
+              .text("key", config.lock.key.get())
+              .flag("forgotten", forgotten)
+              .done() +
+          '\n');
+  } else if (code == 0) {
+    print(name + (forgotten ? ": forgotten\n" : ": nothing to forget\n"));
+  }
+  return code;
+}
+
+}  // namespace redlock::inspect

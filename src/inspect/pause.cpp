@@ -1,0 +1,128 @@
+#include "inspect/pause.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <string>
+
+#include "base/json.h"
+#include "base/printable.h"
+#include "inspect/lock_query.h"
+#include "inspect/update.h"
+#include "os/clock.h"
+#include "os/identity.h"
+#include "redis/error_reply.h"
+#include "redis/pause.h"
+#include "report/holder_text.h"
+
+namespace redlock::inspect {
+namespace {
+
+using redis::scripts::Code;
+
+/// Each script has one key, so that it also works during a hash slot migration.
+class PauseUpdate : public Update {
+ public:
+  PauseUpdate(const config::Config& config, const redis::Holder& origin, std::size_t /*index*/)
+      : Update(config) {
+    const std::string key = redis::pause_key(config.lock.key);
+    const redis::Command copy =
+        redis::pause_command(config.lock.key.get(), origin, config.inspect.pause);
+    update(redis::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
+      replaced = code == Code::ok;
+      if (code != Code::held) return update(copy);
+      failure = redis::with_reason(
+          core::ReplyCode::misconfigured,
+          fmt::format("the key '{}' does not contain a pause; delete or rename it",
+                      printable(key)));
+    });
+  }
+
+  bool replaced = false;
+};
+
+class ResumeUpdate : public Update {
+ public:
+  ResumeUpdate(const config::Config& config, std::size_t /*index*/) : Update(config) {
+    const LockKey& key = config.lock.key;
+    update(redis::resume_command(redis::pause_key(key)), [this, &key](Code pause) {
+      update(redis::resume_command(key.get()), [this, &key, pause](Code copy) {
+        was_paused = pause == Code::ok || copy == Code::ok;
+        // If this fails, the waiters find out by polling.
+        if (was_paused) send(redis::notify_command(key), [](const redis::Reply&) {});
+      });
+    });
+  }
+
+  bool was_paused = false;
+};
+
+JsonObject job_json(const config::LockConfig& lock) {
+  return JsonObject().text("name", lock.name.get()).text("key", lock.key.get());
+}
+
+/// Warns if the job is still running, or if NAME may be mistyped.
+void warn_about_paused_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  const LockSnapshot snapshot = query_lock(config, client);
+  if (has_state(snapshot.slots, LockView::State::unknown))
+    return log.warning("cannot determine whether the job is still running; see --status");
+  if (snapshot.job.runs.empty())
+    log.warning("no runs are recorded under this name; check NAME with --history");
+  for (const JobRun& run : snapshot.job.runs) {
+    if (run.outcome != "running") continue;
+    log.warning(fmt::format("still running on {} (pid {}); the pause does not stop that run",
+                            run.origin.host, run.origin.pid));
+  }
+}
+
+}  // namespace
+
+int pause_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  // Parsing yields the escaped and truncated text that other hosts will see.
+  const redis::Holder origin =
+      redis::parse_origin(redis::format_origin({.host = os::host_name(),
+                                                .pid = ::getpid(),
+                                                .since = os::wall_ms() / 1000,
+                                                .user = os::user_name(),
+                                                .note = config.lock.note.value_or("")}))
+          .value();
+  const auto updates = client.query<PauseUpdate>(redis::Scope::one, config, origin);
+  if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
+    log.error(
+        "the pause is not confirmed, so the job may still start; repeat --pause, or use --resume "
+        "to undo it");
+    return code;
+  }
+  const Duration duration = config.inspect.pause;
+  if (config.output.json) {
+    print(job_json(config.lock).json("pause", report::pause_json(origin, duration)).done() + '\n');
+  } else if (log.is_enabled(LogLevel::warning)) {
+    print(printable(config.lock.name.get()) + ": " + report::pause_text(origin, duration) + '\n');
+  }
+  if (std::ranges::any_of(updates, &PauseUpdate::replaced))
+    log.warning("this replaces an earlier pause");
+  if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
+  return 0;
+}
+
+int resume_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  const auto updates = client.query<ResumeUpdate>(redis::Scope::one, config);
+  if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
+    log.error("the job may still be paused; repeat --resume");
+    return code;
+  }
+  if (std::ranges::any_of(updates, [](const Update& update) { return update.failure.has_value(); }))
+    log.warning(
+        "a server that still has the pause does not count in the quorum; repeat --resume when all "
+        "servers are available");
+  const bool was_paused = std::ranges::any_of(updates, &ResumeUpdate::was_paused);
+  if (config.output.json) {
+    print(job_json(config.lock).flag("resumed", was_paused).done() + '\n');
+  } else if (log.is_enabled(LogLevel::warning)) {
+    print(printable(config.lock.name.get()) + (was_paused ? ": resumed\n" : ": not paused\n"));
+  }
+  return 0;
+}
+
+}  // namespace redlock::inspect

@@ -1,0 +1,18 @@
+// --pause and --resume.
+#pragma once
+
+#include "base/log.h"
+#include "config/config.h"
+#include "redis/query_client.h"
+
+namespace redlock::inspect {
+
+/// Stores a pause, replacing any other. Returns the exit status: 0 if a quorum has stored it,
+/// otherwise 69, 77 or 78.
+int pause_job(const config::Config& config, redis::QueryClient& client, Log& log);
+
+/// Deletes the pause and notifies the waiters. Returns the exit status: 0 if a quorum no longer has
+/// a pause, otherwise 69, 77 or 78.
+int resume_job(const config::Config& config, redis::QueryClient& client, Log& log);
+
+}  // namespace redlock::inspect

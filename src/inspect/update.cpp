@@ -1,0 +1,37 @@
+#include "inspect/update.h"
+
+#include <string>
+#include <utility>
+
+#include "redis/error_reply.h"
+#include "redis/reply.h"
+
+namespace redlock::inspect {
+
+void Update::update(redis::Command script, OnCode on_code) {
+  send(std::move(script), [this, on_code = std::move(on_code)](const redis::Reply& reply) {
+    if (failure) return;
+    if (reply.elements.size() != 1 || reply.elements[0].kind != redis::Reply::Kind::integer) {
+      failure = redis::classify_unexpected(reply);
+      if (redis::is_key_denied(reply.text))
+        failure->reason += "; see RIGHTS in redlock-run-servers(7)";
+      return;
+    }
+    needs_wait_ = config_.servers.wait_replicas > 0;
+    if (on_code) on_code(redis::scripts::Code{reply.elements[0].integer});
+  });
+}
+
+/// WAIT has no key and is never redirected, so it follows a batch that has found the right node.
+void Update::finish_batch() {
+  if (!std::exchange(needs_wait_, false)) return;
+  const std::int64_t replicas = config_.servers.wait_replicas;
+  const Duration timeout = config_.lock.timing.connect_limit() / 2;
+  send({"WAIT", std::to_string(replicas), std::to_string(timeout.ms() + 1)},
+       [this, replicas](const redis::Reply& reply) {
+         if (!failure && reply.integer < replicas)
+           failure = redis::check_wait_reply({}, replicas, reply).outcome;
+       });
+}
+
+}  // namespace redlock::inspect

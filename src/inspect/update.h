@@ -1,0 +1,32 @@
+// A query handler for the scripts that modify a job.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "config/config.h"
+#include "inspect/pipeline.h"
+#include "redis/scripts.h"
+
+namespace redlock::inspect {
+
+class Update : public Pipeline {
+ protected:
+  explicit Update(const config::Config& config) : Pipeline(Routing::sticky), config_(config) {}
+
+  using OnCode = std::function<void(redis::scripts::Code)>;
+  /// Sends a script whose reply is {CODE}. Any other reply sets `failure`, and `on_code` is not
+  /// called. With --wait-replicas, too few acknowledgements set it as well.
+  void update(redis::Command script, OnCode on_code = {});
+
+  const config::Config& config() const { return config_; }
+
+ private:
+  void finish_batch() final;
+
+  const config::Config& config_;
+  /// A script of the previous batch has succeeded.
+  bool needs_wait_ = false;
+};
+
+}  // namespace redlock::inspect

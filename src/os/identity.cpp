@@ -1,0 +1,44 @@
+#include "os/identity.h"
+
+#include <pwd.h>
+#include <unistd.h>
+
+#include <array>
+#include <cstdio>
+#include <cstdlib>
+
+namespace redlock::os {
+namespace {
+
+/// getpwuid(3) is not used: it can block on a directory service, and fails in a static executable.
+std::string local_user_name() {
+  std::FILE* const file = std::fopen("/etc/passwd", "re");
+  if (file == nullptr) return {};
+  const passwd* entry = ::fgetpwent(file);
+  while (entry != nullptr && entry->pw_uid != ::getuid()) entry = ::fgetpwent(file);
+  std::fclose(file);
+  return entry == nullptr ? "" : entry->pw_name;
+}
+
+std::string variable_or_empty(const char* name) {
+  const char* const value = std::getenv(name);
+  return value == nullptr ? "" : value;
+}
+
+}  // namespace
+
+std::string host_name() {
+  std::array<char, 256> name{};
+  return ::gethostname(name.data(), name.size() - 1) == 0 && name[0] != '\0' ? name.data()
+                                                                             : "unknown";
+}
+
+std::string user_name() {
+  for (const std::string& name : {variable_or_empty("SUDO_USER"), local_user_name(),
+                                  variable_or_empty("LOGNAME"), variable_or_empty("USER")}) {
+    if (!name.empty()) return name;
+  }
+  return "uid " + std::to_string(::getuid());
+}
+
+}  // namespace redlock::os
