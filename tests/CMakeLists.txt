@@ -120,7 +120,7 @@ foreach(server redis-7 redis-8 valkey-8)
   if(NOT EXISTS "${program}" OR server STREQUAL installed)
     continue()
   endif()
-  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release once_servers)
+  foreach(name redis_node redis_queue redis_errors redis_model quorum tls sentinel cluster release once_servers pause)
     add_test(NAME ${server}.${name} COMMAND e2e --source-file=*/e2e/${name}_test.cpp)
     set_tests_properties(${server}.${name} PROPERTIES LABELS servers TIMEOUT 900
       ENVIRONMENT "RR_REDIS_SERVER=${program}" FAIL_REGULAR_EXPRESSION "test cases: +0 ")

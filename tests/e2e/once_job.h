@@ -1,4 +1,4 @@
-// A job that counts its starts, for the tests of --once-for, --schedule and --attempts.
+// A job that counts its starts, for the tests of occurrences, --pause and --forget.
 #pragma once
 
 #include <string>
@@ -12,6 +12,7 @@ namespace redlock::test {
 
 /// The occurrence record of the lock "job".
 inline const std::string kJobRecord = "{lock:job}:once{lock:job}:fence";
+inline const std::string kJobPause = "{lock:job}:pause{lock:job}:fence";
 
 class OnceJob {
  public:
@@ -31,6 +32,10 @@ class OnceJob {
   }
   ProcessResult run(const std::string& id, const std::string& script = "true") const {
     return launch({"--once-for", id}, script).run();
+  }
+  /// A command such as --status or --pause for the lock "job".
+  ProcessResult manage(const Args& options) const {
+    return redlock(servers_).args(options).args({"job"}).env("SUDO_USER", "alice").run();
   }
   /// Returns once COMMAND has started. It exits with `status` after finish().
   Run hold(const Args& options, int status = 0) const {

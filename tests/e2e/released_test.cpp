@@ -83,6 +83,46 @@ TEST_CASE("different versions exclude each other and identify the holder") {
   }
 }
 
+TEST_CASE("released versions identify a holder with a note, and honour the pause of a free lock") {
+  if (!has_released()) return;
+  for (const Version version : {Version::format1, Version::format2}) {
+    const Quorum quorum(1);
+    const OnceJob current(quorum.arguments());
+    Run holder = current.hold({"--note", "https://ci:8080/" + std::string(300, 'x')});
+    CHECK(contains(job(version, quorum, {}, {}).run().err,
+                   "(pid " + std::to_string(holder.pid()) + ")"));
+    CHECK_EXIT(current.manage({"--pause", "1h"}), exit_with(0));
+    current.finish();
+    CHECK_EXIT(holder.wait(), exit_with(0));
+    // As documented, a pause that began during a run has to be repeated.
+    CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(0));
+    CHECK_EXIT(current.manage({"--pause", "1h"}), exit_with(0));
+    CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(75));
+    CHECK_EXIT(current.manage({"--resume"}), exit_with(0));
+    CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(0));
+  }
+}
+
+TEST_CASE("a job of a released version can be forgotten, and reappears when it runs again") {
+  if (!has_released()) return;
+  for (const Version version : {Version::format1, Version::format2}) {
+    const Quorum quorum(1);
+    const auto check_listed = [&](bool listed) {
+      for (const Version reader : {Version::format2, Version::current}) {
+        const ProcessResult result =
+            Launch({program_of(reader), "--history"}).args(quorum.arguments()).run();
+        CHECK(contains(result.out, "job") == listed);
+      }
+    };
+    for (int round = 0; round < 2; ++round) {
+      CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(0));
+      check_listed(true);
+      CHECK_EXIT(redlock(quorum, {"--forget", "--yes", "job"}).run(), exit_with(0));
+      check_listed(false);
+    }
+  }
+}
+
 TEST_CASE("waiters of different versions share one wait queue and run in arrival order") {
   if (!has_released()) return;
   for (const auto& pair : kPairs) {

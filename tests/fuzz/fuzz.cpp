@@ -12,6 +12,7 @@
 #include "redis/cluster.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
+#include "redis/pause.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
@@ -72,7 +73,9 @@ void fuzz_names(std::string_view text) {
   if (key.ok() && redis::fits_cluster(key.value())) {
     require(redis::fence_key(key.value()) != redis::waiters_key(key.value()));
   }
-  if (const auto holder = redis::parse_holder(text)) require(is_printable(holder->host));
+  for (const auto& holder : {redis::parse_holder(text), redis::parse_pause(text)}) {
+    if (holder) require(is_printable(holder->host + holder->user + holder->note));
+  }
 }
 
 /// Four bytes select the time and one transition of the zone; the rest is the expression.

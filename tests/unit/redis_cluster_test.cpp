@@ -173,7 +173,7 @@ TEST_CASE("a user without permission for the history can release during a slot m
 TEST_CASE("requests behind a redirected request follow it in order") {
   std::string port;
   FakeRedis owner(node([](const FakeRedis::Command& command) {
-    if (command[2] != "3") return FakeResponse{test::resp::array({test::resp::integer(1)})};
+    if (command[2] != "4") return FakeResponse{test::resp::array({test::resp::integer(1)})};
     return FakeResponse{
         test::resp::array({test::resp::integer(1), test::resp::bulk("7"), test::resp::bulk("")})};
   }));
@@ -189,7 +189,7 @@ TEST_CASE("requests behind a redirected request follow it in order") {
   REQUIRE(owner.commands().size() == 4);
   CHECK(owner.commands()[0][0] == "ASKING");
   CHECK(owner.commands()[1][0] == "READWRITE");
-  CHECK(owner.commands()[2][2] == "3");  // acquire has three keys
+  CHECK(owner.commands()[2][2] == "4");  // acquire has four keys
   CHECK(owner.commands()[3][2] == "2");
   // Later requests go directly to the owner.
   CHECK(driver.outcome(driver.release()).reply_code == ReplyCode::granted);

@@ -33,14 +33,13 @@ TEST_CASE("a plain URL requires no setup commands") {
   REQUIRE(commands.size() == 1);
   REQUIRE(commands[0].size() == 10);
   CHECK(commands[0][0] == "EVAL");
-  CHECK(commands[0][2] == "3");
+  CHECK(commands[0][2] == "4");
   CHECK(commands[0][3] == "lock:job");
   CHECK(commands[0][4] == "{lock:job}:history{}:fence");
   CHECK(commands[0][5] == "{lock:job}:fence");
-  CHECK(commands[0][6] == token_text(1));
-  CHECK(commands[0][7] == "30000");
-  CHECK(commands[0][8] == "1000");
-  CHECK(commands[0][9].empty());
+  CHECK(commands[0][7] == token_text(1));
+  CHECK(commands[0][8] == "30000");
+  CHECK(commands[0][9] == "1000::skip");
 }
 
 TEST_CASE("a queue request and its SUBSCRIBE fit into one TCP segment") {
@@ -69,7 +68,8 @@ TEST_CASE("the server's run ID and uptime are requested only when needed") {
     options.multiple_servers = multiple_servers;
     NodeDriver driver(server.url(), options);
     driver.outcome(driver.send(kind));
-    return server.commands().at(0).at(9);
+    const std::string fields = server.commands().at(0).at(9);
+    return fields.substr(0, fields.rfind(':')).substr(fields.find(':') + 1);
   };
   CHECK(uptime_argument(RequestKind::acquire, Duration(), true) == "0");
   CHECK(uptime_argument(RequestKind::acquire, Duration::seconds(30), false) == "31");
@@ -82,7 +82,7 @@ TEST_CASE("a heal passes the issued fencing token instead of the current time") 
   FakeRedis server(grant);
   NodeDriver driver(server.url());
   driver.outcome(driver.send(RequestKind::heal, 1, 77));
-  CHECK(server.commands().at(0).at(8) == "77");
+  CHECK(server.commands().at(0).at(9) == "77::skip");
 }
 
 TEST_CASE("keys are binary-safe") {

@@ -1,0 +1,130 @@
+// --forget.
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "support/cluster.h"
+#include "support/gateway.h"
+#include "support/quorum.h"
+#include "support/sentinel_group.h"
+#include "support/terminal.h"
+
+TEST_SUITE_BEGIN("forget");
+
+namespace redlock::test {
+namespace {
+
+void check_unlisted(const OnceJob::Args& servers) {
+  for (const char* const listing : {"--list", "--history"}) {
+    const ProcessResult result = redlock(servers).args({listing, "--json"}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out == "[]\n");
+  }
+}
+
+void check_forget_cycle(const OnceJob::Args& servers) {
+  const OnceJob job(servers);
+  Run run = job.hold({"--once-for", "x", "--once-per", "1h"});
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
+  job.finish();
+  CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
+  const ProcessResult result = job.manage({"--forget", "--yes", "--json"});
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(nlohmann::json::parse(result.out).at("forgotten") == true);
+  check_unlisted(servers);
+  CHECK_EXIT(job.run("x"), exit_with(0));
+  CHECK(job.starts() == "x;x;");
+  CHECK_EXIT(job.manage({"--history", "--within", "1h"}), exit_with(0));
+}
+
+TEST_CASE("--forget removes a finished job with its occurrences, cooldown and pause") {
+  SUBCASE("one server that hashes the last braces") {
+    const RedisServer server;
+    const Gateway gateway(server.port(), Gateway::use_last_hash_tag);
+    check_forget_cycle({"-r", gateway.url()});
+  }
+  SUBCASE("quorum") {
+    check_forget_cycle(Quorum(3).arguments());
+  }
+  SUBCASE("Sentinel") {
+    check_forget_cycle({"-r", SentinelGroup().url()});
+  }
+  SUBCASE("Cluster") {
+    check_forget_cycle({"-r", Cluster(2).url()});
+  }
+}
+
+TEST_CASE("--forget covers all slots without --slots") {
+  const RedisServer server;
+  const OnceJob job(server);
+  Run run = job.hold({"--slots", "3", "--min-hold", "1h"});
+  CHECK_EXIT(job.launch({"--slots", "3"}).run(), exit_with(0));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
+  job.finish();
+  CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  check_unlisted({"-r", server.url()});
+}
+
+TEST_CASE("fencing tokens increase after --forget, even if they are ahead of the clock") {
+  RedisServer server;
+  const OnceJob job(server);
+  server.set(kJobFence, "8000000000000000");
+  CHECK_EXIT(job.run("x"), exit_with(0));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  CHECK(job.run("x", "echo $REDLOCK_FENCE").out == "8000000000000002\n");
+}
+
+TEST_CASE("--forget deletes nothing if a server is missing") {
+  Quorum quorum(3);
+  const OnceJob job(quorum.arguments());
+  CHECK_EXIT(job.run("x"), exit_with(0));
+  quorum[2].kill9();
+  const ProcessResult result = job.manage({"--forget", "--yes"});
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, quorum[2].name()));
+  CHECK_EXIT(job.manage({"--history", "--within", "1h"}), exit_with(0));
+}
+
+TEST_CASE("--forget of an unknown name creates no key") {
+  RedisServer server;
+  CHECK(contains(OnceJob(server).manage({"--forget", "--yes"}).out, "nothing to forget"));
+  CHECK(server.keys().empty());
+}
+
+TEST_CASE("--forget requires confirmation, and detects a run that starts during the prompt") {
+  RedisServer server;
+  const OnceJob job(server);
+  CHECK_EXIT(job.run("x"), exit_with(0));
+  CHECK_EXIT(job.manage({"--forget"}), exit_with(64));
+  const Terminal terminal;
+  Run prompt = redlock(server, {"--forget", "job"}).on_terminal(terminal.path()).start();
+  std::string shown;
+  REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), "[y/N]"); }));
+  const auto answer = [&](const char* text, int status) {
+    terminal.type(text);
+    CHECK_EXIT(prompt.wait(), exit_with(status));
+    CHECK(server.exists(kJobRecord) == (status != 0));
+  };
+  SUBCASE("declined") {
+    answer("\n", 75);
+  }
+  SUBCASE("confirmed") {
+    answer("y\n", 0);
+  }
+  SUBCASE("started") {
+    Run run = job.hold({"--slots", "2"});
+    answer("y\n", 75);
+    job.finish();
+    CHECK_EXIT(run.wait(), exit_with(0));
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
