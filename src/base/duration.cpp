@@ -5,20 +5,30 @@
 #include <charconv>
 #include <cstdint>
 
+#include "base/text.h"
+
 namespace redlock {
 namespace {
 
 struct Unit {
-  std::string_view name;
+  std::string_view names;
   std::int64_t ns;
 };
 
 constexpr std::int64_t kSecond = 1'000'000'000;
-constexpr Unit kUnits[] = {{"ms", 1'000'000},
-                           {"s", kSecond},
-                           {"m", 60 * kSecond},
-                           {"h", 3'600 * kSecond},
-                           {"d", 86'400 * kSecond}};
+/// As in systemd.time(7): a year has 365.25 days, and a month is a twelfth of it.
+constexpr Unit kUnits[] = {
+    {"ns,nsec", 1},
+    {"us,usec,\u00B5s,\u03BCs", 1'000},
+    {"ms,msec", 1'000'000},
+    {"s,sec,second,seconds", kSecond},
+    {"m,min,minute,minutes", 60 * kSecond},
+    {"h,hr,hour,hours", 3'600 * kSecond},
+    {"d,day,days", 86'400 * kSecond},
+    {"w,week,weeks", 604'800 * kSecond},
+    {"M,month,months", 2'629'800 * kSecond},
+    {"y,year,years", 31'557'600 * kSecond},
+};
 
 /// Consumes leading digits. Returns nullopt if there are none, or on overflow.
 std::optional<std::int64_t> take_digits(std::string_view& text) {
@@ -49,7 +59,7 @@ std::string_view digits_of(std::string_view text) {
 }
 
 /// Consumes a number and its unit. The unit defaults to seconds, but only if the number is the
-/// entire input.
+/// entire input: `1h30` usually means 90 minutes, but systemd reads it as 1h30s.
 std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   std::int64_t whole = 0;
   if (text.front() != '.') {
@@ -71,7 +81,7 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
     unit_ns = kSecond;
   }
   for (const Unit& unit : kUnits) {
-    if (unit.name == name) unit_ns = unit.ns;
+    if (in_comma_list(trim_blanks(name), unit.names)) unit_ns = unit.ns;
   }
   if (unit_ns == 0) return std::nullopt;
   text.remove_prefix(name.size());
@@ -84,7 +94,8 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
 }  // namespace
 
 std::optional<Duration> parse_duration(std::string_view text) {
-  if (text == "inf") return Duration::infinite();
+  text = trim_blanks(text);
+  if (text == "inf" || text == "infinity") return Duration::infinite();
   if (text.empty()) return std::nullopt;
   Duration sum;
   bool first = true;

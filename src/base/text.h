@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <system_error>
 
@@ -26,6 +27,29 @@ inline std::string_view take_field(std::string_view& text, std::string_view sepa
   const std::string_view field = text.substr(0, end);
   text.remove_prefix(std::min(end + 1, text.size()));
   return field;
+}
+
+/// Whether `name` is an element of the comma-separated `list`.
+inline bool in_comma_list(std::string_view name, std::string_view list) {
+  while (!list.empty()) {
+    if (take_field(list, ",") == name) return true;
+  }
+  return false;
+}
+
+/// Removes spaces and tabs from both ends.
+inline std::string_view trim_blanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t") + 1);  // npos + 1 is 0
+}
+
+/// Converts only ASCII letters, so offsets remain valid.
+inline std::string ascii_lower(std::string_view text) {
+  std::string lower(text);
+  for (char& c : lower) {
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  return lower;
 }
 
 }  // namespace redlock

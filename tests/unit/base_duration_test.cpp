@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/duration.h"
+#include "base/text.h"
 
 TEST_SUITE_BEGIN("base.duration");
 
@@ -52,13 +53,39 @@ TEST_CASE("every documented duration format is parsed") {
   CHECK(parse_duration("inf") == Duration::infinite());
 }
 
+TEST_CASE("the time span spellings of systemd are parsed") {
+  const std::pair<const char*, const char*> forms[] = {
+      {"1ns 1nsec", "0.000000002"},
+      {"1us 1usec 1\u00B5s 1\u03BCs", "0.000004"},
+      {"1msec", "1ms"},
+      {"1sec 1second 1seconds", "3s"},
+      {"1min 1minute 1minutes", "3m"},
+      {"1hr 1hour 1hours", "3h"},
+      {"1day 1days", "2d"},
+      {"1w 1week 1weeks", "21d"},
+      {"1M 1month 10months", "365d6h"},
+      {"1y 1year 2years", "1461d"},
+      {" 2 h\t30 min ", "150m"},
+      {"300ms20s 5day", "5d20.3s"},
+      {"1.5 weeks", "10d12h"},
+      {"10 ", "10s"},
+      {"infinity", "inf"},
+  };
+  for (const auto& [form, plain] : forms) {
+    const std::string text = form;
+    CAPTURE(text);
+    REQUIRE(parse_duration(text));
+    CHECK(read(text) == read(plain));
+  }
+}
+
 TEST_CASE("malformed durations are rejected") {
   const char* const texts[] = {
-      "",     " ",     "s",    "ms",    ".",     ".s",   "5.",  "5.s",  "-1",   "-1s", "+1",
-      "1 s",  " 1s",   "1s ",  "1x",    "1sec",  "1S",   "1M",  "1Ms",  "1us",  "1ns", "1w",
-      "1h30", "30 5",  "1..5", "1.2.3", "1.5.s", "0x10", "1e3", "1e3s", "nan",  "INF", "infs",
-      "inf1", "1inf",  "1,5",  "1s-1s", "1s 1s", "--1",  "1s.", "1h.",  "é",    "1µs", "1s\n",
-      "1-",   "never", "1m-",  "1m30",  "0.5.5", "١s",   "1\t", "1ss",  "1mms", "1d1",
+      "",    " ",    "s",   "ms",    ".",     ".s",    "5.",     "5.s",   "-1",    "-1s",
+      "+1",  "1x",   "1S",  "1Ms",   "1h30",  "30 5",  "1..5",   "1.2.3", "1.5.s", "0x10",
+      "1e3", "1e3s", "nan", "INF",   "infs",  "inf1",  "1inf",   "1,5",   "1s-1s", "--1",
+      "1s.", "1h.",  "é",   "1s\n",  "1-",    "never", "1m-",    "1m30",  "0.5.5", "١s",
+      "1ss", "1mms", "1d1", "1h 30", "1 m s", "1 1s",  "1s,sec", "1mo",
   };
   for (const char* const text : texts) {
     CAPTURE(std::string(text));
@@ -189,7 +216,7 @@ TEST_CASE("random input never crashes the parser or yields a negative or infinit
     ++accepted;
     CAPTURE(text);
     REQUIRE(*span >= Duration());
-    REQUIRE(span->is_infinite() == (text == "inf"));
+    REQUIRE(span->is_infinite() == (trim_blanks(text) == "inf"));
   }
   CHECK(accepted > 100);
 }
