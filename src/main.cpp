@@ -100,6 +100,7 @@ Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& config) {
 /// Returns 0 if a run can start; otherwise logs the error and returns the exit status.
 int check_preconditions(const config::Config& config, char* const* environment, Log& log) {
   for (const std::string& warning : cli::unknown_variables(environment)) log.warning(warning);
+  for (const std::string& warning : config.warnings) log.warning(warning);
   if (const std::string advice = report::lock_name_warning(config.lock.name); !advice.empty())
     log.warning(advice);
   if (!os::prepare_procfs()) {

@@ -63,8 +63,11 @@ Duration lease_duration(Value value, Duration min = Duration()) {
   const Duration duration = value.duration();
   if (duration >= min && duration <= core::kMaxTtl) return duration;
   constexpr int kMsPerDay = 86'400'000;
+  const std::int64_t max_days = core::kMaxTtl.ms() / kMsPerDay;
+  if (min == Duration())
+    fail(fmt::format("{}: {} is too long; the maximum is {}d", value.source, value.text, max_days));
   fail(fmt::format("{}: {} is not between {} and {}d", value.source, value.text,
-                   format_duration(min), core::kMaxTtl.ms() / kMsPerDay));
+                   format_duration(min), max_days));
 }
 
 Duration hold_duration(Settings& settings, Value value, const char* name) {
@@ -112,7 +115,7 @@ void store_action(Settings& settings, Value value) {
 
 void store_pause(Settings& settings, Value value) {
   set_action(settings, value, Action::pause);
-  settings.inspect.pause = value.duration();
+  settings.inspect.pause = value.duration(kPauseUsage);
   if (settings.inspect.pause < Duration::milliseconds(1))
     value.reject("the duration must be at least 1ms; use --resume to end a pause");
 }

@@ -48,6 +48,8 @@ struct Option {
 };
 
 inline constexpr std::string_view kVariablePrefix = "REDLOCK_RUN_";
+/// Appended to errors about the arguments of --pause.
+inline constexpr std::string_view kPauseUsage = "; the syntax is --pause DURATION NAME";
 
 std::span<const Option> all_options();
 

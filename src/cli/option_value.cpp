@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "base/duration.h"
 #include "base/text.h"
 #include "cli/options.h"
@@ -24,9 +26,14 @@ bool OptionValue::boolean() const {
   reject(fmt::format("invalid value '{}'; expected 1 or 0", text));
 }
 
-Duration OptionValue::duration() const {
+Duration OptionValue::duration(std::string_view hint) const {
   if (const auto parsed = parse_duration(text)) return *parsed;
-  reject(fmt::format("invalid duration '{}' (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d)", text));
+  // With all digits zero, only a syntax error remains an error.
+  std::string zeroed = text;
+  std::ranges::replace_if(zeroed, [](char c) { return c >= '1' && c <= '9'; }, '0');
+  if (parse_duration(zeroed)) reject(fmt::format("{} is too long", text));
+  reject(fmt::format("invalid duration '{}' (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d){}", text,
+                     hint));
 }
 
 int OptionValue::integer(int min, int max) const {

@@ -31,7 +31,8 @@ struct OptionValue {
   [[noreturn]] void reject(std::string_view reason) const;
 
   bool boolean() const;
-  Duration duration() const;
+  /// `hint` is appended to a syntax error.
+  Duration duration(std::string_view hint = {}) const;
   int integer(int min, int max) const;
   int signal() const;
 

@@ -7,15 +7,17 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/duration.h"
 #include "cli/command_line.h"
 #include "cli/config_file.h"
 #include "cli/occurrence_options.h"
+#include "cli/operand_checks.h"
 #include "cli/presets.h"
 #include "cli/server_options.h"
+#include "cli/timing_options.h"
 #include "os/clock.h"
 #include "redis/lock_text.h"
 #include "redis/url.h"
+#include "redis/url_password.h"
 
 namespace redlock::cli {
 namespace {
@@ -46,17 +48,29 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
   store_values(settings, given, /*early=*/false);
 }
 
+/// The option or variable that supplied the option `key`, which must have been given.
+std::string source_of(const CommandLine& line, std::string_view key) {
+  const auto given = std::ranges::find_if(
+      line.values, [key](const auto& entry) { return entry.first->key() == key; });
+  RR_ASSERT(given != line.values.end());
+  return given->second.back().source;
+}
+
 void check_action(const Settings& settings, const CommandLine& line) {
   using enum config::Action;
   if (settings.inspect.assume_yes && settings.action != break_lock && settings.action != forget)
-    fail("--yes requires --break or --forget");
-  if (settings.inspect.within && settings.action != history) fail("--within requires --history");
+    fail(source_of(line, "yes") + " requires --break or --forget");
+  if (settings.inspect.within && settings.action != history)
+    fail(source_of(line, "within") + " requires --history");
+  if (settings.action == pause && !line.name) fail(fmt::format("NAME is missing{}", kPauseUsage));
   if (settings.action != run && !line.rest.empty()) {
-    fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND",
-                     settings.action_source, line.rest.front()));
+    fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND{}",
+                     settings.action_source, line.rest.front(),
+                     settings.action == pause ? kPauseUsage : ""));
   }
   if (settings.action == check && line.name) {
-    fail(fmt::format("--check: unexpected argument '{}'; this option takes no NAME", *line.name));
+    fail(fmt::format("{}: unexpected argument '{}'; this option takes no NAME",
+                     settings.action_source, *line.name));
   }
 }
 
@@ -70,6 +84,11 @@ bool requires_name(config::Action action, const std::optional<std::string>& oper
 
 void resolve_name(Settings& settings, const std::optional<std::string>& name) {
   constexpr std::size_t kMaxNameSize = 1024;
+  // The password would appear in messages and keys.
+  if (name && redis::is_url(*name) &&
+      (name->find('@') != std::string::npos || !redis::find_url_passwords(*name).empty())) {
+    fail("NAME is a server URL; put -r before each URL");
+  }
   if (!requires_name(settings.action, name)) {
     if (name) settings.inspect.glob = *name;
     return;
@@ -80,10 +99,6 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
   }
   if (name->empty()) fail("NAME is empty");
   if (name->size() > kMaxNameSize) fail(fmt::format("NAME is longer than {} bytes", kMaxNameSize));
-  // The password would appear in messages and keys.
-  if (redis::is_url(*name) && name->find('@') != std::string::npos) {
-    fail("NAME is a server URL; put -r before each URL");
-  }
   for (const char* const dash : {"\u2013", "\u2014", "\u2212"}) {
     if (name->starts_with(dash))
       fail("NAME begins with a Unicode dash; use an ASCII - for options");
@@ -114,46 +129,6 @@ void resolve_opposing_options(Settings& settings) {
   }
 }
 
-void resolve_timing(Settings& settings) {
-  core::Timing& timing = settings.lock.timing;
-  timing = core::Timing::for_ttl(settings.ttl);
-  timing.node_timeout = settings.node_timeout.value_or(timing.node_timeout);
-  timing.strict_node_timeout = settings.node_timeout.has_value();
-  timing.connect_timeout = settings.connect_timeout.value_or(timing.connect_timeout);
-  timing.kill_after = settings.kill_after.value_or(timing.kill_after);
-  timing.kill_margin = settings.kill_margin.value_or(timing.kill_margin);
-  settings.job.kill_after_given = settings.kill_after.has_value();
-  settings.lock.min_uptime =
-      settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
-}
-
-void check_timing(const core::Timing& timing) {
-  if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");
-  if (timing.connect_timeout == Duration()) {
-    fail("--connect-timeout must be greater than 0; use inf for no limit");
-  }
-  switch (core::check(timing)) {
-    case core::TimingError::none:
-      return;
-    case core::TimingError::ttl_out_of_range:
-      RR_UNREACHABLE();  // checked when --ttl is stored
-    case core::TimingError::node_timeout_too_long:
-      fail(
-          fmt::format("--node-timeout {} must be shorter than the renewal interval, ttl/3 = {}",
-                      format_duration(timing.node_timeout), format_duration(timing.renew_interval)),
-          config::kExitConfig);
-    case core::TimingError::does_not_fit:
-      fail(fmt::format(
-               "--ttl {} is too short: renewal interval {} + 2 x node timeout {} + --kill-after {} "
-               "+ --kill-margin {} + drift {} = {}; raise --ttl or lower the others",
-               format_duration(timing.ttl), format_duration(timing.renew_interval),
-               format_duration(timing.node_timeout), format_duration(timing.kill_after),
-               format_duration(timing.kill_margin), format_duration(timing.drift()),
-               format_duration(core::required_ttl(timing))),
-           config::kExitConfig);
-  }
-}
-
 /// $SHELL, or /bin/sh if that is unset or disables logins, as for a service account.
 std::string user_shell(config::GetEnv get_env) {
   const char* const variable = get_env("SHELL");
@@ -172,6 +147,16 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
   if (args.empty()) fail(fmt::format("COMMAND is missing: '{}' was parsed as NAME", *line.name));
   if (args.front().empty()) fail("COMMAND is an empty string");
   return args;
+}
+
+/// A message may quote a misplaced URL. The example URLs in messages must remain intact.
+std::string redact_input(std::string message, const std::vector<std::string>& args) {
+  for (const std::string& arg : args) {
+    const std::string value = arg.starts_with("--") ? arg.substr(arg.find('=') + 1) : arg;
+    if (const std::size_t at = message.find(value); at != std::string::npos)
+      message.replace(at, value.size(), redis::redact_url_passwords(value));
+  }
+  return message;
 }
 
 Information requested_information(Settings& settings, const CommandLine& line) {
@@ -200,12 +185,13 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_opposing_options(settings);
     resolve_occurrence(settings, get_env, os::wall_ms());
     resolve_timing(settings);
-    check_timing(settings.lock.timing);
     // Last: if an option consumed NAME as its value, the invalid value is the error to report.
-    if (settings.action == config::Action::run)
+    if (settings.action == config::Action::run) {
+      check_operands(settings, line, get_env);
       settings.job.command = extract_command(line, get_env);
+    }
   } catch (const UsageError& error) {
-    return UsageError{error.code, error.message, settings.output.json};
+    return UsageError{error.code, redact_input(error.message, args), settings.output.json};
   }
   return config::Config(std::move(settings));
 }

@@ -14,7 +14,7 @@ namespace redlock::cli {
 enum class Information { short_help, long_help, version };
 
 struct UsageError {
-  /// The exit status, 64 or 78.
+  /// The exit status, 64 or 78; 127 if an action without its dashes was parsed as NAME.
   int code = config::kExitUsage;
   std::string message;
   /// Report the error as JSON.

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/printable.h"
+#include "base/text.h"
 #include "cli/config_file.h"
 #include "cli/suggestions.h"
 
@@ -20,6 +21,41 @@ std::string unquote(std::string text, const Option& option) {
   const char quote = text.front();
   const bool quoted = (quote == '"' || quote == '\'') && text.find(quote, 1) == text.size() - 1;
   return quoted ? text.substr(1, text.size() - 2) : text;
+}
+
+/// The text of a value from the file, without quotes and without a trailing comment. Rejects the
+/// value if a comment cannot be distinguished from it.
+std::string file_text(const OptionValue& value, const Option& option) {
+  const std::string& text = value.text;
+  if (text.empty() || option.has(kVerbatim)) return text;
+  if (const std::size_t end = text.find(text[0], 1);
+      (text[0] == '"' || text[0] == '\'') && end != std::string::npos) {
+    const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
+    if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
+  }
+  // "job #1" is a valid file name.
+  if (in_comma_list(option.value_name, "FILE,DIR") ||
+      (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
+    if (text.find(" # ") == std::string::npos) return text;
+    value.reject(
+        "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
+  }
+  for (std::size_t i = 1; i < text.size(); ++i) {
+    if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
+    // It could also be the rest of a password, or a separator before another server of the quorum.
+    if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
+      value.reject("put the comment on a line of its own, and separate URLs with spaces");
+    return std::string(trim_blanks(std::string_view(text).substr(0, i)));
+  }
+  return text;
+}
+
+/// Whether environment_values() or the server options read this variable.
+bool is_read_variable(std::string_view name) {
+  return in_comma_list(name, "REDLOCK_RUN_PASSWORD,REDLOCK_RUN_SENTINEL_PASSWORD") ||
+         std::ranges::any_of(all_options(), [name](const Option& option) {
+           return !option.has(kInformation) && option.variable() == name;
+         });
 }
 
 const Option& option_for(const ConfigLine& line) {
@@ -52,13 +88,8 @@ OptionValues file_values(const std::string& path) {
   OptionValues values;
   for (const ConfigLine& line : lines.value()) {
     const Option& option = option_for(line);
-    const OptionValue value{unquote(line.value, option), Origin::file,
-                            line.location + ": " + line.key};
-    // "job #1" is a valid file name, but a URL cannot contain a space.
-    const char* const comment = option.value_name == "URL" ? " #" : " # ";
-    if (!option.has(kVerbatim) && line.value.find(comment) != std::string::npos) {
-      value.reject("put the comment on a line of its own");
-    }
+    OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
+    value.text = file_text(value, option);
     values[&option].push_back(value);
   }
   return values;
@@ -66,13 +97,11 @@ OptionValues file_values(const std::string& path) {
 
 std::vector<std::string> unknown_variables(char* const* environment) {
   std::vector<std::string> warnings;
-  std::vector<std::string> known;
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
     if (!entry.starts_with(kVariablePrefix)) continue;
     const std::string_view name = entry.substr(0, entry.find('='));
-    if (known.empty()) known = known_names(Origin::environment);
-    if (std::find(known.begin(), known.end(), name) != known.end()) continue;
+    if (is_read_variable(name)) continue;
     const std::string key = normalize_key(name);
     warnings.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name),
                                    suggest(name, "--" + key, Origin::environment)));

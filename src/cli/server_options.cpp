@@ -7,6 +7,7 @@
 
 #include "base/path.h"
 #include "base/text.h"
+#include "cli/connection_string.h"
 #include "redis/lock_text.h"
 
 namespace redlock::cli {
@@ -18,6 +19,10 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
   constexpr std::size_t kMaxServers = 100;
   std::vector<OptionValue> urls;
   for (const OptionValue& value : values) {
+    // Before splitting, because a connection string may contain spaces.
+    if (const auto url = url_for_connection_string(value.text)) {
+      value.reject("connection strings are not supported; use the URL " + *url);
+    }
     if (!value.is_preset()) urls.push_back(value);
     for (std::string_view rest = value.text; value.is_preset() && !rest.empty();) {
       const std::string url(take_field(rest, " \t\n"));
@@ -67,6 +72,14 @@ std::optional<std::string> default_password(const redis::PasswordSource& source,
 redis::Url parse_server(const Settings& settings, const OptionValue& value) {
   Result<redis::Url> url = redis::parse_url(value.text);
   if (!url) value.reject(url.error().message);
+  // Only --insecure disables verification, and it does not override a URL that requires it.
+  if (const bool insecure = settings.servers.tls.insecure; url.value().verify == insecure) {
+    value.reject(insecure
+                     ? "a parameter of the URL requires certificate verification, but --insecure "
+                       "is set; remove one of them"
+                     : "a parameter of the URL disables certificate verification; remove it and "
+                       "use --cacert FILE for a private CA, or confirm it with --insecure");
+  }
   for (const redis::Url& other : settings.servers.urls) {
     if (!redis::is_same_server(url.value(), other)) continue;
     const std::string first = other.display();

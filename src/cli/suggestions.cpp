@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <numeric>
 #include <utility>
+#include <vector>
 
 #include "base/text.h"
 #include "cli/option_table.h"
@@ -20,16 +21,8 @@ constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"-s,--shared", "locks are exclusive; use --slots N to allow N concurrent holders"},
     {"-u,--unlock", "the lock is released when COMMAND exits; use --break NAME to force a release"},
     {"--config", "a configuration file cannot include another"},
-    {"--schedule,--once-for,--attempts", "this option is valid only on the command line"},
     {"-=", "a flag takes no value"},  // the remainder of `-q=1`
 };
-
-bool is_listed(std::string_view name, std::string_view list) {
-  while (!list.empty()) {
-    if (take_field(list, ",") == name) return true;
-  }
-  return false;
-}
 
 std::string spelling(const Option& option, Origin origin) {
   if (origin == Origin::command_line) return option.name();
@@ -54,8 +47,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
   return last.back();
 }
 
-}  // namespace
-
+/// The long options, variables or configuration keys to suggest, depending on `origin`.
 std::vector<std::string> known_names(Origin origin) {
   std::vector<std::string> names;
   if (origin == Origin::environment)
@@ -69,9 +61,15 @@ std::vector<std::string> known_names(Origin origin) {
   return names;
 }
 
+}  // namespace
+
 std::string suggest(std::string_view typed, std::string_view as_option, Origin origin) {
   for (const auto& [names, hint] : kHints) {
-    if (is_listed(as_option, names)) return std::string("; ").append(hint);
+    if (in_comma_list(as_option, names)) return std::string("; ").append(hint);
+  }
+  for (const Option& option : all_options()) {
+    if (origin != Origin::command_line && option.name() == as_option && !option.is_presettable())
+      return "; this option is valid only on the command line";
   }
   std::string best;
   std::size_t limit = typed.size() / 3 + 1;
@@ -83,7 +81,7 @@ std::string suggest(std::string_view typed, std::string_view as_option, Origin o
   }
   // Aliases are valid only on the command line.
   for (const Option& option : all_options()) {
-    if (as_option != option.name() && is_listed(as_option, option.names))
+    if (as_option != option.name() && in_comma_list(as_option, option.names))
       best = spelling(option, origin);
   }
   return best.empty() ? "" : "; did you mean " + best + "?";

@@ -3,14 +3,10 @@
 
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "cli/option_value.h"
 
 namespace redlock::cli {
-
-/// The long options, variables or configuration keys, depending on `origin`.
-std::vector<std::string> known_names(Origin origin);
 
 /// A suffix such as "; did you mean --ttl?" for the unknown name `typed`, or an empty string.
 /// `as_option` is the same name in command-line form.

@@ -135,6 +135,8 @@ struct Config {
   JobConfig job;
   OutputConfig output;
   InspectConfig inspect;
+  /// About valid but suspicious operands; to be logged before a run.
+  std::vector<std::string> warnings;
 };
 
 /// Looks up an environment variable; returns nullptr if it is not set.

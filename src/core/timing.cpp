@@ -15,6 +15,15 @@ Timing Timing::for_ttl(Duration ttl) {
   };
 }
 
+Timing Timing::with_longer_ttl(Duration longer) const {
+  const Timing defaults = for_ttl(ttl);
+  Timing result = for_ttl(longer);
+  for (const auto member : {&Timing::node_timeout, &Timing::kill_after, &Timing::kill_margin}) {
+    if (this->*member != defaults.*member) result.*member = this->*member;
+  }
+  return result;
+}
+
 Duration Timing::drift() const {
   return Duration::nanoseconds((ttl.ns() + 99) / 100) + Duration::milliseconds(2);
 }

@@ -28,6 +28,8 @@ struct Timing {
 
   /// The defaults for a TTL; they satisfy check() for every TTL of at least kMinTtl.
   static Timing for_ttl(Duration ttl);
+  /// For recommending a TTL: the defaults for it, except for the members that were overridden.
+  Timing with_longer_ttl(Duration longer) const;
 
   /// Allowance for clock drift and for the server's millisecond resolution: ceil(ttl/100) + 2 ms
   /// (the Redlock page of the Redis documentation; common to its clients).

@@ -30,10 +30,8 @@ bool outlasts(const core::Timing& timing, Duration failover) {
 
 Duration ttl_that_outlasts(const core::Timing& timing, Duration failover) {
   for (Duration ttl = kTtlStep; ttl < core::kMaxTtl; ttl = ttl + kTtlStep) {
-    core::Timing longer = core::Timing::for_ttl(ttl);
-    longer.kill_after = std::max(longer.kill_after, timing.kill_after);
-    longer.kill_margin = std::max(longer.kill_margin, timing.kill_margin);
-    if (outlasts(longer, failover)) return ttl;
+    const core::Timing longer = timing.with_longer_ttl(ttl);
+    if (ttl > timing.ttl && outlasts(longer, failover)) return ttl;
   }
   return core::kMaxTtl;
 }

@@ -11,6 +11,8 @@
 #include <string_view>
 #include <utility>
 
+#include "redis/url_password.h"
+
 namespace redlock::job {
 namespace {
 
@@ -45,31 +47,30 @@ bool starts_with_any(std::string_view text, const List& list) {
                      [text](std::string_view start) { return text.starts_with(start); });
 }
 
-/// Calls `found(begin, end)` for each URL password in `text`, last first. The range extends from
-/// the first colon after `://` to the last `@` before a slash or space.
-template <class Found>
-void for_each_password(std::string_view text, const Found& found) {
-  std::size_t url_end = text.size();
-  while (url_end > 0) {
-    const std::size_t space = text.rfind(' ', url_end - 1);
-    const std::size_t begin = space == std::string_view::npos ? 0 : space + 1;
-    const std::string_view url = text.substr(begin, url_end - begin);
-    const std::size_t scheme = url.find("://");
-    if (scheme != std::string_view::npos) {
-      const std::size_t at = url.rfind('@', url.find('/', scheme + 3));
-      const std::size_t colon = url.find(':', scheme + 3);
-      if (at != std::string_view::npos && colon < at) found(begin + colon, begin + at);
-    }
-    if (space == std::string_view::npos) return;
-    url_end = space;
-  }
+/// The value of a REDLOCK_RUN_REDIS entry, without enclosing quotes.
+std::string_view server_urls(std::string_view entry) {
+  const std::string_view urls = entry.substr(kServers.size());
+  const bool quoted =
+      urls.size() > 1 && (urls[0] == '"' || urls[0] == '\'') && urls.back() == urls[0];
+  return quoted ? urls.substr(1, urls.size() - 2) : urls;
 }
 
+std::string without_url_passwords(std::string_view entry) {
+  std::string result;
+  for (const std::string_view password : redis::find_url_passwords(server_urls(entry))) {
+    result.append(entry.begin(), password.begin());
+    // In a nested run of a released version, an empty password would override --password-file.
+    if (result.ends_with(':')) result.pop_back();
+    entry = {password.end(), entry.end()};
+  }
+  return result.append(entry);
+}
+
+/// `part` is a view into `text`.
 void mask_url_passwords(char* text, std::string_view part) {
-  char* const base = text + (part.data() - text);
-  for_each_password(part, [base](std::size_t begin, std::size_t end) {
-    ::memset(base + begin + 1, '*', end - begin - 1);
-  });
+  for (const std::string_view password : redis::find_url_passwords(part)) {
+    ::memset(text + (password.data() - text), '*', password.size());
+  }
 }
 
 bool names_this_process(const std::string& entry, std::string_view variable) {
@@ -142,11 +143,7 @@ std::vector<std::string> filter_environment(char* const* inherited,
     }
     if (is_withheld(entry, manager) || (socket_activated && entry.starts_with(kListenPidfd)))
       continue;
-    if (entry.starts_with(kServers)) {
-      const std::string copy = entry;
-      for_each_password(
-          copy, [&entry](std::size_t begin, std::size_t end) { entry.erase(begin, end - begin); });
-    }
+    if (entry.starts_with(kServers)) entry = without_url_passwords(entry);
     if (names_this_process(entry, kListenPid)) entry.resize(kListenPid.size() + kPidBufferSize);
     environment.push_back(std::move(entry));
   }
@@ -184,7 +181,7 @@ SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
       const std::size_t begin = entry.find('=') + 1;
       ::explicit_bzero(*environment + begin, entry.size() - begin);
     } else if (entry.starts_with(kServers)) {
-      mask_url_passwords(*environment, entry);
+      mask_url_passwords(*environment, server_urls(entry));
     }
   }
   kept.entries.push_back(nullptr);

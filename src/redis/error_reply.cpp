@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cctype>
+#include <cstdlib>
 
 #include "base/printable.h"
 
@@ -50,6 +52,9 @@ constexpr std::string_view kDiskRemedy = "the server cannot write to disk; see i
 constexpr std::string_view kMemoryRemedy = "increase the server's maxmemory";
 constexpr std::string_view kPasswordRemedy =
     "the server requires a password; use REDLOCK_RUN_PASSWORD, --password-file or the URL";
+constexpr std::string_view kNestedPasswordRemedy =
+    "the server requires a password, but the outer redlock-run removed any in REDLOCK_RUN_REDIS or "
+    "REDLOCK_RUN_PASSWORD; use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH";
 constexpr std::string_view kProtectedRemedy =
     "set requirepass on the server; all of its clients will then need the password";
 
@@ -140,6 +145,11 @@ const ErrorRow* find_row(std::string_view error) {
   return row == kErrors.end() ? nullptr : row;
 }
 
+/// Whether this process belongs to the job of another run.
+bool is_nested_run() {
+  return std::getenv("REDLOCK_TOKEN") != nullptr;
+}
+
 }  // namespace
 
 Outcome with_reason(ReplyCode reply_code, std::string reason) {
@@ -170,10 +180,30 @@ ParsedReply classify_error(std::string_view error) {
   std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
   const ErrorRow* const row = find_row(error);
   if (row == nullptr) return {with_reason(ReplyCode::failed, std::move(reason)), FollowUp::none};
-  if (!row->remedy.empty()) reason += " (" + std::string(row->remedy) + ")";
+  const std::string_view remedy =
+      row->remedy == kPasswordRemedy && is_nested_run() ? kNestedPasswordRemedy : row->remedy;
+  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
   Outcome outcome = with_reason(row->reply_code, std::move(reason));
   outcome.transient = row->transient;
   return {std::move(outcome), row->follow_up};
+}
+
+std::string_view rejected_password_hint(std::string_view password) {
+  if (password.empty()) {
+    return is_nested_run()
+               ? kNestedPasswordRemedy
+               : "the URL has a user but no password; for only a password, use :PASSWORD@";
+  }
+  const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
+  if (is_space(password.back()) || password.ends_with("\u00A0"))
+    return "the password ends with white space";
+  if (is_space(password.front()) || password.starts_with("\u00A0"))
+    return "the password begins with white space";
+  if (password.starts_with("\uFEFF")) return "the password begins with a byte order mark";
+  const char first = password.front();
+  if ((first == '"' || first == '\'') && password.back() == first)
+    return "the password is enclosed in quotes, which are sent as part of it";
+  return {};
 }
 
 bool is_server_state(std::string_view error) {

@@ -17,6 +17,10 @@ core::Outcome with_reason(core::ReplyCode reply_code, std::string reason);
 
 ParsedReply classify_error(std::string_view error);
 
+/// The probable reason why AUTH rejected `password` (empty if there was none), as static text;
+/// empty if there is no apparent reason.
+std::string_view rejected_password_hint(std::string_view password);
+
 /// Whether the error is known to describe the state of the server, such as LOADING or OOM.
 bool is_server_state(std::string_view error);
 /// Whether the error is caused only by a missing ACL permission.

@@ -199,9 +199,9 @@ std::optional<core::Outcome> Session::check_setup_reply(SetupStep setup, const R
   switch (setup) {
     case SetupStep::auth: {
       std::optional<core::Outcome> failure = check_auth_reply(reply);
-      if (failure && !options_.password) {
-        failure->reason +=
-            " (the URL has a user but no password; for only a password, use :PASSWORD@)";
+      if (failure && failure->reply_code == core::ReplyCode::refused) {
+        const std::string_view hint = rejected_password_hint(options_.password.value_or(""));
+        if (!hint.empty()) failure->reason.append(" (").append(hint).append(")");
       }
       return failure;
     }

@@ -6,11 +6,11 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <limits>
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "redis/url_query.h"
 
 namespace redlock::redis {
 namespace {
@@ -19,7 +19,7 @@ constexpr std::uint16_t kRedisPort = 6379;
 constexpr std::uint16_t kSentinelPort = 26379;
 
 struct Scheme {
-  std::string_view text;
+  std::string_view names;
   Url::Kind kind;
   bool tls;
   bool socket;
@@ -27,16 +27,17 @@ struct Scheme {
 };
 
 constexpr std::array kSchemes = {
-    Scheme{"redis://", Url::Kind::server, false, false, "redis://user:password@host:6379/0"},
-    Scheme{"rediss://", Url::Kind::server, true, false, "rediss://user:password@host:6379/0"},
-    Scheme{"unix://", Url::Kind::server, false, true, "unix:///run/redis/redis.sock?db=0"},
-    Scheme{"redis+sentinel://", Url::Kind::sentinel, false, false,
+    Scheme{"redis,valkey", Url::Kind::server, false, false, "redis://user:password@host:6379/0"},
+    Scheme{"rediss,valkeys", Url::Kind::server, true, false, "rediss://user:password@host:6379/0"},
+    Scheme{"unix,redis+unix,valkey+unix,redis+socket,redis-socket", Url::Kind::server, false, true,
+           "unix:///run/redis/redis.sock?db=0"},
+    Scheme{"redis+sentinel,valkey+sentinel", Url::Kind::sentinel, false, false,
            "redis+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
-    Scheme{"rediss+sentinel://", Url::Kind::sentinel, true, false,
+    Scheme{"rediss+sentinel,valkeys+sentinel", Url::Kind::sentinel, true, false,
            "rediss+sentinel://host1:26379,host2:26379,host3:26379/mymaster"},
-    Scheme{"redis+cluster://", Url::Kind::cluster, false, false,
+    Scheme{"redis+cluster,valkey+cluster", Url::Kind::cluster, false, false,
            "redis+cluster://user:password@host1:6379,host2:6379"},
-    Scheme{"rediss+cluster://", Url::Kind::cluster, true, false,
+    Scheme{"rediss+cluster,valkeys+cluster", Url::Kind::cluster, true, false,
            "rediss+cluster://user:password@host1:6379,host2:6379"},
 };
 
@@ -44,11 +45,15 @@ Error bad_url(std::string_view what, std::string_view example) {
   return Error{fmt::format("invalid Redis URL: {}; example: {}", what, example)};
 }
 
-bool has_scheme(std::string_view text, std::string_view scheme) {
-  return text.size() >= scheme.size() &&
-         std::equal(scheme.begin(), scheme.end(), text.begin(), [](char expected, char given) {
-           return expected == std::tolower(static_cast<unsigned char>(given));
-         });
+/// Null if `text` does not start with a supported scheme.
+const Scheme* find_scheme(std::string_view text) {
+  const std::size_t end = text.find("://");
+  if (end == std::string_view::npos) return nullptr;
+  const std::string name = ascii_lower(text.substr(0, end));
+  for (const Scheme& scheme : kSchemes) {
+    if (in_comma_list(name, scheme.names)) return &scheme;
+  }
+  return nullptr;
 }
 
 int hex_digit(char c) {
@@ -83,9 +88,9 @@ bool has_control_characters(std::string_view text) {
 }
 
 /// nullopt on success.
-using ParseError = std::optional<std::string_view>;
+using ParseError = std::optional<std::string>;
 
-constexpr std::string_view kBadPercent =
+constexpr const char* kBadPercent =
     "a '%' must be followed by two hexadecimal digits (encode a literal '%' as %25)";
 
 ParseError parse_credentials(std::string_view text, Url& url) {
@@ -93,7 +98,8 @@ ParseError parse_credentials(std::string_view text, Url& url) {
   const auto user = percent_decoded(text.substr(0, colon));
   if (!user) return kBadPercent;
   url.user = *user;
-  if (colon == std::string_view::npos) return std::nullopt;
+  // An empty password usually comes from an unset variable, as in redis://:$PASSWORD@host.
+  if (colon == std::string_view::npos || colon + 1 == text.size()) return std::nullopt;
   url.password = percent_decoded(text.substr(colon + 1));
   if (!url.password) return kBadPercent;
   return std::nullopt;
@@ -150,7 +156,7 @@ ParseError parse_hosts(std::string_view text, Url& url) {
   while (true) {
     const std::size_t comma = several ? text.find(',') : std::string_view::npos;
     Endpoint endpoint{.port = url.kind == Url::Kind::sentinel ? kSentinelPort : kRedisPort};
-    if (const ParseError error = parse_host(text.substr(0, comma), endpoint)) return error;
+    if (ParseError error = parse_host(text.substr(0, comma), endpoint)) return error;
     url.endpoints.push_back(std::move(endpoint));
     if (comma == std::string_view::npos) return std::nullopt;
     text.remove_prefix(comma + 1);
@@ -158,9 +164,6 @@ ParseError parse_hosts(std::string_view text, Url& url) {
 }
 
 ParseError parse_path(std::string_view path, Url& url) {
-  if (path.find_first_of("?#") != std::string_view::npos) {
-    return "'?' and '#' are not allowed after the host";
-  }
   if (!path.empty()) path.remove_prefix(1);
   switch (url.kind) {
     case Url::Kind::server:
@@ -179,16 +182,44 @@ ParseError parse_path(std::string_view path, Url& url) {
   return parse_db(path.substr(slash + 1), url);
 }
 
+/// `has_db`: the path specifies a database.
+ParseError parse_query(std::string_view query, bool has_db, Url& url) {
+  if (has_control_characters(query)) return "the query contains a control character";
+  // After a password with an unencoded '&', a name could be the rest of that password.
+  bool may_quote = true;
+  while (!query.empty()) {
+    std::string_view field = take_field(query, "&");
+    if (field.empty()) continue;
+    if (field.find('=') == std::string_view::npos) return "a query parameter must be NAME=VALUE";
+    const std::string name = ascii_lower(take_field(field, "="));
+    const auto value = percent_decoded(field);
+    if (!value) return kBadPercent;
+    if (in_comma_list(name, "db,database,virtual_host")) {
+      const std::uint32_t previous = url.db;
+      if (ParseError error = parse_db(*value, url)) return error;
+      if (has_db && url.db != previous) return "it specifies two different databases";
+      has_db = true;
+    } else if (const ParseError error = apply_query_parameter(name, *value, url)) {
+      return may_quote ? fmt::format("the parameter '{}' {}", printable(name, 40), *error)
+                       : "a parameter after the password " + *error;
+    }
+    if (name == "password") may_quote = false;
+  }
+  if (url.verify && !url.tls) return "a TLS parameter requires rediss://";
+  return std::nullopt;
+}
+
 ParseError parse_tcp(std::string_view rest, Url& url) {
   const std::size_t end = std::min(rest.find_first_of("/?#"), rest.size());
   const std::string_view authority = rest.substr(0, end);
-  const std::string_view tail = rest.substr(end);
+  std::string_view tail = rest.substr(end);
   if (tail.find('@') != std::string_view::npos) {
-    return "a '/', '?' or '#' in the user or password must be encoded as %2F, %3F or %23";
+    return "a '/', '?' or '#' in the user or password must be encoded as %2F, %3F or %23, and an "
+           "'@' after the host as %40";
   }
   const std::size_t at = authority.rfind('@');
   if (at != std::string_view::npos) {
-    if (const ParseError error = parse_credentials(authority.substr(0, at), url)) return error;
+    if (ParseError error = parse_credentials(authority.substr(0, at), url)) return error;
   }
   const std::string_view hosts =
       at == std::string_view::npos ? authority : authority.substr(at + 1);
@@ -196,8 +227,13 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
     return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
            "redis+cluster:// for the hosts of one deployment";
   }
-  if (const ParseError error = parse_hosts(hosts, url)) return error;
-  return parse_path(tail, url);
+  if (ParseError error = parse_hosts(hosts, url)) return error;
+  if (tail.find('#') != std::string_view::npos) return "'#' is not allowed after the host";
+  const std::string_view path = take_field(tail, "?");
+  if (ParseError error = parse_path(path, url)) return error;
+  const bool has_db = !path.empty() && !path.ends_with('/') &&
+                      (url.kind != Url::Kind::sentinel || path.rfind('/') > 0);
+  return parse_query(tail, has_db, url);
 }
 
 ParseError parse_unix(std::string_view rest, Url& url) {
@@ -208,7 +244,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
       return "the socket must be an absolute path, after three slashes";
     }
     const std::string_view credentials = authority.substr(0, authority.size() - 1);
-    if (const ParseError error = parse_credentials(credentials, url)) return error;
+    if (ParseError error = parse_credentials(credentials, url)) return error;
   }
   const std::string_view tail =
       slash == std::string_view::npos ? std::string_view() : rest.substr(slash);
@@ -222,10 +258,10 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   if (path->find('\0') != std::string::npos) return "the path of the socket contains a zero byte";
   url.endpoints.push_back({.socket_path = *path});
   if (question == std::string_view::npos) return std::nullopt;
-  const std::string_view query = tail.substr(question + 1);
-  constexpr std::string_view kDb = "db=";
-  if (query.substr(0, kDb.size()) != kDb) return "only ?db=N may follow the path";
-  return parse_db(query.substr(kDb.size()), url);
+  if (ParseError error = parse_query(tail.substr(question + 1), /*has_db=*/false, url))
+    return error;
+  if (url.tls) return "TLS is not supported on a Unix socket";
+  return std::nullopt;
 }
 
 }  // namespace
@@ -253,8 +289,7 @@ bool is_same_server(const Url& a, const Url& b) {
 }
 
 bool is_url(std::string_view text) {
-  return std::any_of(kSchemes.begin(), kSchemes.end(),
-                     [text](const Scheme& scheme) { return has_scheme(text, scheme.text); });
+  return find_scheme(text) != nullptr;
 }
 
 Result<Url> parse_url(std::string_view text) {
@@ -266,12 +301,11 @@ Result<Url> parse_url(std::string_view text) {
         several ? "more than one URL; repeat -r for each server" : "a space must be encoded as %20",
         kSchemes.front().example);
   }
-  for (const Scheme& scheme : kSchemes) {
-    if (!has_scheme(text, scheme.text)) continue;
-    Url url{.kind = scheme.kind, .tls = scheme.tls};
-    const std::string_view rest = text.substr(scheme.text.size());
-    const ParseError error = scheme.socket ? parse_unix(rest, url) : parse_tcp(rest, url);
-    if (error) return bad_url(*error, scheme.example);
+  if (const Scheme* const scheme = find_scheme(text)) {
+    Url url{.kind = scheme->kind, .tls = scheme->tls};
+    const std::string_view rest = text.substr(text.find("://") + 3);
+    const ParseError error = scheme->socket ? parse_unix(rest, url) : parse_tcp(rest, url);
+    if (error) return bad_url(*error, scheme->example);
     return url;
   }
   return bad_url(

@@ -22,12 +22,16 @@ struct Url {
 
   Kind kind = Kind::server;
   bool tls = false;
+  /// Whether a query parameter enables or disables certificate verification. Connections ignore it;
+  /// the caller must check that it agrees with TlsOptions::insecure.
+  std::optional<bool> verify = {};
   /// The server, the Sentinels or the cluster's seed nodes.
   std::vector<Endpoint> endpoints = {};
   /// The master name in the Sentinel configuration.
   std::string master = {};
   /// Empty: the server's default user.
   std::string user = {};
+  /// Never empty.
   std::optional<std::string> password = {};
   /// The password is fetched for every reconnection, and initially if `password` is not set.
   bool password_changes = false;
@@ -50,9 +54,10 @@ bool is_url(std::string_view text);
 ///   redis://[user[:password]@]host[:port][/db]
 ///   redis+sentinel://[user[:password]@]host[:port][,host[:port]...]/master[/db]
 ///   redis+cluster://[user[:password]@]host[:port][,host[:port]...][/db]
-///   unix://[user[:password]@]/path[?db=N]
-/// and the first three with `rediss` for TLS. %XX is decoded everywhere; '+' is literal. The error
-/// is a usage error and quotes no part of the URL except its scheme.
+///   unix://[user[:password]@]/path
+/// and the first three with `rediss` for TLS. `valkey` is an alias of `redis`. A query may follow;
+/// see url_query.h. %XX is decoded everywhere; '+' is literal. The error is a usage error and
+/// quotes no part of the URL except its scheme and the name of a parameter.
 Result<Url> parse_url(std::string_view text);
 
 }  // namespace redlock::redis

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 #include <signal.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,9 +11,10 @@
 #include <string_view>
 
 #include "base/assert.h"
-#include "base/text.h"
+#include "base/path.h"
 #include "os/procfs.h"
 #include "redis/url.h"
+#include "redis/url_password.h"
 
 namespace redlock::report {
 namespace {
@@ -42,22 +42,6 @@ std::string exec_reason(int error, const std::string& command) {
   }
   const bool line = error == ENOENT && command.find(' ') != std::string::npos;
   return std::string(::strerror(error)) + (line ? "; for a shell command use -c" : "");
-}
-
-/// Whether `name` is an executable file, searching PATH as a shell does.
-bool is_program(const std::string& name) {
-  const auto runs = [](const std::string& path) {
-    struct stat file{};
-    return ::stat(path.c_str(), &file) == 0 && S_ISREG(file.st_mode) &&
-           ::access(path.c_str(), X_OK) == 0;
-  };
-  if (name.find('/') != std::string::npos) return runs(name);
-  const char* const path = std::getenv("PATH");
-  std::string_view rest = path == nullptr ? "" : path;
-  while (!rest.empty()) {
-    if (runs(std::string(take_field(rest, ":")) + '/' + name)) return true;
-  }
-  return false;
 }
 
 }  // namespace
@@ -98,8 +82,9 @@ std::string unkillable_hint(const std::vector<pid_t>& pids) {
 }
 
 std::string exec_error_text(const std::string& command, int error, const LockName& name) {
-  const std::string text = fmt::format("cannot run '{}': {}", command, exec_reason(error, command));
-  return is_program(name.get()) ? text + "; is NAME missing?" : text;
+  const std::string text = fmt::format("cannot run '{}': {}", redis::redact_url_passwords(command),
+                                       exec_reason(error, command));
+  return is_program(name.get(), std::getenv("PATH")) ? text + "; is NAME missing?" : text;
 }
 
 std::string lock_name_warning(const LockName& name) {

@@ -49,7 +49,7 @@ void RunLogger::on_job_size(std::size_t processes) {
   if (size_logged_ || fits(timing)) return;
   size_logged_ = true;
   Duration ttl = timing.ttl;
-  while (ttl < core::kMaxTtl / 2 && !fits(core::Timing::for_ttl(ttl))) ttl = ttl * 2;
+  while (ttl < core::kMaxTtl / 2 && !fits(timing.with_longer_ttl(ttl))) ttl = ttl * 2;
   log_.warning(
       fmt::format("COMMAND has {} processes; killing them may take longer than a TTL of {} allows; "
                   "use --ttl {}",
@@ -57,6 +57,7 @@ void RunLogger::on_job_size(std::size_t processes) {
 }
 
 void RunLogger::on_cpu_quota(double share, Duration margin) {
+  margin = margin + Duration::milliseconds(99);  // format_duration() truncates to 100 ms
   log_.warning(fmt::format(
       "the CPU quota is {:.0f} % of one CPU, so SIGKILL may be delayed; raise --kill-margin ({}) "
       "to {} or more, and --ttl accordingly",

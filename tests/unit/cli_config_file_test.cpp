@@ -80,11 +80,35 @@ TEST_CASE_FIXTURE(Fixture, "an invalid file is reported with the cause") {
                                 "5\0",
                                 12))
             .ends_with("save it as UTF-8"));
-  CHECK(usage_error("ttl = 5s\nredis = redis://a  # ours\n") ==
-        path + ":2: redis: put the comment on a line of its own");
+  CHECK(usage_error("ttl = 5s\nresult-file = /a  # ours\n")
+            .starts_with(path + ":2: result-file: '#' may be part of the path"));
   CHECK(usage_error("config = x\n").ends_with("a configuration file cannot include another"));
   CHECK(usage_error("timeout = 5\n").ends_with("did you mean wait?"));
   CHECK(usage_error("host = x\n").find("REDLOCK_RUN_REDIS") != std::string::npos);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a trailing comment is removed where it is unambiguous") {
+  const config::Config options = this->options(
+      "ttl = 10s  # comment\nwait = 1 min\t#it's long\nslots = 2 ; two\nquiet = yes # cron\n"
+      "redis = redis://a redis://b # ask ops@example.com\nuser = a#b # c\ncgroup = auto # a/b\n"
+      "result-file = \"/a # b\" # \"c\"\n");
+  CHECK(options.lock.timing.ttl == Duration::seconds(10));
+  CHECK(options.lock.wait == Duration::seconds(60));
+  CHECK(options.lock.slot_keys.size() == 2);
+  CHECK(options.output.log_level == LogLevel::error);
+  REQUIRE(options.servers.urls.size() == 2);
+  CHECK(options.servers.urls[0].user == "a#b");
+  CHECK(options.job.cgroup == "auto");
+  CHECK(options.output.result_file == "/a # b");
+  for (const std::string urls : {"# none", "redis://a ; redis://b", "redis://u:1 #2@h"}) {
+    CHECK(usage_error("redis = " + urls).find(":1: redis: ") != std::string::npos);
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture, "the file cannot select or confirm an action") {
+  for (const std::string key : {"pause", "resume", "forget", "break", "yes"}) {
+    CHECK(usage_error(key + " = 1").ends_with("valid only on the command line"));
+  }
 }
 
 TEST_CASE_FIXTURE(Fixture, "a password command may contain quotes and #") {

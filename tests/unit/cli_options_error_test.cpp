@@ -35,7 +35,7 @@ const BadValue kBadValues[] = {
     {"--ttl", "REDLOCK_RUN_TTL", "soon"},
     {"--ttl", "REDLOCK_RUN_TTL", "99999999999999999999"},
     {"--node-timeout", "REDLOCK_RUN_NODE_TIMEOUT", "1x"},
-    {"--wait", "REDLOCK_RUN_WAIT", "5 s"},
+    {"--wait", "REDLOCK_RUN_WAIT", "5 x"},
     {"--conflict-exit-code", "REDLOCK_RUN_CONFLICT_EXIT_CODE", "256"},
     {"--conflict-exit-code", "REDLOCK_RUN_CONFLICT_EXIT_CODE", "-1"},
     {"--conflict-exit-code", "REDLOCK_RUN_CONFLICT_EXIT_CODE", "7x"},
@@ -206,7 +206,7 @@ TEST_CASE("a ttl out of range is a usage error that names the range") {
   }
 }
 
-TEST_CASE("inconsistent timings are a configuration error that shows their sum") {
+TEST_CASE("inconsistent timings are a configuration error that shows each of them") {
   const Words rows[] = {{"--node-timeout", "10s"},
                         {"--node-timeout", "inf"},
                         {"--ttl", "3s", "--node-timeout", "1s"},
@@ -221,8 +221,8 @@ TEST_CASE("inconsistent timings are a configuration error that shows their sum")
   CHECK(contains(option_error({"--node-timeout", "10s"}).message, "ttl/3 = 10.0s"));
   const std::string sum = option_error({"-k", "20s"}).message;
   CAPTURE(sum);
-  for (const char* const part : {"--ttl 30.0s", "--kill-after 20.0s", "--kill-margin 1.5s", "10.0s",
-                                 "1.5s", "drift 302ms", "34.8s"}) {
+  for (const char* const part : {"ttl of 30.0s", "--kill-after 20.0s", "--kill-margin 1.5s",
+                                 "10.0s", "1.5s", "drift 302ms", "--ttl 40s"}) {
     CAPTURE(std::string(part));
     CHECK(contains(sum, part));
   }

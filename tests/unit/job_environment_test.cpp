@@ -116,6 +116,11 @@ TEST_CASE("only the passwords are removed from REDLOCK_RUN_REDIS") {
       {"redis://a:1@h1 redis://h2 redis://b:22@h3:7/1 unix://:3@/s",
        "redis://a@h1 redis://h2 redis://b@h3:7/1 unix://@/s"},
       {"  redis://a:1@h1   redis://b:2@h2 ", "  redis://a@h1   redis://b@h2 "},
+      {"redis://:1@a\tvalkey://b:1\nvalkeys://:3@c", "redis://@a\tvalkey://b:1\nvalkeys://@c"},
+      {"redis://a?password=x&db=1\nunix:///s?db=1&PASSWORD=y,z",
+       "redis://a?password=&db=1\nunix:///s?db=1&PASSWORD="},
+      {"'redis://a?password=x'", "'redis://a?password='"},
+      {"h:6380,password=x&y,ssl=True", "h:6380,password=,ssl=True"},
       {"garbage:x@y", "garbage:x@y"},
   };
   for (const auto& [urls, left] : rows) {
@@ -174,6 +179,8 @@ TEST_CASE("passwords in arguments are masked in place") {
   CHECK(hidden_argument("--redis=redis://u:a@b:c@h") == "--redis=redis://u:*****@h");
   CHECK(hidden_argument("redis://a:1@h redis://b:22@h") == "redis://a:*@h redis://b:**@h");
   CHECK(hidden_argument("redis://u:@h") == "redis://u:@h");
+  CHECK(hidden_argument("valkeys://u:ab@h?password=ab&db=1") ==
+        "valkeys://u:**@h?password=**&db=1");
   for (const char* const harmless :
        {"", "-n", "job", "redis://h:6379", "redis://u@h:1", "user:pw@host", "a b c", "://", "@:"}) {
     CAPTURE(std::string(harmless));

@@ -54,7 +54,7 @@ TEST_CASE("credentials with and without a user or password") {
   CHECK(good("redis://:pw@h").password == "pw");
   CHECK(good("redis://ann@h").user == "ann");
   CHECK(!good("redis://ann@h").password);
-  CHECK(good("redis://ann:@h").password == "");
+  CHECK(!good("redis://ann:@h").password);
   CHECK(good("redis://:a:b@h").password == "a:b");
   CHECK(good("redis://:a@b@h").password == "a@b");
   CHECK(good("redis://@h").endpoints[0].host == "h");
@@ -120,10 +120,22 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"redis://h/1/2", "the database must be"},
       {"redis://h/2147483648", "the database must be"},
       {"redis://h/99999999999", "the database must be"},
-      {"redis://h?db=1", "'?' and '#' are not allowed"},
-      {"redis://h/1?x=1", "'?' and '#' are not allowed"},
-      {"redis://h/1#x", "'?' and '#' are not allowed"},
-      {"redis://h#x", "'?' and '#' are not allowed"},
+      {"redis://h/0?db=1", "two different databases"},
+      {"redis://h/1?x=1", "the parameter 'x' is not supported"},
+      {"redis://h?password=a&sesame=b", "a parameter after the password"},
+      {"redis://h?password=a&sesame", "NAME=VALUE"},
+      {"redis://h?password=a\tsesame", "control character"},
+      {"redis://h?password=a@sesame", "%40"},
+      {"redis://:a@h?password=sesame", "contradicts"},
+      {"redis://h?ssl=true&tls=false", "contradicts"},
+      {"redis://h?ssl=maybe", "true or false"},
+      {"redis://h?ssl_cert_reqs=required", "requires rediss://"},
+      {"redis://h?ssl=1&ssl_cert_reqs=required&skip_verify=1", "contradicts"},
+      {"redis://h?ssl=1&ssl_check_hostname=false", "--sni"},
+      {"redis://h?ssl=1&ssl_ca_certs=/ca.pem", "--cacert FILE"},
+      {"redis://h?keyPrefix=app", "--prefix"},
+      {"redis://h/1#x", "'#' is not allowed"},
+      {"redis://h#x", "'#' is not allowed"},
       {"redis://::1", "in brackets"},
       {"redis://:sesame@::1:6379", "in brackets"},
       {"redis://[::1", "has no ']'"},
@@ -148,10 +160,10 @@ TEST_CASE("a malformed URL is rejected with the cause and a valid example") {
       {"unix://tmp/s", "three slashes"},
       {"unix://ann:sesame@tmp/s", "three slashes"},
       {"unix://ann:sesame@", "three slashes"},
-      {"unix:///s?", "?db=N"},
-      {"unix:///s?x=1", "?db=N"},
+      {"unix:///s?ssl=true", "TLS is not supported"},
+      {"unix:///s?x=1", "'x' is not supported"},
       {"unix:///s?db=", "the database must be"},
-      {"unix:///s?db=1&x=2", "the database must be"},
+      {"unix:///s?db=1&db=2", "two different databases"},
       {"unix:///s%00t", "a zero byte"},
       {"unix:///" + std::string(107, 's'), "longer than the system allows"},
       {"unix://ann:sesame%@/s", "two hexadecimal digits"},
@@ -184,6 +196,35 @@ TEST_CASE("only the rediss schemes enable TLS") {
   for (const char* plain :
        {"redis://h", "unix:///s", "redis+sentinel://h/m", "redis+cluster://h"}) {
     CHECK(!good(plain).tls);
+  }
+}
+
+TEST_CASE("the schemes and query parameters of other clients are equivalent to a plain URL") {
+  const std::pair<std::string, std::string> rows[] = {
+      {"valkey://u:p@h/1", "redis://u:p@h/1"},
+      {"VALKEYS://h", "rediss://h"},
+      {"valkey+sentinel://a,b/m?db=2", "redis+sentinel://a,b/m/2"},
+      {"valkeys+sentinel://a/m", "rediss+sentinel://a/m"},
+      {"valkey+cluster://a,b", "redis+cluster://a,b"},
+      {"valkeys+cluster://a,b", "rediss+cluster://a,b"},
+      {"redis+socket:///s?virtual_host=3", "unix:///s?db=3"},
+      {"redis+unix:///s?db=1&password=p", "unix://:p@/s?db=1"},
+      {"redis://h/?database=2&username=u&Password=p%26", "redis://u:p&@h/2"},
+      {"redis://:@h?password=&user=", "redis://h"},
+      {"redis://h?ssl=True", "rediss://h"},
+      {"redis://h/2?tls=false&db=2&", "redis://h/2"},
+      {"rediss://h/0?ssl_cert_reqs=CERT_REQUIRED&ssl_check_hostname=true", "rediss://h"},
+      {"redis://h?socket_timeout=5&protocol=3&clientName=app&family=0", "redis://h"},
+  };
+  for (const auto& row : rows) {
+    CAPTURE(row.first);
+    const Url url = good(row.first);
+    const Url plain = good(row.second);
+    CHECK(url.display() == plain.display());
+    CHECK(url.tls == plain.tls);
+    CHECK(url.db == plain.db);
+    CHECK(url.user == plain.user);
+    CHECK(url.password == plain.password);
   }
 }
 
@@ -223,7 +264,7 @@ TEST_CASE("errors for Sentinel and cluster URLs contain an example and no passwo
       {"redis+sentinel://:sesame@,s1/m", "the host is missing"},
       {"redis+sentinel://:sesame@s1,s2:x/m", "the port must be"},
       {"redis+sentinel://:sesame@s1/m/x", "the database must be"},
-      {"redis+sentinel://:sesame@s1/m?x", "'?' and '#' are not allowed"},
+      {"redis+sentinel://:sesame@s1/m/1?db=2", "two different databases"},
       {"redis+sentinel://:sesame@s1/m%0a", "control character"},
       {"redis+cluster://:sesame@n1/x", "must be a number"},
       {"redis+cluster://:sesame@n1,,n2", "the host is missing"},

@@ -1,0 +1,119 @@
+#include "cli/operand_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstddef>
+#include <string_view>
+
+#include "base/path.h"
+#include "base/small_file.h"
+#include "base/text.h"
+
+namespace redlock::cli {
+namespace {
+
+/// An action as it would be written for a program with subcommands.
+struct Subcommand {
+  std::string_view names;
+  std::string_view usage;
+  std::size_t max_operands;
+};
+
+constexpr Subcommand kSubcommands[] = {
+    {"status", "--status NAME", 1},
+    {"list", "--list [GLOB]", 1},
+    {"history", "--history [NAME]", 1},
+    {"break,unlock", "--break NAME", 1},
+    {"pause", "--pause DURATION NAME", 2},
+    {"resume,unpause", "--resume NAME", 1},
+    {"forget", "--forget NAME", 1},
+    {"check", "--check", 1},
+    {"help", "--help", 0},
+    {"version", "--version", 0},
+};
+
+/// Whether `line` has an option that only a run needs.
+bool has_run_option(const CommandLine& line) {
+  return std::ranges::any_of(line.values, [](const auto& entry) {
+    return !entry.second.front().is_preset() &&
+           in_comma_list(entry.first->key(),
+                         "nonblock,wait,min-hold,once-per,max-run,kill-after,on-error,on-lost,"
+                         "result-file,metrics-file");
+  });
+}
+
+/// Whether the arguments after NAME look like those of the action, and do not begin with a path.
+bool fits_subcommand(const Subcommand& subcommand, std::vector<std::string> args) {
+  args.insert(args.begin(), "--status");  // any action allows options after the operands
+  const CommandLine line = parse_command_line(args);
+  if (!line.errors.empty()) return false;
+  if (!line.name) return true;
+  return line.rest.size() < subcommand.max_operands && !line.name->starts_with('/') &&
+         !line.name->starts_with('.');
+}
+
+void check_subcommand(Settings& settings, const CommandLine& line, const char* search_path) {
+  const auto* const subcommand = std::ranges::find_if(
+      kSubcommands,
+      [&line](const Subcommand& each) { return in_comma_list(*line.name, each.names); });
+  if (subcommand == std::end(kSubcommands)) return;
+  const std::string hint =
+      fmt::format("'{}' was parsed as NAME; did you mean {}?", *line.name, subcommand->usage);
+  if (line.rest.empty()) fail("COMMAND is missing: " + hint);
+  // Cron mails every warning, so a line that is evidently a run must not cause one.
+  if (has_run_option(line) || !fits_subcommand(*subcommand, line.rest)) return;
+  const std::string& command = line.rest.front();
+  if (is_program(command, search_path)) {
+    if (command.find('/') == std::string::npos)
+      settings.warnings.push_back(hint + " If not, put -- before COMMAND");
+  } else if (command.starts_with('-')) {
+    fail("COMMAND is missing: " + hint);
+  } else {
+    fail(fmt::format("cannot run '{}': no such executable; {}", command, hint),
+         config::exec_failure_code(ENOENT));
+  }
+}
+
+void check_misplaced_option(const CommandLine& line, const char* search_path) {
+  if (line.rest.empty()) return;
+  const std::string& arg = line.rest.front();
+  if (arg.size() < 2 || arg.front() != '-' || is_program(arg, search_path)) return;
+  // An attached value could be a password.
+  const std::string option = arg.substr(0, arg.starts_with("--") ? arg.find('=') : 2);
+  const bool name_missing = is_program(*line.name, search_path);
+  fail(fmt::format("{} follows NAME '{}', but options go before NAME{}", option, *line.name,
+                   name_missing ? "; is NAME missing?" : ""));
+}
+
+/// Ordinary names such as `team/report` and `backup` are not paths, even if the latter is a file.
+bool is_relative_path(const std::string& name, const std::vector<std::string>& args) {
+  if (name.starts_with('/')) return false;
+  const std::size_t slash = name.find('/');
+  if (in_comma_list(name.substr(0, slash), ".,..")) return true;
+  // A script started with `sh SCRIPT` that re-executes itself.
+  const auto runs_script = [&name](const std::string& shell, const std::string& script) {
+    return script == name &&
+           in_comma_list(shell.substr(shell.rfind('/') + 1), "sh,bash,dash,ksh,zsh");
+  };
+  return (slash != std::string::npos ||
+          std::ranges::adjacent_find(args, runs_script) != args.end()) &&
+         is_regular_file(name);
+}
+
+}  // namespace
+
+void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env) {
+  if (line.rest.empty() || !in_comma_list(line.rest.front(), "--,-c,--command")) {
+    check_subcommand(settings, line, get_env("PATH"));
+    check_misplaced_option(line, get_env("PATH"));
+  }
+  if (is_relative_path(*line.name, line.rest)) {
+    settings.warnings.emplace_back(
+        "NAME is a relative path, and another path to the same file is a different lock; use a "
+        "fixed NAME on all hosts");
+  }
+}
+
+}  // namespace redlock::cli

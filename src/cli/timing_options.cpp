@@ -1,0 +1,81 @@
+#include "cli/timing_options.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+
+#include "base/assert.h"
+#include "base/duration.h"
+
+namespace redlock::cli {
+namespace {
+
+core::Timing timing_with_ttl(const Settings& settings, Duration ttl) {
+  core::Timing timing = core::Timing::for_ttl(ttl);
+  timing.node_timeout = settings.node_timeout.value_or(timing.node_timeout);
+  timing.strict_node_timeout = settings.node_timeout.has_value();
+  timing.connect_timeout = settings.connect_timeout.value_or(timing.connect_timeout);
+  timing.kill_after = settings.kill_after.value_or(timing.kill_after);
+  timing.kill_margin = settings.kill_margin.value_or(timing.kill_margin);
+  return timing;
+}
+
+bool is_valid_ttl(const Settings& settings, Duration ttl) {
+  return core::check(timing_with_ttl(settings, ttl)) == core::TimingError::none;
+}
+
+/// The shortest valid TTL in whole seconds; the maximum TTL must be valid. The defaults grow with
+/// the TTL, but their sum grows more slowly, so every longer TTL is valid too.
+std::int64_t shortest_ttl_seconds(const Settings& settings) {
+  std::int64_t invalid = 0;
+  std::int64_t valid = core::kMaxTtl.ms() / 1000;
+  while (valid - invalid > 1) {
+    const std::int64_t middle = (invalid + valid) / 2;
+    (is_valid_ttl(settings, Duration::seconds(middle)) ? valid : invalid) = middle;
+  }
+  return valid;
+}
+
+std::string timing_error_text(const Settings& settings, core::TimingError error) {
+  RR_ASSERT(error != core::TimingError::ttl_out_of_range);  // checked when --ttl is stored
+  const core::Timing& timing = settings.lock.timing;
+  if (!is_valid_ttl(settings, core::kMaxTtl)) {
+    const char* longest =
+        timing.kill_after >= timing.kill_margin ? "--kill-after" : "--kill-margin";
+    if (timing.node_timeout * 2 >= std::max(timing.kill_after, timing.kill_margin))
+      longest = "--node-timeout";
+    return fmt::format(
+        "{} is too long for any --ttl, because it must end within the lease; lower it", longest);
+  }
+  const std::string remedy = fmt::format("use --ttl {}s or more", shortest_ttl_seconds(settings));
+  if (error == core::TimingError::node_timeout_too_long) {
+    return fmt::format(
+        "--node-timeout {} must be shorter than the renewal interval, ttl/3 = {}; lower it, or {}",
+        format_duration(timing.node_timeout), format_duration(timing.renew_interval), remedy);
+  }
+  return fmt::format(
+      "a ttl of {} is too short for renewal interval {} + 2 x node timeout {} + --kill-after {} "
+      "+ --kill-margin {} + drift {}; lower these, or {}",
+      format_duration(timing.ttl), format_duration(timing.renew_interval),
+      format_duration(timing.node_timeout), format_duration(timing.kill_after),
+      format_duration(timing.kill_margin), format_duration(timing.drift()), remedy);
+}
+
+}  // namespace
+
+void resolve_timing(Settings& settings) {
+  const core::Timing timing = timing_with_ttl(settings, settings.ttl);
+  settings.lock.timing = timing;
+  settings.job.kill_after_given = settings.kill_after.has_value();
+  settings.lock.min_uptime =
+      settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
+  if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");
+  if (timing.connect_timeout == Duration()) {
+    fail("--connect-timeout must be greater than 0; use inf for no limit");
+  }
+  if (const core::TimingError error = core::check(timing); error != core::TimingError::none)
+    fail(timing_error_text(settings, error), config::kExitConfig);
+}
+
+}  // namespace redlock::cli

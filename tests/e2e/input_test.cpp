@@ -1,0 +1,99 @@
+// Common mistakes in operands and passwords.
+#include <doctest/doctest.h>
+
+#include <filesystem>
+#include <string>
+#include <utility>
+
+#include "support/lock_run.h"
+#include "support/temp_dir.h"
+
+TEST_SUITE_BEGIN("input");
+
+namespace redlock::test {
+namespace {
+
+TEST_CASE("a misplaced option or action is reported before any key is written") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"job", "--status"}).run(), exit_with(64));
+  CHECK_EXIT(redlock(server, {"job", "--help"}).run(), exit_with(64));
+  CHECK_EXIT(redlock(server, {"job", "-w", "10m", "--", "true"}).run(), exit_with(64));
+  CHECK_EXIT(redlock(server, {"pause", "2h", "job"}).run(), exit_with(127));
+  CHECK(server.keys().empty());
+}
+
+TEST_CASE("a lock named after an action runs COMMAND with a warning that -q suppresses") {
+  RedisServer server;
+  const ProcessResult result = redlock(server, {"status", "env"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, "REDLOCK_KEY=lock:status\n"));
+  CHECK(contains(result.err, "did you mean --status NAME?"));
+  CHECK(redlock(server, {"-q", "status", "env"}).run().err.empty());
+}
+
+TEST_CASE("a relative path as NAME causes a warning and keeps its key") {
+  RedisServer server;
+  const TempDir dir;
+  std::filesystem::create_directory(dir.file("bin"));
+  for (const char* const file : {"x", "bin/x", "backup"}) dir.write(file, "echo $REDLOCK_KEY");
+  const std::pair<std::string, bool> rows[] = {
+      {"./x", true},     {"../y", true},    {"bin/x", true}, {"x", true},
+      {"backup", false}, {"team/x", false}, {".x", false},   {dir.file("x"), false}};
+  for (const auto& row : rows) {
+    CAPTURE(row.first);
+    const ProcessResult result = redlock(server, {row.first, "sh", "x"}).cwd(dir.path()).run();
+    CHECK(result.out == "lock:" + row.first + "\n");
+    CHECK(contains(result.err, "NAME is a relative path") == row.second);
+  }
+}
+
+TEST_CASE("an empty password in a URL is no password") {
+  RedisServer open;
+  CHECK_EXIT(redlock({"-r", open.url(":"), "job", "true"}).run(), exit_with(0));
+  RedisServer secured({.password = "sesame"});
+  CHECK_EXIT(
+      redlock({"-r", secured.url(":"), "job", "true"}).env("REDLOCK_RUN_PASSWORD", "sesame").run(),
+      exit_with(0));
+}
+
+TEST_CASE("a rejected password with stray characters gets a hint and is not shown") {
+  RedisServer server({.password = "sesame"});
+  const TempDir dir;
+  const std::pair<const char*, const char*> rows[] = {{"sesame ", "ends with white space"},
+                                                      {"\tsesame", "begins with white space"},
+                                                      {"\"sesame\"", "enclosed in quotes"},
+                                                      {"\uFEFFsesame", "byte order mark"}};
+  for (const auto& [password, hint] : rows) {
+    for (const ProcessResult& result :
+         {redlock(server, {"job", "true"}).env("REDLOCK_RUN_PASSWORD", password).run(),
+          redlock(server, {"--password-file", dir.write("password", password), "--list"}).run()}) {
+      CHECK_EXIT(result, exit_with(77));
+      CHECK(contains(result.err, hint));
+      CHECK(!contains(result.err, "sesame"));
+    }
+  }
+}
+
+TEST_CASE("a nested run explains that the outer run removed the password, and the remedies work") {
+  RedisServer server({.password = "sesame"});
+  const TempDir dir;
+  for (const std::string& url :
+       {server.url(":sesame"), server.url("default:sesame"), server.url() + "?password=sesame"}) {
+    CAPTURE(url);
+    const Launch nested =
+        redlock({"outer", binary(), "inner", "true"}).env("REDLOCK_RUN_REDIS", url);
+    const ProcessResult result = nested.run();
+    CHECK_EXIT(result, exit_with(77));
+    CHECK(contains(result.err, "the outer redlock-run removed"));
+    CHECK(contains(result.err, "use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH"));
+    CHECK_EXIT(Launch(nested).env("REDISCLI_AUTH", "sesame").run(), exit_with(0));
+    CHECK_EXIT(
+        Launch(nested).env("REDLOCK_RUN_PASSWORD_FILE", dir.write("password", "sesame")).run(),
+        exit_with(0));
+  }
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();

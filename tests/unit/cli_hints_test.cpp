@@ -1,0 +1,159 @@
+#include <doctest/doctest.h>
+#include <sys/stat.h>
+
+#include <string>
+#include <utility>
+
+#include "cli/option_table.h"
+#include "cli/presets.h"
+#include "support/temp_dir.h"
+#include "support/text.h"
+#include "unit/option_driver.h"
+
+TEST_SUITE_BEGIN("cli.hints");
+
+namespace redlock::cli {
+namespace {
+
+config::Config accepted_config(const Words& args, const Variables& environment = {}) {
+  variables = environment;
+  const auto result = parse_options(args, fake_getenv);
+  if (const auto* error = std::get_if<UsageError>(&result)) FAIL(error->message);
+  return std::get<config::Config>(result);
+}
+
+/// Also checks that the message does not contain the password "hunter2".
+void check_error_hint(const Words& args, const std::string& hint,
+                      const Variables& environment = {}) {
+  const std::string message = usage_error(args, environment).message;
+  CAPTURE(message);
+  CAPTURE(hint);
+  CHECK(test::contains(message, hint));
+  CHECK(!test::contains(message, "hunter2"));
+}
+
+TEST_CASE("every action without its dashes gets a hint and remains a valid NAME") {
+  for (const Option& option : all_options()) {
+    if (!option.has(kAction)) continue;
+    const std::string name = option.key();
+    const std::string hint = "did you mean " + option.name();
+    check_error_hint({name}, hint);
+    check_error_hint({name, "--json"}, hint);
+    check_error_hint({name, "no-such-program", "--json"}, hint);
+    const config::Config run = accepted_config({name, "true"});
+    CHECK(run.lock.key.get() == "lock:" + name);
+    REQUIRE(run.warnings.size() == 1);
+    CHECK(test::contains(run.warnings[0], hint));
+  }
+  check_error_hint({"pause", "2h", "job"}, "--pause DURATION NAME");
+  check_error_hint({"help"}, "--help");
+}
+
+TEST_CASE("an evident run causes no warning, even if NAME is that of an action") {
+  for (const Words& args :
+       {Words{"status", "--", "true"}, Words{"status", "-c", "true"}, Words{"check", "/bin/true"},
+        Words{"check", "/missing"}, Words{"list", "ls", "/srv"}, Words{"list", "ls", "-l"},
+        Words{"-n", "status", "true"}}) {
+    CHECK(accepted_config(args).warnings.empty());
+  }
+}
+
+TEST_CASE("an option after NAME is an error, unless a program has that name") {
+  check_error_hint({"job", "--pause", "1h"}, "--pause follows NAME 'job'");
+  check_error_hint({"job", "--password=hunter2", "true"}, "options go before NAME");
+  check_error_hint({"ls", "-la"}, "is NAME missing?");
+  const test::TempDir dir;
+  REQUIRE(::chmod(dir.write("-w", "").c_str(), 0755) == 0);
+  CHECK(accepted_config({"job", "-w"}, {{"PATH", dir.path()}}).job.command == Words{"-w"});
+}
+
+TEST_CASE("--pause with a missing or misplaced duration shows the syntax") {
+  for (const Words& args :
+       {Words{"--pause", "job"}, Words{"--pause", "job", "2h"}, Words{"--pause", "2h"},
+        Words{"--pause", "2", "hours", "job"}, Words{"--pause", "--note", "x", "job"}}) {
+    check_error_hint(args, "--pause DURATION NAME");
+  }
+}
+
+TEST_CASE("a misplaced URL is reported without its password") {
+  for (const std::string url : {"valkeys://:hunter2@h", "redis://h?password=hunter2"}) {
+    check_error_hint({url, "job", "true"}, "-r before");
+    check_error_hint({"--list", url}, "-r before");
+    check_error_hint({"--check", url}, "***");
+    check_error_hint({"--status", "job", url}, "***");
+    check_error_hint({"status", url}, "***");
+    check_error_hint({"--wait=" + url, "job", "true"}, "***");
+  }
+}
+
+TEST_CASE("a connection string is rejected with the equivalent URL") {
+  const std::pair<const char*, const char*> rows[] = {
+      {"h:6380,password=hunter2=,ssl=True,abortConnect=False", "rediss://:PASSWORD@h:6380"},
+      {"h, Password=a hunter2,hunter2, SSL=true", "rediss://:PASSWORD@h:6380"},
+      {"h,user=u,password=hunter2,ssl=False,defaultDatabase=2", "redis://USER:PASSWORD@h/2"},
+      {"a:1,b:2,serviceName=m", "redis+sentinel://a:1,b:2/m"},
+  };
+  for (const auto& [text, url] : rows) {
+    check_error_hint({"-r", text, "job", "true"}, url);
+    check_error_hint({"job", "true"}, url, {{"REDLOCK_RUN_REDIS", text}});
+  }
+}
+
+TEST_CASE("a URL and --insecure must agree about certificate verification") {
+  for (const std::string query : {"ssl_cert_reqs=none", "skip_verify=true", "verifyPeer=NONE"}) {
+    check_error_hint({"-r", "rediss://h?" + query, "job", "true"}, "confirm it with --insecure");
+    CHECK(accepted_config({"--insecure", "-r", "rediss://h?" + query, "job", "true"})
+              .servers.tls.insecure);
+  }
+  const Words required{"-r", "rediss://h?ssl_cert_reqs=required", "job", "true"};
+  CHECK(!accepted_config(required).servers.tls.insecure);
+  check_error_hint(required, "--insecure is set", {{"REDLOCK_RUN_INSECURE", "1"}});
+}
+
+TEST_CASE("the limit of a duration is stated plainly") {
+  check_error_hint({"--once-per", "31d", "job", "true"}, "31d is too long; the maximum is 30d");
+  check_error_hint({"--min-hold", "inf", "job", "true"}, "inf is too long; the maximum is 30d");
+  check_error_hint({"-w", "300y", "job", "true"}, "300y is too long");
+  for (const std::string option : {"--kill-after", "--kill-margin", "--node-timeout"}) {
+    check_error_hint({option, "inf", "job", "true"}, option + " is too long for any --ttl");
+  }
+}
+
+TEST_CASE("the recommended TTL is the shortest that is accepted") {
+  for (const std::string option : {"--kill-after", "--kill-margin", "--node-timeout"}) {
+    for (const std::string value : {"1500ms", "20s", "1m", "1w"}) {
+      const auto with_ttl = [&](int seconds) {
+        return Words{option, value, "--ttl", std::to_string(seconds), "job", "true"};
+      };
+      const std::string message = usage_error(with_ttl(1)).message;
+      const std::string remedy = "use --ttl ";
+      REQUIRE(test::contains(message, remedy));
+      const int ttl = std::stoi(message.substr(message.find(remedy) + remedy.size()));
+      CHECK(accepted_config(with_ttl(ttl)).lock.timing.ttl == Duration::seconds(ttl));
+      CHECK(usage_error(with_ttl(ttl - 1)).code == 78);
+    }
+  }
+}
+
+TEST_CASE("a variable that takes effect is not reported as unknown, and errors name it") {
+  for (const std::string name : {"STATUS", "LIST", "HISTORY", "WITHIN", "BREAK", "YES", "CHECK"}) {
+    const std::string variable = "REDLOCK_RUN_" + name;
+    std::string entry = variable + "=0";
+    char* const environment[] = {entry.data(), nullptr};
+    CHECK(unknown_variables(environment).empty());
+    check_error_hint({"job", "true"}, variable, {{variable, "1"}});
+  }
+  CHECK(accepted_config({"job"}, {{"REDLOCK_RUN_STATUS", "1"}}).action == config::Action::status);
+  CHECK(accepted_config({"--break", "job"}, {{"REDLOCK_RUN_YES", "1"}}).inspect.assume_yes);
+}
+
+TEST_CASE("no variable pauses, resumes or forgets a job") {
+  for (const std::string name : {"PAUSE", "RESUME", "FORGET"}) {
+    check_error_hint({"job"}, "not supported as a variable", {{"REDLOCK_RUN_" + name, "1"}});
+  }
+}
+
+}  // namespace
+}  // namespace redlock::cli
+
+TEST_SUITE_END();
