@@ -7,6 +7,7 @@
 
 #include "base/duration.h"
 #include "base/path.h"
+#include "redis/url_password.h"
 
 namespace redlock::cli {
 namespace {
@@ -125,7 +126,8 @@ void store_note(Settings& settings, Value value) {
   if (!value.is_preset() && is_option_name(value.text.substr(0, value.text.find('='))))
     value.reject(
         "the text is missing before the next option; if it comes from a variable, quote it");
-  settings.lock.note = value.text;
+  // CI systems put access tokens into repository URLs.
+  settings.lock.note = redis::redact_url_passwords(value.text);
 }
 
 template <Information information>

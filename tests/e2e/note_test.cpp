@@ -15,12 +15,13 @@ namespace {
 TEST_CASE("a note is shown as text with the user name, and is not stored with the result") {
   RedisServer server;
   const OnceJob job(server);
-  Run run = job.launch({"--once-for", "x", "--note", "https://ci/1?a=\"%s\" [b]:1:2+\n\x1b[2J"},
-                       OnceJob::kBlock)
-                .env("SUDO_USER", "bob")
-                .start();
+  Run run =
+      job.launch({"--once-for", "x", "--note", "https://ci:secret@ci/1?a=\"%s\" [b]:1:2+\n\x1b[2J"},
+                 OnceJob::kBlock)
+          .env("SUDO_USER", "bob")
+          .start();
   run.run_until([&] { return !job.starts().empty(); });
-  const std::string note = R"(https://ci/1?a="%s" [b]:1:2+\x0a\x1b[2J)";
+  const std::string note = R"(https://ci:***@ci/1?a="%s" [b]:1:2+\x0a\x1b[2J)";
   for (const std::string& text :
        {job.run("y").err, job.launch({"-w", "1"}).run().err, job.manage({"--status"}).out}) {
     CHECK(contains(text, "held by bob on "));
