@@ -149,6 +149,10 @@ void Supervision::on(const CommandEnded& ended) {
   // The kernel sends HUP to the other processes when the session leader exits, but here the leader
   // waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::job});
+  // The guard does not apply --leftover during a grace period.
+  if (config_.leftover_signal != 0 && in_main_grace_period()) {
+    effects_.emplace_back(Forward{config_.leftover_signal, Recipient::all});
+  }
 }
 
 void Supervision::on(const JobEnded&) {

@@ -42,6 +42,10 @@ struct SupervisionConfig {
   bool runs_unlocked = false;
   /// --kill-after was given explicitly: SIGKILL also follows a forwarded termination signal.
   bool kill_after_signal = false;
+  /// --forward main: while COMMAND runs, no other process gets a forwarded termination signal.
+  bool forwards_to_main = false;
+  /// The stop signal with --leftover kill, otherwise 0.
+  int leftover_signal = 0;
   /// COMMAND shares our process group and terminal, so it receives ^C etc. from the kernel.
   bool shares_terminal = false;
 };
@@ -106,9 +110,10 @@ struct Publish {
   bool urgent = false;
 };
 enum class Recipient {
-  main,  ///< COMMAND itself
-  job,   ///< its session
-  all,   ///< also the processes that have left it
+  main,                ///< COMMAND itself
+  main_then_continue,  ///< the same, followed by SIGCONT to the job
+  job,                 ///< its session
+  all,                 ///< also the processes that have left it
 };
 struct Forward {
   int signal = 0;
@@ -198,6 +203,8 @@ class Supervision {
   /// When a guard that has not reported the end of the job is to be killed.
   TimePoint guard_overdue_at() const;
   void forward_signal(const SignalArrived& signal);
+  void forward_termination(int signal);
+  bool in_main_grace_period() const;
   void forward_to_leftovers(const SignalArrived& signal);
   void on_signal_while_waiting(int signal);
   void handle_sigcont(const SignalArrived& signal);

@@ -146,11 +146,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
     case SIGTERM:
     case SIGINT:
     case SIGQUIT:
-      // StopJob comes first; otherwise the other processes would escape it if COMMAND exits
-      // immediately. Every process that SIGKILL would reach gets the signal, not only the job.
-      if (config_.kill_after_signal) stop_job(false);
-      effects_.emplace_back(
-          Forward{signal.number, config_.kill_after_signal ? Recipient::all : Recipient::job});
+      forward_termination(signal.number);
       break;
     case SIGHUP:
       hung_up_ = hung_up_ || signal.from_kernel;
@@ -179,12 +175,33 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   }
 }
 
+void Supervision::forward_termination(int signal) {
+  Recipient to = Recipient::job;
+  if (config_.kill_after_signal) {
+    // StopJob comes first; otherwise the other processes would escape it if COMMAND exits
+    // immediately. By default, every process that SIGKILL would reach gets the signal.
+    stop_job(false);
+    to = Recipient::all;
+  }
+  // The whole job is continued, because COMMAND may wait for children that are stopped.
+  if (config_.forwards_to_main) to = Recipient::main_then_continue;
+  effects_.emplace_back(Forward{signal, to});
+}
+
+/// Whether --kill-after is counting down from a signal that only COMMAND has received.
+bool Supervision::in_main_grace_period() const {
+  return config_.forwards_to_main && state_ == State::running && !requested_kill_at_.is_never() &&
+         now_ < requested_kill_at_;
+}
+
 /// COMMAND has exited, and its leftover processes keep the shell waiting. Forwarding ^C is not
 /// enough, because processes that a shell started in the background ignore INT and QUIT.
 void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);
-  if (terminates && (from_terminal || config_.kill_after_signal)) {
+  if (terminates && in_main_grace_period()) {
+    effects_.emplace_back(Forward{signal.number, Recipient::all});
+  } else if (terminates && (from_terminal || config_.kill_after_signal)) {
     effects_.emplace_back(EndLeftovers{});
   } else if (from_terminal && signal.number == SIGTSTP) {
     after_renewal(Pending::Action::suspend, signal.number);

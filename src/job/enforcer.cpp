@@ -72,6 +72,9 @@ void Enforcer::forward(const core::Forward& request) {
   switch (request.to) {
     case core::Recipient::main:
       return tree_.signal_main(request.signal);
+    case core::Recipient::main_then_continue:
+      tree_.signal_main(request.signal);
+      return tree_.signal_job(SIGCONT);
     case core::Recipient::job:
       return tree_.signal_job(request.signal);
     case core::Recipient::all:
@@ -112,6 +115,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         listener_.on_unkillable(list_alive(schedule_.ends_job_only()));
         break;
       case core::StopEffect::finish:
+        if (only_daemons_left_) report_daemons();
         listener_.on_finished();
         break;
     }
@@ -123,6 +127,13 @@ void Enforcer::report_exit() {
     listener_.on_ended(*tree_.main_exit());
 }
 
+void Enforcer::report_daemons() {
+  EnforcerListener::Pids pids = list_alive(false);
+  // A listing misses a daemon that is reparented concurrently, as after its second fork.
+  if (pids.count == 0) pids = list_alive(false);
+  if (pids.count > 0) listener_.on_daemons(pids);
+}
+
 void Enforcer::count(TimePoint now) {
   // Report the exit before the slow tree scan, so that the runner wakes up in parallel.
   tree_.poll_main_exit();
@@ -130,6 +141,7 @@ void Enforcer::count(TimePoint now) {
   os::TreeStatus tree_status = tree_.tree_status();
   // COMMAND may have exited meanwhile, which must be reported before the end of the job.
   report_exit();
+  only_daemons_left_ = tree_status.job_empty && !tree_status.tree_empty;
   // The cgroup becomes empty slightly after its last process can be reaped.
   if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
   recount_at_ = TimePoint::never();

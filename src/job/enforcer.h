@@ -28,6 +28,8 @@ class EnforcerListener {
   virtual void on_ended(const os::ChildExit& /*end*/) {}
   /// COMMAND has exited, but these processes of the job are still running.
   virtual void on_leftovers(const Pids& /*pids*/) {}
+  /// The job has ended, but these processes have left it and keep running. Precedes on_finished().
+  virtual void on_daemons(const Pids& /*pids*/) {}
   virtual void on_stopped(int /*signal*/) {}
   virtual void on_continued() {}
   virtual void on_stop_deadline() {}
@@ -59,6 +61,7 @@ class Enforcer {
  private:
   void perform(const core::StopEffects& effects, TimePoint now);
   void report_exit();
+  void report_daemons();
   void count(TimePoint now);
   EnforcerListener::Pids list_alive(bool job_only);
 
@@ -69,6 +72,7 @@ class Enforcer {
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;
   bool exit_reported_ = false;
+  bool only_daemons_left_ = false;
   TimePoint recount_at_ = TimePoint::never();
   Duration recount_interval_;
 };

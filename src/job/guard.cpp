@@ -171,6 +171,9 @@ void Guard::handle_message(const GuardMessage& message, std::vector<core::RunInp
       record_survivors(message);
       leftovers_reported_ = true;
       break;
+    case MessageType::daemons:
+      daemons_.assign(message.pids.begin(), std::ranges::find(message.pids, 0));
+      break;
     case MessageType::unkillable:
       record_survivors(message);
       finished_ = true;

@@ -45,6 +45,8 @@ class Guard : private EnforcerListener {
     return {survivors_.list.begin(),
             survivors_.list.begin() + static_cast<std::ptrdiff_t>(survivors_.count)};
   }
+  /// The first few processes that left the job and outlived it. Valid after JobEnded.
+  const std::vector<pid_t>& daemons() const { return daemons_; }
 
   /// COMMAND was not started because it could not be moved to its cgroup.
   bool cgroup_refused() const { return cgroup_refused_; }
@@ -110,6 +112,7 @@ class Guard : private EnforcerListener {
   bool cgroup_refused_ = false;
   bool adopts_orphans_ = true;
   Pids survivors_;
+  std::vector<pid_t> daemons_;
   TimePoint check_exec_at_ = TimePoint::never();
   /// check_exec() has sent SIGCONT.
   bool continued_at_start_ = false;

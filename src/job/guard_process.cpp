@@ -70,6 +70,7 @@ class GuardProcess : private EnforcerListener {
 
   void on_ended(const os::ChildExit& end) override;
   void on_leftovers(const Pids& pids) override { send(MessageType::leftovers, pids); }
+  void on_daemons(const Pids& pids) override { send(MessageType::daemons, pids); }
   void on_stopped(int signal) override { report_stop_change(signal); }
   void on_continued() override;
   void on_stop_deadline() override {
@@ -266,6 +267,7 @@ void GuardProcess::read_runner(Enforcer& enforcer, TimePoint now) {
       case MessageType::stop_changed:
       case MessageType::ended:
       case MessageType::leftovers:
+      case MessageType::daemons:
       case MessageType::stop_deadline:
       case MessageType::unkillable:
       case MessageType::finished:

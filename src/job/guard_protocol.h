@@ -49,6 +49,7 @@ enum class MessageType : std::uint32_t {
   stop_changed,    ///< see stopped_by
   ended,           ///< number: exit status or signal; signalled, dumped_core
   leftovers,       ///< pids: processes of the job that outlive COMMAND
+  daemons,         ///< pids: processes that have left the job and outlive it
   stop_deadline,   ///< see stop_at
   unkillable,      ///< pids: processes that survived SIGKILL
   finished,        ///< the job has finished and the guard is about to exit

@@ -26,6 +26,12 @@ bool supports_status_line() {
   return !dumb && ::isatty(STDERR_FILENO) == 1;
 }
 
+bool is_ci_environment() {
+  const char* const variable = std::getenv("CI");
+  const std::string_view value = variable == nullptr ? "" : variable;
+  return !value.empty() && value != "0" && value != "false";
+}
+
 }  // namespace
 
 RunLogger::RunLogger(const config::Config& config, const core::Run& run,
@@ -36,8 +42,10 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       reasons_(run.lease(), servers_, std::move(pending)),
       server_warnings_(run.lease(), servers_),
       log_(log),
-      on_terminal_(config.lock.wait > Duration() && !config.output.json && supports_status_line()) {
-}
+      in_ci_(is_ci_environment()),
+      // A CI log needs complete lines, even if the job has a pseudo-terminal.
+      on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
+                   supports_status_line()) {}
 
 void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
@@ -92,7 +100,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
                       format_duration(until - now)));
     }
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
-    log_.info(fmt::format("forwarding {} to COMMAND", os::signal_name(forward->signal)));
+    log_forward(*forward);
   }
 }
 
@@ -119,6 +127,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
         "{}: {}", servers_[call->node.get()],
         call->turns > 0 ? "notified: another waiter is next" : "notified: this waiter is next"));
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
+    command_ended_ = true;
     const core::CommandStatus& status = ended->status;
     if (status.dumped_core) {
       log_.warning(fmt::format("COMMAND was terminated by {} and dumped core",

@@ -30,6 +30,8 @@ class RunLogger {
   void on_input(const core::RunInput& input, TimePoint now);
   /// COMMAND has exited, but these processes of its session are still running.
   void on_leftovers(const std::vector<pid_t>& pids);
+  /// The job has ended; `pids`, which may be empty, have left its session and are still running.
+  void on_daemons(const std::vector<pid_t>& pids);
   void on_survivors(const std::vector<pid_t>& pids);
   /// Call before the run processes the corresponding StartFailed.
   void on_cgroup_refused(const std::string& cgroup) { failed_cgroup_ = cgroup; }
@@ -84,6 +86,7 @@ class RunLogger {
   void log_unrecorded();
 
   // run_logger_job.cpp
+  void log_forward(const core::Forward& forward);
   void log_finished(const core::Verdict& verdict);
 
   const config::Config& config_;
@@ -92,6 +95,7 @@ class RunLogger {
   const FailureReasons reasons_;
   ServerWarnings server_warnings_;
   Log& log_;
+  const bool in_ci_;
   const bool on_terminal_;
   TimePoint started_at_;
   /// While acquiring: when the next timer is due, and when one last fired much too late.
@@ -106,6 +110,7 @@ class RunLogger {
   bool granted_ = false;
   /// The key that was acquired.
   LockKey key_;
+  bool command_ended_ = false;
   bool loss_logged_ = false;
   bool polling_logged_ = false;
   bool size_logged_ = false;

@@ -190,7 +190,9 @@ void RunLogger::log_hidden_pause(const core::NodeReply& reply) {
 }
 
 void RunLogger::schedule_progress(TimePoint now) {
-  progress_at_ = now + (on_terminal_ ? kStatusInterval : kWaitLogInterval);
+  // Only CI gets an early first line: cron would send mail for every short wait.
+  const bool early = in_ci_ && progress_at_.is_never();
+  progress_at_ = now + (on_terminal_ || early ? kStatusInterval : kWaitLogInterval);
 }
 
 void RunLogger::log_progress(TimePoint now) {

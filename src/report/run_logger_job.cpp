@@ -11,6 +11,17 @@
 
 namespace redlock::report {
 
+void RunLogger::log_forward(const core::Forward& forward) {
+  const std::string signal = os::signal_name(forward.signal);
+  if (command_ended_ && forward.to != core::Recipient::main) {
+    log_.info(fmt::format("sending {} to any remaining processes", signal));
+    return;
+  }
+  const bool alone = forward.to == core::Recipient::main_then_continue;
+  log_.info(
+      fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
+}
+
 void RunLogger::log_finished(const core::Verdict& verdict) {
   log_.show_status({});
   if (!deferred_error_.empty()) log_.error(deferred_error_);
@@ -30,6 +41,15 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
 void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
   log_.warning(fmt::format("COMMAND has ended, but processes of its session still run: {}; {}",
                            list_processes(pids), leftover_action_text(config_.job.leftover)));
+}
+
+/// Not a warning, because many jobs start a daemon on purpose.
+void RunLogger::on_daemons(const std::vector<pid_t>& pids) {
+  if (pids.empty() || !log_.is_enabled(LogLevel::info)) return;
+  log_.info(
+      fmt::format("COMMAND has ended, but daemonized processes keep running without the lock: {}; "
+                  "if they need it, run them in the foreground",
+                  list_processes(pids)));
 }
 
 void RunLogger::on_survivors(const std::vector<pid_t>& pids) {

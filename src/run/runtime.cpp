@@ -70,6 +70,7 @@ constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
 core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
+  const bool kills_leftovers = config.job.leftover == core::Leftover::kill;
   return {
       .lease = {.nodes = config.servers.urls.size(),
                 .slots = static_cast<std::uint32_t>(config.lock.slot_keys.size()),
@@ -87,6 +88,8 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                       .outlives_lease = config.lock.on_lost == config::OnLost::warn,
                       .runs_unlocked = config.lock.on_error == config::OnError::run,
                       .kill_after_signal = config.job.kill_after_given,
+                      .forwards_to_main = config.job.forward == config::Forward::main,
+                      .leftover_signal = kills_leftovers ? config.job.stop_signal : 0,
                       .shares_terminal = shares_terminal},
   };
 }

@@ -82,6 +82,7 @@ void Runtime::feed_guard() {
     if (std::holds_alternative<core::Unkillable>(input)) {
       logger_->on_survivors(guard_->survivors());
     }
+    if (std::holds_alternative<core::JobEnded>(input)) logger_->on_daemons(guard_->daemons());
     if (std::holds_alternative<core::StartFailed>(input) && guard_->cgroup_refused()) {
       logger_->on_cgroup_refused(context_.cgroup->path());
     }

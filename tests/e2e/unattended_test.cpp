@@ -1,0 +1,76 @@
+// Messages that appear in CI or with -v, but must not cause cron mail.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <algorithm>
+#include <array>
+#include <string>
+
+#include "support/lock_run.h"
+#include "support/process.h"
+#include "support/terminal.h"
+
+TEST_SUITE_BEGIN("unattended");
+
+namespace redlock::test {
+namespace {
+
+TEST_CASE("a short wait logs one line if CI is set, and nothing otherwise") {
+  RedisServer server;
+  const TempDir dir;
+  Run holder = probe_job(server, {}, {"await", dir.file("go")}).start();
+  holder.run_until([&] { return server.exists(kJobKey); });
+  const auto waiter = [&] { return redlock(server, {"-w", "10m", "job", "true"}); };
+  std::array silent{waiter().start(), waiter().env("CI", "").start(),
+                    waiter().env("CI", "false").start(), waiter().env("CI", "0").start(),
+                    redlock(server, {"-q", "-w", "10m", "job", "true"}).env("CI", "true").start()};
+  REQUIRE(wait_until([&] { return server.command({"ZCARD", "{lock:job}:waiters"}).integer == 5; }));
+
+  Run piped = waiter().env("CI", "true").start();
+  piped.run_until([&] { return contains(piped.err(), " of 10m00s: held by"); });
+  // This takes another second, in which `piped` must not repeat its line.
+  const Terminal terminal;
+  Run on_terminal =
+      waiter().env("CI", "1").env("TERM", "xterm").on_terminal(terminal.path()).start();
+  std::string shown;
+  on_terminal.run_until([&] { return contains(shown += terminal.shown(), "\n"); });
+  CHECK(contains(shown, "waiting for"));
+
+  touch(dir.file("go"));
+  CHECK_EXIT(piped.wait(), exit_with(0));
+  CHECK(std::ranges::count(piped.err(), '\n') == 1);
+  for (Run& run : silent) {
+    CHECK_EXIT(run.wait(), exit_with(0));
+    CHECK(run.err() == "");
+  }
+}
+
+TEST_CASE("a daemon that outlives the job is reported only with -v") {
+  RedisServer server;
+  for (const bool verbose : {true, false}) {
+    CAPTURE(verbose);
+    Launch launch = redlock(server, {});
+    if (verbose) launch.args({"-v"});
+    const ProcessResult result =
+        launch.args({"job", "sh", "-c", "setsid sleep 60 & echo $!"}).run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(only_records_left(server));
+    const pid_t daemon = std::stoi(result.out);
+    REQUIRE(is_running(daemon));
+    ::kill(daemon, SIGKILL);
+    const std::string message = "keep running without the lock: pid " + std::to_string(daemon);
+    CHECK_MESSAGE((verbose ? contains(result.err, message) : result.err.empty()), result.err);
+  }
+}
+
+TEST_CASE("a background process that the run waits for is not reported as a daemon") {
+  const RedisServer server;
+  const ProcessResult result = redlock(server, {"-v", "job", "sh", "-c", "sleep 0.05 &"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(!contains(result.err, "daemonized"));
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
