@@ -1,4 +1,4 @@
-# Prometheus alerts for hosts whose node_exporter reads the --metrics-file output. The first alert needs
+# Prometheus alerts for hosts whose node_exporter reads the --metrics-file output. The first two alerts need
 # only the job history, which a single host can export: see redlock-run-recipes(7).
 groups:
   - name: redlock-run
@@ -11,6 +11,11 @@ groups:
           ) > 26 * 3600
         annotations:
           summary: "{{ $labels.name }} has not succeeded on any host for more than 26 hours"
+      # last_over_time() keeps the series for a day after the exporting host has gone down.
+      - alert: HistoryExportStale
+        expr: time() - last_over_time(redlock_history_export_timestamp_seconds[1d]) > 600
+        annotations:
+          summary: "the job history has not been exported for 10 minutes; check redlock-run --history"
       # increase() ignores the first sample of a series, so series that appeared in the last hour count in full.
       - alert: LockLost
         expr: >-

@@ -4,6 +4,7 @@
 #include <ctime>
 #include <string>
 
+#include "e2e/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
@@ -206,8 +207,7 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   Sandbox sandbox;
   write_files(sandbox, recipe("A systemd timer")[0]);
   write_files(sandbox, recipe("One leader")[0]);
-  sandbox.write("/usr/local/bin/scheduler",
-                "#!/bin/sh\necho \"$REDLOCK_NAME\" >> /srv/ran\nexec sleep 60\n", 0755);
+  sandbox.write("/usr/local/bin/scheduler", prefork_script("$REDLOCK_NAME"), 0755);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   CHECK(unit_diagnostics(first, "scheduler.service") == "");
@@ -217,7 +217,7 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   second.systemctl("start scheduler");
   second.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");
   CHECK(second.property("scheduler", "ActiveState") == "active");
-  CHECK(sandbox.ran() == "scheduler\n");
+  CHECK(wait_until([&] { return sandbox.ran() == "scheduler\n"; }));
 
   first.systemctl("kill --kill-who=main scheduler");
   second.wait_for("scheduler", "StatusText", "holding the lock scheduler");
@@ -226,6 +226,7 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   first.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");
   second.systemctl("stop scheduler");
   CHECK(second.property("scheduler", "Result") == "success");
+  CHECK(sandbox.read("/srv/tasks") == "finished\nfinished\n");
   first.wait_for("scheduler", "StatusText", "holding the lock scheduler");
 }
 

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "e2e/recipes_prefork.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -115,8 +116,7 @@ std::vector<std::string> strings_of(const std::string& array) {
 
 TEST_CASE("container: one of two replicas runs, and the other takes over when it is stopped") {
   Sandbox sandbox;
-  sandbox.write("/usr/local/bin/consume",
-                "#!/bin/sh\necho \"$REDLOCK_NAME: $#: $2\" >> /srv/ran\nexec sleep 60\n", 0755);
+  sandbox.write("/usr/local/bin/consume", prefork_script("$REDLOCK_NAME: $#: $2"), 0755);
   const std::string file = recipe("A container").at(0);
   const std::string setting = after(file, "ENV ");
   const std::size_t equals = setting.find('=');
@@ -135,6 +135,7 @@ TEST_CASE("container: one of two replicas runs, and the other takes over when it
   REQUIRE(init.size() == 1);
   ::kill(init[0], SIGTERM);
   CHECK_EXIT(first.wait(), exit_with(143));
+  CHECK(sandbox.read("/srv/tasks") == "finished\n");
   CHECK(wait_until(
       [&] { return sandbox.ran() == "consumer: 2: new orders\nconsumer: 2: new orders\n"; }));
 }
@@ -220,37 +221,13 @@ TEST_CASE("cronlock and consul equivalents run, and keep the lock for the docume
   }
 }
 
-TEST_CASE("the monitoring recipe reports a job without a recent success to cron and Prometheus") {
-  Sandbox sandbox;
-  const auto run = [&sandbox](const std::string& script) {
-    return sandbox.shell(script).env("REDLOCK_RUN_REDIS", "redis://lock-server").run();
-  };
-  const std::string crontab = recipe("A warning").at(0);
-  const std::string check = crontab.substr(crontab.find("redlock-run "));
-  std::string script = recipe("A warning").at(1);
-  const std::string file = after(script, "file=");
-  script.replace(script.find(file), file.size(), "/srv/jobs.prom");
-
-  run("redlock-run dump false");
-  CHECK(contains(run(check).out, "dump: no success recorded; last run 20"));
-  CHECK_EXIT(run(script), exit_with(0));
-  const std::string series = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} ";
-  CHECK(sandbox.read("/srv/jobs.prom") == series + "0\n");
-  run("redlock-run dump true");
-  const ProcessResult healthy = run(check);
-  CHECK_EXIT(healthy, exit_with(0));
-  CHECK(healthy.out + healthy.err == "");
-  CHECK_EXIT(run(script), exit_with(0));
-  CHECK(sandbox.read("/srv/jobs.prom").starts_with(series + "1"));
-}
-
 TEST_CASE("every recipe has a test") {
   const std::vector<std::string> tested{
-      "A crontab for all hosts",          // recipes_cron_test.cpp, and the next one
-      "Retries on other hosts",           //
-      "A systemd timer",                  // recipes_systemd_test.cpp, and the next two
-      "A unit that came with a package",  //
-      "A warning when a job has not run",
+      "A crontab for all hosts",           // recipes_cron_test.cpp, and the next one
+      "Retries on other hosts",            //
+      "A systemd timer",                   // recipes_systemd_test.cpp, and the next two
+      "A unit that came with a package",   //
+      "A warning when a job has not run",  // recipes_monitoring_test.cpp
       "One leader, with the others ready to follow",
       "One deployment at a time, from any pipeline",
       "A CI step that a retry does not repeat",
