@@ -3,14 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <string>
-#include <vector>
 
-#include "base/json.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/history_report.h"
 #include "inspect/job_query.h"
+#include "inspect/listing.h"
 #include "inspect/lock_query.h"
 #include "inspect/occurrence_report.h"
 #include "os/clock.h"
@@ -18,67 +18,84 @@
 namespace redlock::inspect {
 namespace {
 
-std::string text_of(const config::Config& config, const std::vector<NamedHistory>& jobs,
-                    std::int64_t now) {
-  const bool one = !config.lock.name.get().empty();
-  if (config.output.json) {
-    std::vector<std::string> all;
-    all.reserve(jobs.size());
-    for (const NamedHistory& job : jobs) all.push_back(history_json(job, now));
-    return (one ? all.front() : json_array(all)) + '\n';
-  }
-  if (!config.inspect.within) return one ? runs_text(jobs.front().job) : jobs_text(jobs);
-  std::string text;
-  for (const NamedHistory& job : jobs) {
-    // -q prints only the jobs without a recent success.
-    const bool succeeded = has_succeeded(job.job, *config.inspect.within) == Succeeded::yes;
-    if (!succeeded || config.output.log_level > LogLevel::error) {
-      text += success_text(job, *config.inspect.within) + '\n';
-    }
-  }
-  return text;
+/// Empty for an incomplete job, because a server error must not be presented as a missing success.
+std::string within_line(const config::Config& config, const NamedHistory& job) {
+  const bool succeeded = has_succeeded(job.job, *config.inspect.within) == Succeeded::yes;
+  // -q prints only the jobs without a recent success.
+  if (job.incomplete || (succeeded && config.output.log_level == LogLevel::error)) return "";
+  return success_text(job, *config.inspect.within) + '\n';
 }
 
-/// A non-zero `code` replaces status 1, because a failed server may have recorded a success.
-int within_status(const std::vector<NamedHistory>& jobs, Duration within, int code) {
-  const auto any = [&](Succeeded result) {
-    return std::any_of(jobs.begin(), jobs.end(), [&](const NamedHistory& one) {
-      return has_succeeded(one.job, within) == result;
-    });
-  };
-  if (jobs.empty() || any(Succeeded::no)) return code != 0 ? code : 1;
-  return any(Succeeded::unknown) ? config::kExitUnavailable : 0;
+int within_status(const std::set<Succeeded>& results) {
+  if (results.empty() || results.contains(Succeeded::no)) return 1;
+  return results.contains(Succeeded::unknown) ? config::kExitUnavailable : 0;
+}
+
+int show_one_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  const std::optional<Duration>& within = config.inspect.within;
+  const JobCopies copies = query_job(config, client);
+  const NamedHistory job = history_of(config.lock.name.get(), copies);
+  warn_about_record(job.name, job.record_problem, log);
+  if (config.output.json) {
+    print(history_json(job, os::wall_ms() / 1000) + '\n');
+  } else {
+    print(within ? within_line(config, job) : runs_text(job));
+  }
+  if (const int code = report_problems(problems_of(copies), !job.incomplete, log); code != 0)
+    return code;
+  if (within) return within_status({has_succeeded(job.job, *within)});
+  if (job.job.runs.empty() && !config.output.json) log.warning("no runs recorded");
+  return 0;
+}
+
+int show_all_jobs(const config::Config& config, redis::QueryClient& client, Log& log) {
+  const std::optional<Duration>& within = config.inspect.within;
+  SparseTable table = jobs_table();
+  JsonArrayPrinter array;
+  std::string lines;
+  std::set<Succeeded> results;
+  Listing listing(config, client, log);
+  listing.for_each([&](const std::string& name, const JobCopies& copies) {
+    NamedHistory job = history_of(name, copies);
+    if (std::ranges::any_of(copies, &JobData::is_slot)) job.job = {};
+    // A pause alone does not make a name subject to --within.
+    if (job.job.runs.empty() && !job.incomplete && (!job.pause || within)) return;
+    warn_about_record(name, job.record_problem, log);
+    results.insert(has_succeeded(job.job, within.value_or(Duration::infinite())));
+    if (config.output.json) {
+      job.incomplete = job.incomplete || listing.may_miss_jobs();
+      array.add(history_json(job, os::wall_ms() / 1000));
+    } else if (within) {
+      lines += within_line(config, job);
+    } else {
+      add_job_row(table, job);
+    }
+  });
+  if (config.output.json) array.finish();
+  print(within ? lines : table.take_text());
+  if (const int code = listing.report(); code != 0) return code;
+  if (results.empty() && !config.output.json) {
+    const std::string& glob = config.inspect.glob;
+    // For monitoring, a job without runs counts as failed.
+    log.write(within ? LogLevel::error : LogLevel::warning,
+              glob == "*"
+                  ? "no runs recorded"
+                  : fmt::format("no runs recorded for jobs matching '{}'", printable(glob)));
+  }
+  return within ? within_status(results) : 0;
 }
 
 }  // namespace
 
 int show_history(const config::Config& config, redis::QueryClient& client, Log& log) {
-  const bool one = !config.lock.name.get().empty();
-  std::list<JobQuery> queries = query_jobs(config, client);
-  for (JobQuery& query : queries) {
-    if (!query.failure) query.failure = query.read_error;
+  const std::optional<Duration>& within = config.inspect.within;
+  if (within && *within > redis::kHistoryTtl && !within->is_infinite()) {
+    log.warning(
+        "--within exceeds the 90 days for which a history is kept after the last run; a job that "
+        "has not run for longer has no recorded success, and matches no pattern");
   }
-  int code = report_failures(config, {queries.begin(), queries.end()}, log);
-  for (const JobQuery& query : queries) code = query.report_errors("--history", code, log);
-  const std::int64_t now = os::wall_ms() / 1000;
-  std::vector<NamedHistory> jobs = merge_histories(config, queries, now);
-  for (const NamedHistory& job : jobs) warn_about_record(job.name, job.record_problem, log);
-  if (jobs.empty() && one) jobs.push_back({config.lock.name.get(), config.lock.key, {}});
-  const int status =
-      config.inspect.within ? within_status(jobs, *config.inspect.within, code) : code;
-  // Server errors are already logged and must not be presented as a missing success.
-  const bool inconclusive = config.inspect.within && code != 0 && status == code;
-  if (!inconclusive || config.output.json) print(text_of(config, jobs, now));
-  const bool known = std::any_of(jobs.begin(), jobs.end(),
-                                 [](const NamedHistory& job) { return !job.job.runs.empty(); });
-  if (known || code != 0 || config.output.json || (one && config.inspect.within)) return status;
-  const bool all = one || config.inspect.glob == "*";
-  // For monitoring, a job without runs counts as failed.
-  log.write(
-      config.inspect.within ? LogLevel::error : LogLevel::warning,
-      all ? "no runs recorded"
-          : fmt::format("no runs recorded for jobs matching '{}'", printable(config.inspect.glob)));
-  return status;
+  return config.lock.name.get().empty() ? show_all_jobs(config, client, log)
+                                        : show_one_job(config, client, log);
 }
 
 }  // namespace redlock::inspect

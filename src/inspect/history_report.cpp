@@ -9,10 +9,10 @@
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/printable.h"
-#include "inspect/occurrence_report.h"
 #include "os/signal_name.h"
 #include "report/format.h"
-#include "report/table.h"
+#include "report/holder_text.h"
+#include "report/occurrence_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -29,6 +29,7 @@ std::string result_of(const JobRun& run) {
   if (run.outcome == "max_run") return "stopped by --max-run" + lost;
   if (run.outcome == "lost") return "stopped: lease lost, or guard killed";
   if (run.outcome == "survivors") return "stopped, but some processes could not be killed";
+  if (run.outcome == "broken") return "lock removed with --break; no end recorded";
   if (run.outcome == "unknown") return "no end recorded: possible host or network failure";
   if (run.outcome == "unrecorded") return "not recorded";
   return run.outcome;
@@ -38,20 +39,11 @@ bool has_occurrence(const JobRun& run) {
   return !run.occurrence.empty();
 }
 
-Row run_headings(bool with_occurrence) {
-  Row row{"STARTED", "HOST", "TOOK"};
-  if (with_occurrence) row.emplace_back("OCCURRENCE");
-  row.emplace_back("RESULT");
-  return row;
-}
-
-Row cells_of(const JobRun& run, bool with_occurrence) {
+Row cells_of(const JobRun& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.outcome == "running") took = format_duration(run.age);
-  Row row{report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took};
-  if (with_occurrence) row.push_back(occurrence_cell(run.occurrence));
-  row.push_back(result_of(run));
-  return row;
+  return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
+          report::printable_occurrence(run.occurrence), result_of(run)};
 }
 
 const JobRun* last_end(const JobHistory& job) {
@@ -78,7 +70,7 @@ std::string json_of(const JobRun& run) {
       .text("outcome", run.outcome)
       .number("exit_status", value_if(exited))
       .number("signal", value_if(run.outcome == "killed"))
-      .flag("lost_lock", run.lost_lock || run.outcome == "lost")
+      .flag("lost_lock", run.lost_lock || run.outcome == "lost" || run.outcome == "broken")
       .done();
 }
 
@@ -97,30 +89,29 @@ std::optional<std::int64_t> last_success(const JobHistory& job, std::int64_t now
 
 }  // namespace
 
-std::string runs_text(const JobHistory& job) {
-  if (job.runs.empty()) return "";
-  const bool with_occurrence = std::ranges::any_of(job.runs, has_occurrence);
-  std::vector<Row> rows{run_headings(with_occurrence)};
-  for (const JobRun& run : job.runs) rows.push_back(cells_of(run, with_occurrence));
-  const bool succeeded = std::any_of(job.runs.begin(), job.runs.end(),
-                                     [](const JobRun& run) { return run.outcome == "success"; });
-  if (succeeded || !job.success_age) return report::format_table(rows);
-  return report::format_table(rows) +
-         fmt::format("last success {} ago\n", format_duration(*job.success_age));
+std::string runs_text(const NamedHistory& one) {
+  const JobHistory& job = one.job;
+  SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
+  for (const JobRun& run : job.runs) table.add(cells_of(run));
+  std::string text = table.take_text();
+  if (job.success_age && std::ranges::count(job.runs, "success", &JobRun::outcome) == 0)
+    text += fmt::format("last success {} ago\n", format_duration(*job.success_age));
+  if (one.pause) text += report::pause_text(one.pause->origin, one.pause->remaining) + '\n';
+  return text;
 }
 
-std::string jobs_text(const std::vector<NamedHistory>& jobs) {
-  if (jobs.empty()) return "";
-  const bool with_occurrence = std::ranges::any_of(
-      jobs, [](const NamedHistory& one) { return has_occurrence(one.job.runs.front()); });
-  std::vector<Row> rows{run_headings(with_occurrence)};
-  rows.front().insert(rows.front().begin(), "NAME");
-  for (const NamedHistory& one : jobs) {
-    Row row = cells_of(one.job.runs.front(), with_occurrence);
-    row.insert(row.begin(), printable(one.name));
-    rows.push_back(std::move(row));
-  }
-  return report::format_table(rows);
+SparseTable jobs_table() {
+  return SparseTable({"NAME", "STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
+}
+
+void add_job_row(SparseTable& table, const NamedHistory& one) {
+  Row row{"-", "-", "-", "", one.incomplete ? "unknown" : "no runs recorded"};
+  if (!one.job.runs.empty()) row = cells_of(one.job.runs.front());
+  if (one.incomplete) row.back() += " (incomplete)";
+  if (one.pause) row.back() += "; " + report::pause_text(one.pause->origin, one.pause->remaining);
+  row.insert(row.begin(), printable(one.name));
+  row.shrink_to_fit();
+  table.add(std::move(row));
 }
 
 std::string last_end_text(const JobHistory& job) {
@@ -136,8 +127,10 @@ std::string success_text(const NamedHistory& one, Duration within) {
   const std::optional<Duration>& age = one.job.success_age;
   const Succeeded result = has_succeeded(one.job, within);
   const std::string name = printable(one.name) + ": ";
+  const std::string pause =
+      one.pause ? "; " + report::pause_text(one.pause->origin, one.pause->remaining) : "";
   if (result == Succeeded::yes) {
-    return name + fmt::format("succeeded {} ago", format_duration(*age));
+    return name + fmt::format("succeeded {} ago", format_duration(*age)) + pause;
   }
   std::vector<std::string> facts;
   if (result == Succeeded::unknown) {
@@ -148,15 +141,15 @@ std::string success_text(const NamedHistory& one, Duration within) {
   } else {
     facts.emplace_back("no success recorded");
   }
-  const std::vector<JobRun>& runs = one.job.runs;
-  if (!runs.empty() && runs.front().outcome == "running") {
-    facts.push_back(fmt::format("running on {} for {}", runs.front().origin.host,
-                                format_duration(runs.front().age)));
+  const auto running = std::ranges::find(one.job.runs, "running", &JobRun::outcome);
+  if (running != one.job.runs.end()) {
+    facts.push_back(
+        fmt::format("running on {} for {}", running->origin.host, format_duration(running->age)));
   }
   if (const std::string last = last_end_text(one.job); !last.empty()) facts.push_back(last);
   std::string text = name + facts.front();
   for (std::size_t i = 1; i < facts.size(); ++i) text += "; " + facts[i];
-  return text;
+  return text + pause;
 }
 
 std::string history_json(const NamedHistory& one, std::int64_t now) {
@@ -170,6 +163,8 @@ std::string history_json(const NamedHistory& one, std::int64_t now) {
       .json("last_success", success ? json_string(report::utc_time(*success)) : "null")
       .json("runs", json_array(runs));
   if (!one.record_problem.text.empty()) object.text("occurrence_problem", one.record_problem.text);
+  if (one.pause) object.json("pause", report::pause_json(one.pause->origin, one.pause->remaining));
+  if (one.incomplete) object.flag("incomplete", true);
   return object.done();
 }
 

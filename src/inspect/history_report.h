@@ -3,17 +3,19 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "base/time.h"
 #include "inspect/job_history.h"
+#include "inspect/sparse_table.h"
 
 namespace redlock::inspect {
 
-/// A table of the runs of one job, followed by the last success if that is older.
-std::string runs_text(const JobHistory& job);
-/// A table of jobs with their last runs.
-std::string jobs_text(const std::vector<NamedHistory>& jobs);
+/// A table of the runs of one job, followed by the last success if that is older, and the pause.
+std::string runs_text(const NamedHistory& job);
+/// An empty table for add_job_row().
+SparseTable jobs_table();
+/// Adds the last run and the pause of a job.
+void add_job_row(SparseTable& table, const NamedHistory& job);
 /// The time, host and result of the last finished run; empty if there is none.
 std::string last_end_text(const JobHistory& job);
 /// Whether there was a success `within` this time, and what happened instead.

@@ -44,23 +44,29 @@ Runs merge_runs(const std::vector<JobRecord>& records) {
       const bool better = known.servers++ == 0 || (run.took && !known.run.took) ||
                           (run.took.has_value() == known.run.took.has_value() &&
                            time_since_start(run) > time_since_start(known.run));
+      const bool broken = run.outcome == "broken" || known.run.outcome == "broken";
       if (better) known.run = run;
+      if (broken && !known.run.took) known.run.outcome = "broken";
     }
   }
   return runs;
 }
 
-/// The holders of the lock or its slots, and their server counts, by run ID prefix.
-std::map<std::string, std::pair<redis::Holder, std::size_t>> holders(
-    const std::vector<JobRecord>& records) {
-  std::map<std::string, std::pair<redis::Holder, std::size_t>> found;
+struct MergedHolder {
+  redis::Holder origin;
+  std::uint32_t slot = 0;
+  std::size_t servers = 0;
+};
+
+/// The holders of the lock or its slots, by run ID prefix.
+std::map<std::string, MergedHolder> holders(const std::vector<JobRecord>& records) {
+  std::map<std::string, MergedHolder> found;
   for (const JobRecord& record : records) {
     for (const redis::LockStatus& lock : record.locks) {
       const auto holder = lock.exists ? redis::parse_holder(lock.holder) : std::nullopt;
       if (!holder) continue;
-      auto& [entry, servers] = found[lock.holder.substr(0, kIdDigits)];
-      entry = *holder;
-      ++servers;
+      MergedHolder& known = found[lock.holder.substr(0, kIdDigits)];
+      known = {*holder, lock.slot, known.servers + 1};
     }
   }
   return found;
@@ -77,7 +83,7 @@ std::int64_t started(const redis::HistoryEntry& run, std::int64_t now) {
 
 /// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
 std::optional<redis::HistoryEntry> infer_unrecorded_run(const std::vector<JobRecord>& records,
-                                                        std::size_t quorum, std::int64_t now) {
+                                                        std::size_t min_servers, std::int64_t now) {
   std::uint64_t recorded = 0;
   for (const JobRecord& record : records) {
     const redis::History& history = record.history;
@@ -93,7 +99,7 @@ std::optional<redis::HistoryEntry> infer_unrecorded_run(const std::vector<JobRec
     if (issued > recorded) ++servers;
     last = std::max(last, issued);
   }
-  if (servers < quorum) return std::nullopt;
+  if (servers < min_servers) return std::nullopt;
   const auto since = static_cast<std::int64_t>(last / 1000);
   const Duration age = seconds_between(since, now);
   if (age > redis::kHistoryTtl || since > now + kDay) return std::nullopt;
@@ -128,11 +134,23 @@ std::string occurrence_of(const JobRun& run, const std::vector<JobRecord>& recor
   return {};
 }
 
+/// Removes the runs that ended first, so that a long run outlasts the short ones that it overlaps.
+void limit_runs(std::vector<JobRun>& runs) {
+  const auto rank = [](const JobRun& run) { return std::pair(run.outcome != "running", run.age); };
+  while (runs.size() > kMaxRuns) {
+    const auto oldest = std::ranges::max_element(runs, {}, rank);
+    if (oldest->outcome == "running") return;
+    runs.erase(oldest);
+  }
+}
+
 }  // namespace
 
 JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t servers,
                          std::size_t failed, std::int64_t now) {
   const std::size_t quorum = core::quorum_of(servers);
+  // The failed servers may have been part of a run's quorum.
+  const std::size_t min_servers = quorum - std::min(failed, quorum - 1);
   JobHistory job;
   const auto add = [&job, now](redis::HistoryEntry run) {
     const std::int64_t since = started(run, now);
@@ -144,33 +162,34 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
   for (auto& [id, known] : runs) {
     if (!known.run.took) {
       // An attempt that got the lock on a minority of servers never ran anything.
-      if (known.servers + failed < quorum) continue;
+      if (known.servers < min_servers) continue;
       const auto holder = held.find(id);
-      const bool runs_now = holder != held.end() && !holder->second.first.finished;
-      if (!runs_now) known.run.outcome = "unknown";
+      const bool runs_now = holder != held.end() && !holder->second.origin.finished;
+      if (!runs_now && known.run.outcome != "broken") known.run.outcome = "unknown";
     }
     add(std::move(known.run));
   }
   bool complete = true;
   for (const auto& [id, holder] : held) {
-    if (runs.contains(id) || holder.second < quorum) continue;
+    if (runs.contains(id) || holder.servers < min_servers) continue;
     complete = false;
     redis::HistoryEntry run;
     run.id = id;
-    run.origin = holder.first;
+    run.origin = holder.origin;
+    run.slot = holder.slot;
     run.age = seconds_between(run.origin.since, now);
     run.outcome = run.origin.finished ? "unrecorded" : "running";
     add(std::move(run));
   }
   if (complete) {
-    if (auto run = infer_unrecorded_run(records, quorum, now)) add(std::move(*run));
+    if (auto run = infer_unrecorded_run(records, min_servers, now)) add(std::move(*run));
   }
   std::sort(job.runs.begin(), job.runs.end(), [](const JobRun& a, const JobRun& b) {
     return time_since_start(a) < time_since_start(b);
   });
-  if (job.runs.size() > kMaxRuns) job.runs.resize(kMaxRuns);
-  for (JobRun& run : job.runs) run.occurrence = occurrence_of(run, records);
   job.success_age = success_age(job.runs, records);
+  limit_runs(job.runs);
+  for (JobRun& run : job.runs) run.occurrence = occurrence_of(run, records);
   return job;
 }
 

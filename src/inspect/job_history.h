@@ -22,7 +22,7 @@ inline constexpr std::size_t kIdDigits = 8;
 /// The data of one job on one server.
 struct JobRecord {
   redis::History history;
-  /// The lock, or the slots of the runs without a recorded end.
+  /// The lock and its slots.
   std::vector<redis::LockStatus> locks = {};
   /// The age of the reply.
   Duration reply_age = {};
@@ -40,7 +40,7 @@ struct JobRun : redis::HistoryEntry {
 };
 
 struct JobHistory {
-  /// The latest first, 20 at most.
+  /// The latest first: 20 at most, unless more are running.
   std::vector<JobRun> runs;
   /// The time since the last success.
   std::optional<Duration> success_age;
@@ -52,6 +52,9 @@ struct NamedHistory {
   LockKey key;
   JobHistory job;
   RecordProblem record_problem = {};
+  std::optional<redis::Pause> pause = {};
+  /// No quorum could be read, so runs may be missing.
+  bool incomplete = false;
 };
 
 /// `records` come from those of the `servers` that have data for the job; `failed` servers did not

@@ -1,172 +1,323 @@
 #include "inspect/job_query.h"
 
-#include <fnmatch.h>
+#include <fmt/format.h>
 
 #include <algorithm>
-#include <cstddef>
 #include <memory>
 #include <utility>
 
+#include "base/printable.h"
+#include "base/text.h"
+#include "os/clock.h"
 #include "redis/error_reply.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
+#include "redis/scripts.h"
 
 namespace redlock::inspect {
 namespace {
 
-/// Matches lock keys and their auxiliary keys, which start with a brace.
-std::vector<std::string> patterns(const config::Config& config) {
-  if (!config.lock.name.get().empty()) return {};
-  return {"*" + redis::escape_pattern(config.lock.prefix) + redis_glob(config.inspect.glob) + "*"};
+/// The limit of --slots. Runs choose a slot at random, and do not store the number of slots.
+constexpr std::uint32_t kLastSlot = 1000;
+
+/// Keeps the first error. `content` is what `key` should hold.
+void set_read_error(std::optional<core::Outcome>& error, const std::string& key,
+                    const char* content, const redis::Reply& reply) {
+  if (error) return;
+  error = redis::classify_unexpected(reply);
+  error->reason = fmt::format("cannot read '{}': {}", printable(key), error->reason);
+  if (reply.text.find("WRONGTYPE") == std::string::npos && reply.elements.empty()) return;
+  error = redis::with_reason(
+      core::ReplyCode::failed,
+      fmt::format("the key '{}' does not contain a valid {}; delete or rename it", printable(key),
+                  content));
 }
 
-/// The records of one job from all deployments.
-struct JobRecords {
-  LockKey key;
-  bool is_slot = false;
-  std::vector<JobRecord> servers;
-  std::set<std::size_t> deployments;
-  RecordProblem problem;
-};
+/// Like redis::parse_history(), but nullopt if any line is malformed: it may have been a run.
+std::optional<redis::History> parse_intact_history(const redis::Reply& reply) {
+  std::optional<redis::History> history = redis::parse_history(reply);
+  if (!history || reply.elements[1].integer == redis::scripts::kPttlNoKey) return history;
+  std::string_view text = reply.elements[0].text;
+  if (!text.ends_with('\n')) return std::nullopt;
+  std::string_view header = take_field(text, "\n");
+  for (int field = 0; field < 4; ++field) {
+    if (!parse_integer<std::uint64_t>(take_field(header, " "))) return std::nullopt;
+  }
+  if (std::ranges::count(text, '\n') != std::ssize(history->runs)) return std::nullopt;
+  return history;
+}
+
+bool has_slot_runs(const redis::History& history) {
+  return std::ranges::any_of(history.runs,
+                             [](const redis::HistoryEntry& run) { return run.slot > 0; });
+}
+
+/// `run` is a run ID, a token or a HistoryEntry::id.
+bool has_run(const redis::History& history, const std::string& run) {
+  return std::ranges::count(history.runs, run.substr(0, kIdDigits), &redis::HistoryEntry::id) > 0;
+}
+
+bool holds_lock(const JobData& job, const std::string& run) {
+  return std::ranges::any_of(job.locks, [&run](const auto& lock) {
+    return lock.second.holder.starts_with(run) && !lock.second.holder.ends_with('+');
+  });
+}
+
+/// Whether the history and the record agree with the locks.
+bool is_consistent(const JobData& job) {
+  for (const redis::HistoryEntry& run : job.history.runs) {
+    if (!run.took && !holds_lock(job, run.id)) return false;
+  }
+  for (const redis::Occurrence& occurrence : job.record.occurrences) {
+    for (const core::Start& start : occurrence.starts) {
+      if (start.state == core::Start::State::running && !holds_lock(job, start.run)) return false;
+    }
+  }
+  return std::ranges::all_of(
+      job.locks, [&job](const auto& lock) { return lock.second.fence <= job.history.fence; });
+}
+
+/// A listing reads many records, so it keeps only the latest run and those that it can show.
+void index_occurrences(JobData& job, const redis::OccurrenceRecord& record, bool keeps_all) {
+  for (const redis::Occurrence& occurrence : record.occurrences) {
+    for (const core::Start& start : occurrence.starts) {
+      if (keeps_all || job.occurrences.empty() || has_run(job.history, start.run) ||
+          holds_lock(job, start.run))
+        job.occurrences.emplace(start.run.substr(0, kIdDigits), occurrence.id);
+    }
+  }
+}
 
 }  // namespace
 
-JobQuery::JobQuery(const config::Config& config, std::size_t index)
-    : KeyScan(patterns(config), is_cluster(config, index)),
+JobQuery::JobQuery(const config::Config& config, SelectJobs select_jobs, std::size_t /*index*/)
+    : Pipeline(config.lock.name.get().empty() ? Routing::follow : Routing::sticky),
       config_(config),
-      in_cluster_(is_cluster(config, index)) {
-  if (config.lock.name.get().empty()) return;
-  slots_ = config.lock.slot_keys;
-  read_job(config.lock.name.get(), config.lock.key);
+      select_jobs_(std::move(select_jobs)) {}
+
+/// Redirects reorder the commands of a batch, so a step starts only when the previous one has
+/// ended.
+void JobQuery::finish_batch() {
+  if (has_commands()) return;
+  switch (next_step_) {
+    case Step::records:
+      jobs_ = select_jobs_(*this);
+      for (JobData* job : jobs_) read_records(*job);
+      next_step_ = config_.action == config::Action::list ? Step::done : Step::locks;
+      break;
+    case Step::locks:
+      for (JobData* job : jobs_) read_locks(*job);
+      next_step_ = Step::recheck;
+      break;
+    case Step::recheck:
+      for (JobData* job : jobs_) recheck(*job);
+      next_step_ = Step::done;
+      break;
+    case Step::done:
+      break;
+  }
 }
 
-bool JobQuery::on_key(const std::string& key) {
-  const LockKey lock = redis::lock_of_auxiliary_key(key).value_or(LockKey(key));
-  const std::optional<std::string> name = redis::name_of(lock.get(), config_.lock.prefix);
-  const bool wanted = name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
-  if (!wanted || jobs.contains(*name)) return false;
-  read_job(*name, lock);
-  return true;
+void JobQuery::read_records(JobData& job) {
+  if (config_.action == config::Action::list) {
+    // Without a history, the order does not matter.
+    read_lock(job, job.key, 0, [this, &job] {
+      if (redis::parse_holder(job.locks[0].holder)) read_occurrences(job, false);
+    });
+  } else {
+    read_runs(job, [&job](redis::History history) { job.history = std::move(history); });
+    read_occurrences(job, false);
+  }
+  read_pause(job);
 }
 
-void JobQuery::read_job(const std::string& name, const LockKey& key) {
-  Job& job = jobs.emplace(name, Job{key}).first->second;
-  read_history(key, [this, &job, key](redis::History history) {
-    const auto slot = redis::split_slot(key);
-    if (history.runs.empty() && slot) read_slot_history(job, slot->first, slot->second);
-    for (const redis::HistoryEntry& run : history.runs) {
-      const bool requested = slots_.size() > 1 && run.slot <= slots_.size();
-      if (run.took || run.slot == 0 || requested) continue;
-      read_lock(job, redis::slot_key(job.key, run.slot, in_cluster_));
+/// The runs of NAME#N are in the history of NAME, unless it has one of its own.
+void JobQuery::read_runs(JobData& job, const OnHistory& on_history) {
+  read_history(job, job.key, [this, &job, on_history](redis::History own) {
+    job.history_read_at = os::boot_now();
+    const auto slot = redis::split_slot(job.key);
+    if (!own.runs.empty() || !slot) return on_history(std::move(own));
+    read_history(job, slot->first, [&job, on_history, own, slot](const redis::History& all) {
+      redis::History history = own;
+      job.is_slot = has_slot_runs(all);
+      // The history of a forgotten job has no runs, and its token covers all slots.
+      if (job.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
+      // `success_age` is not copied, because it may be that of another slot.
+      for (const redis::HistoryEntry& run : all.runs) {
+        if (run.slot == slot->second) history.runs.push_back(run);
+      }
+      on_history(std::move(history));
+    });
+  });
+}
+
+/// Errors are stored in `job`; `on_history` receives what could be read.
+void JobQuery::read_history(JobData& job, const LockKey& key, const OnHistory& on_history) {
+  const auto merged = std::make_shared<redis::History>();
+  for (const redis::HistoryKey which : {redis::HistoryKey::standard, redis::HistoryKey::tagged}) {
+    send(redis::history_command(key, which), [=, this, &job](const redis::Reply& reply) {
+      const bool denied = redis::is_key_denied(reply.text);
+      // Without permission for one of the other keys, runs cannot have written it either.
+      const bool is_primary = which == redis::HistoryKey::standard && key == job.key;
+      if (const std::optional<redis::History> history = parse_intact_history(reply)) {
+        merged->merge(*history);
+      } else if (!denied || is_primary) {
+        const bool tolerated = denied && config_.action != config::Action::history;
+        set_read_error(tolerated ? job.history_denial : job.detail_error,
+                       redis::history_key(key, which), "history", reply);
+      }
+      if (which == redis::HistoryKey::tagged) on_history(std::move(*merged));
+    });
+  }
+}
+
+void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
+  if (config_.lock.slot_keys.size() > 1 || config_.action == config::Action::break_lock) return;
+  send(redis::record_command(job.key), [this, &job, is_recheck](const redis::Reply& reply) {
+    redis::OccurrenceRecord record =
+        redis::parse_record(reply, job.key, config_.lock.occurrence.id);
+    // An invalid or denied record is reported as such, and does not affect the rest.
+    if (record.error && record.error->reason != redis::invalid_record_text(job.key) &&
+        !redis::is_key_denied(reply.text))
+      set_read_error(job.detail_error, redis::occurrence_key(job.key), "occurrence record", reply);
+    index_occurrences(job, record, !is_listing());
+    job.record.error = record.error;
+    if (is_listing()) return;
+    for (redis::Occurrence& occurrence : record.occurrences) {
+      std::erase_if(occurrence.starts, [&](const core::Start& start) {
+        return is_recheck && start.state == core::Start::State::running &&
+               !holds_lock(job, start.run) && job.record.id_of_run(start.run).empty();
+      });
     }
-    job.record.history = std::move(history);
-    job.received_at = os::EventLoop::now();
-  });
-  // The lock comes last, because that command determines the server (Routing::sticky).
-  if (slots_.size() <= 1 && config_.action != config::Action::break_lock) read_occurrences(job);
-  if (slots_.empty()) return read_lock(job, key);
-  for (const LockKey& slot : slots_) read_lock(job, slot);
-}
-
-void JobQuery::read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot) {
-  read_history(base_key, [&job, slot](redis::History history) {
-    if (history.runs.empty() || history.runs.front().slot == 0) return;
-    std::erase_if(history.runs,
-                  [slot](const redis::HistoryEntry& run) { return run.slot != slot; });
-    job.is_slot = true;
-    job.record.history = std::move(history);
+    job.record = std::move(record);
   });
 }
 
-void JobQuery::read_history(const LockKey& key,
-                            const std::function<void(redis::History)>& on_history) {
-  const auto standard = std::make_shared<redis::Reply>();
-  send(redis::history_command(key, redis::HistoryKey::standard),
-       [standard](const redis::Reply& reply) { *standard = reply; });
-  send(redis::history_command(key, redis::HistoryKey::tagged),
-       [this, on_history, standard](const redis::Reply& tagged) {
-         std::optional<redis::History> history = redis::parse_history(tagged);
-         const std::optional<redis::History> shared = redis::parse_history(*standard);
-         // Without permission for the tagged key, runs cannot have written it either.
-         const bool unused = redis::is_key_denied(tagged.text);
-         if (!shared) {
-           read_error = redis::classify_unexpected(*standard);
-         } else if (!history && !unused) {
-           read_error = redis::classify_unexpected(tagged);
-         } else {
-           redis::History all = std::move(history).value_or(redis::History());
-           all.merge(*shared);
-           on_history(std::move(all));
+void JobQuery::read_pause(JobData& job) {
+  send(redis::single_key_status_command(redis::pause_key(job.key)),
+       [&job](const redis::Reply& reply) {
+         if (const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply)) {
+           if (status->pause) job.pause = status->pause;
+         } else if (!redis::is_key_denied(reply.text)) {
+           set_read_error(job.lock_error, redis::pause_key(job.key), "pause", reply);
          }
        });
 }
 
-void JobQuery::read_occurrences(Job& job) {
-  send(redis::record_command(job.key), [this, &job](const redis::Reply& reply) {
-    redis::OccurrenceRecord record =
-        redis::parse_record(reply, job.key, config_.lock.occurrence.id);
-    std::map<std::string, std::string>& ids = job.record.occurrences;
-    for (const redis::Occurrence& occurrence : record.occurrences) {
-      for (const core::Start& start : occurrence.starts) {
-        // A scan reads many records, so it keeps only the latest run and those in the history.
-        const std::string run = start.run.substr(0, kIdDigits);
-        const bool needed =
-            !slots_.empty() || ids.empty() ||
-            std::ranges::count(job.record.history.runs, run, &redis::HistoryEntry::id) > 0;
-        if (needed) ids.emplace(run, occurrence.id);
-      }
-    }
-    job.occurrence_record.error = record.error;
-    if (config_.action == config::Action::status) job.occurrence_record = std::move(record);
+void JobQuery::read_locks(JobData& job) {
+  std::set<std::uint32_t> slots = configured_slots(config_);
+  for (const redis::HistoryEntry& run : job.history.runs) {
+    if (!run.took && !job.is_slot) slots.insert(run.slot);
+  }
+  // A long run may have been dropped from the history, and older versions do not write one.
+  if (!is_listing()) find_slots(job);
+  for (const std::uint32_t slot : slots) read_lock(job, key_of_slot(config_, job.key, slot), slot);
+  if (!has_slot_runs(job.history)) return;
+  for (const std::string& key : job.scanned_slots) read_possible_slot(job, LockKey(key));
+}
+
+void JobQuery::read_lock(JobData& job, const LockKey& key, std::uint32_t slot,
+                         const std::function<void()>& then) {
+  job.locks.try_emplace(slot);
+  const bool shows_waiters = config_.action != config::Action::history;
+  const auto queue = shows_waiters ? std::optional(job.key) : std::nullopt;
+  read_status(redis::status_command(key, queue), [=, &job](const redis::Reply& reply) {
+    std::optional<redis::LockStatus> status = redis::parse_lock_status(reply);
+    if (!status) return set_read_error(job.lock_error, key.get(), "lock", reply);
+    if (!status->has_valid_counter)
+      set_read_error(job.detail_error, redis::fence_key(key), "counter", reply);
+    // Permissions for the wait queue are optional.
+    const redis::Reply queue_error{.kind = redis::Reply::Kind::error, .text = status->queue_error};
+    if (shows_waiters && !status->waiting &&
+        redis::classify_unexpected(queue_error).reply_code != core::ReplyCode::refused)
+      set_read_error(job.detail_error, redis::waiters_key(job.key), "wait queue", queue_error);
+    if (slot == 0 && !job.pause) job.pause = status->pause;
+    status->slot = slot;
+    job.locks[slot] = std::move(*status);
+    if (then) then();
   });
 }
 
-void JobQuery::read_lock(Job& job, const LockKey& key) {
-  // --history shows no waiters, and must work without permission for the wait queue.
-  const auto queue =
-      config_.action == config::Action::history ? std::nullopt : std::optional(job.key);
-  read_status(redis::status_command(key, queue), [this, &job, key](const redis::Reply& reply) {
-    if (!slots_.empty()) locks.emplace(key.get(), reply);
-    const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply);
-    if (status) job.record.locks.push_back(*status);
-    // Without its lock, a running job would be reported as dead.
-    if (!status && !read_error) read_error = redis::classify_unexpected(reply);
+/// Every slot that was ever used has a counter.
+void JobQuery::find_slots(JobData& job) {
+  std::vector<std::string> counters;
+  for (std::uint32_t slot = 1; slot <= kLastSlot; ++slot)
+    counters.push_back(redis::fence_key(key_of_slot(config_, job.key, slot)));
+  send(redis::eval_command(redis::scripts::kFindKeys, counters),
+       [this, &job](const redis::Reply& reply) {
+         for (const redis::Reply& slot : reply.elements)
+           read_possible_slot(
+               job, key_of_slot(config_, job.key, static_cast<std::uint32_t>(slot.integer)));
+         if (reply.kind == redis::Reply::Kind::array) return;
+         // These errors also prevent runs with slots, unless the history shows otherwise.
+         const bool rejected =
+             redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
+             redis::classify_error(reply.text).follow_up == redis::FollowUp::simplify_script;
+         if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(job.history)))
+           return probe_slots(job);
+         if (!rejected && !job.lock_error) job.lock_error = redis::classify_unexpected(reply);
+       });
+}
+
+/// Like find_slots(), with one command for each slot.
+void JobQuery::probe_slots(JobData& job) {
+  for (std::uint32_t slot = 1; slot <= kLastSlot; ++slot) {
+    const LockKey key = key_of_slot(config_, job.key, slot);
+    send({"PTTL", redis::fence_key(key)}, [this, &job, key](const redis::Reply& reply) {
+      if (reply.integer != redis::scripts::kPttlNoKey && !redis::is_key_denied(reply.text))
+        read_possible_slot(job, key);
+    });
+  }
+}
+
+/// Reads KEY#N, and discards it if it is the lock of a separate job with the name NAME#N.
+void JobQuery::read_possible_slot(JobData& job, const LockKey& key) {
+  const auto parts = redis::split_slot(key);
+  if (!parts || job.locks.contains(parts->second)) return;
+  const std::uint32_t slot = parts->second;
+  read_lock(job, key, slot, [this, &job, key, slot] {
+    read_history(job, key, [&job, slot](const redis::History& own) {
+      const redis::LockStatus& lock = job.locks.at(slot);
+      if (lock.exists ? has_run(own, lock.holder) : own.fence > 0) job.locks.erase(slot);
+    });
   });
 }
 
-std::list<JobQuery> query_jobs(const config::Config& config, redis::QueryClient& client) {
-  if (config.lock.name.get().empty()) return scan_masters<JobQuery>(config, client);
-  return client.query<JobQuery>(redis::Scope::one, config);
+void JobQuery::recheck(JobData& job) {
+  if (job.lock_error || is_consistent(job)) return;
+  read_runs(job, [&job](redis::History history) {
+    // A run that has started after step 2 would appear to have died.
+    std::erase_if(history.runs, [&job](const redis::HistoryEntry& run) {
+      return !run.took && !holds_lock(job, run.id) && !has_run(job.history, run.id);
+    });
+    job.history = std::move(history);
+  });
+  read_occurrences(job, true);
 }
 
-std::vector<NamedHistory> merge_histories(const config::Config& config,
-                                          const std::list<JobQuery>& queries, std::int64_t now) {
-  std::map<std::string, JobRecords> jobs;
-  std::vector<bool> failed(config.servers.urls.size());
-  for (const JobQuery& query : queries) {
-    if (query.failure || query.read_error) {
-      failed[query.deployment] = true;
-      continue;
-    }
-    for (const auto& [name, job] : query.jobs) {
-      JobRecords& records = jobs[name];
-      if (!records.deployments.insert(query.deployment).second) continue;
-      records.key = job.key;
-      records.is_slot = records.is_slot || job.is_slot;
-      records.problem.add(query.server, job.occurrence_record.error);
-      records.servers.push_back(job.record);
-      records.servers.back().reply_age = os::EventLoop::now() - job.received_at;
-    }
+std::set<std::uint32_t> configured_slots(const config::Config& config) {
+  if (config.lock.slot_keys.size() <= 1) return {0};
+  std::set<std::uint32_t> slots;
+  for (std::uint32_t slot = 1; slot <= config.lock.slot_keys.size(); ++slot) slots.insert(slot);
+  return slots;
+}
+
+LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot) {
+  const bool in_cluster =
+      std::ranges::count(config.servers.urls, redis::Url::Kind::cluster, &redis::Url::kind) > 0;
+  return slot == 0 ? key : redis::slot_key(key, slot, in_cluster);
+}
+
+JobCopies query_job(const config::Config& config, redis::QueryClient& client) {
+  JobCopies copies(config.servers.urls.size(), {.key = config.lock.key});
+  const JobQuery::SelectJobs select = [&copies](const redis::ServerResult& server) {
+    return std::vector{&copies[server.deployment]};
+  };
+  for (const JobQuery& query : client.query<JobQuery>(redis::Scope::one, config, select)) {
+    copies[query.deployment].server = query.server;
+    if (query.failure) copies[query.deployment].lock_error = query.failure;
   }
-  const auto count = static_cast<std::size_t>(std::count(failed.begin(), failed.end(), true));
-  std::vector<NamedHistory> histories;
-  for (const auto& [name, records] : jobs) {
-    if (records.is_slot && config.lock.name.get().empty()) continue;
-    JobHistory job = merge_history(records.servers, config.servers.urls.size(), count, now);
-    if (!job.runs.empty())
-      histories.push_back({name, records.key, std::move(job), records.problem});
-  }
-  return histories;
+  return copies;
 }
 
 }  // namespace redlock::inspect

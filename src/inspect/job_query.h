@@ -1,61 +1,60 @@
-// Reads the lock status, the run history and the occurrences of jobs from a server.
+// Reads jobs from one server. The keys of a job cannot be read atomically, because an ACL may omit
+// some, and a migration or a sharding proxy may put them on different nodes. The steps are:
+//   1. the history, the occurrence record and the pause;
+//   2. the lock and its slots;
+//   3. the history and the record again, if a run may have ended since step 1.
+// The result describes the time of step 2.
 #pragma once
 
 #include <cstdint>
 #include <functional>
-#include <map>
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "config/config.h"
-#include "inspect/job_history.h"
-#include "inspect/key_scan.h"
-#include "redis/history.h"
-#include "redis/occurrence_record.h"
+#include "inspect/job_data.h"
+#include "inspect/pipeline.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
-/// Covers the configured lock or, without a name, all locks that match the glob.
-class JobQuery : public KeyScan {
+class JobQuery : public Pipeline {
  public:
-  JobQuery(const config::Config& config, std::size_t index);
+  /// Returns the jobs to read from a server. They must outlive the query.
+  using SelectJobs = std::function<std::vector<JobData*>(const redis::ServerResult&)>;
 
-  struct Job {
-    LockKey key;
-    JobRecord record = {};
-    /// Only --status keeps more than the error.
-    redis::OccurrenceRecord occurrence_record = {};
-    TimePoint received_at = {};
-    /// The name refers to one slot of a job with several.
-    bool is_slot = false;
-  };
-  /// By name.
-  std::map<std::string, Job> jobs;
-  /// With a name: the status reply for each slot, by key.
-  std::map<std::string, redis::Reply> locks;
-  /// Why the history could not be read or interpreted.
-  std::optional<core::Outcome> read_error;
+  JobQuery(const config::Config& config, SelectJobs select_jobs, std::size_t index);
 
  private:
-  bool on_key(const std::string& key) override;
-  void read_job(const std::string& name, const LockKey& key);
-  void read_slot_history(Job& job, const LockKey& base_key, std::uint32_t slot);
-  void read_history(const LockKey& key, const std::function<void(redis::History)>& on_history);
-  void read_occurrences(Job& job);
-  void read_lock(Job& job, const LockKey& key);
+  enum class Step { records, locks, recheck, done };
+  using OnHistory = std::function<void(redis::History)>;
+
+  void finish_batch() override;
+  void read_records(JobData& job);
+  void read_runs(JobData& job, const OnHistory& on_history);
+  void read_history(JobData& job, const LockKey& key, const OnHistory& on_history);
+  void read_occurrences(JobData& job, bool is_recheck);
+  void read_pause(JobData& job);
+  void read_locks(JobData& job);
+  void read_lock(JobData& job, const LockKey& key, std::uint32_t slot,
+                 const std::function<void()>& then = {});
+  void find_slots(JobData& job);
+  void probe_slots(JobData& job);
+  void read_possible_slot(JobData& job, const LockKey& key);
+  void recheck(JobData& job);
+  bool is_listing() const { return config_.lock.name.get().empty(); }
 
   const config::Config& config_;
-  const bool in_cluster_;
-  /// With a name: the keys of its lock, one or several.
-  std::vector<LockKey> slots_;
+  const SelectJobs select_jobs_;
+  std::vector<JobData*> jobs_;
+  Step next_step_ = Step::records;
 };
 
-/// Queries one server of each deployment or, without a name, all masters.
-std::list<JobQuery> query_jobs(const config::Config& config, redis::QueryClient& client);
+/// 1 to N with --slots N, otherwise 0.
+std::set<std::uint32_t> configured_slots(const config::Config& config);
+/// The key that a run with these servers uses for `slot` of the job `key`; `key` itself for 0.
+LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot);
 
-/// The jobs with at least one run, sorted by name. `now` is in seconds since the epoch.
-std::vector<NamedHistory> merge_histories(const config::Config& config,
-                                          const std::list<JobQuery>& queries, std::int64_t now);
+/// Reads the configured job, with all slots that it has used, from each deployment.
+JobCopies query_job(const config::Config& config, redis::QueryClient& client);
 
 }  // namespace redlock::inspect

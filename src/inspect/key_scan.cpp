@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "config/exit_code.h"
 #include "redis/error_reply.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
@@ -13,72 +12,140 @@
 namespace redlock::inspect {
 namespace {
 
-/// Each SCAN covers about 1,000 keys.
 constexpr std::size_t kMaxScans = 200'000;
-/// Limits the memory for results. An entry takes three copies of its key and a fixed overhead.
-constexpr std::size_t kMaxResultBytes = 256'000'000;
-constexpr std::size_t kEntryOverhead = 80;
+/// Keys are collected so that their commands share a round trip. A long pipeline does not block the
+/// server, which serves its other clients after each read of about 16 KiB.
+constexpr std::size_t kMinKeysPerBatch = 8000;
+constexpr std::int64_t kHashSlots = 16'384;
 
 bool same_reply(const redis::Reply& a, const redis::Reply& b) {
   return a.integer == b.integer && a.text == b.text &&
          std::ranges::equal(a.elements, b.elements, same_reply);
 }
 
+/// Whether the error shows that the command is denied or not implemented.
+bool is_unavailable_command(const redis::Reply& reply) {
+  return redis::classify_unexpected(reply).reply_code == core::ReplyCode::refused ||
+         reply.text.find("support") != std::string::npos;
+}
+
 }  // namespace
 
-KeyScan::KeyScan(std::vector<std::string> patterns, bool in_cluster)
-    : Pipeline(patterns.empty() ? Routing::sticky : Routing::follow),
-      patterns_(std::move(patterns)) {
-  if (patterns_.empty()) return;
+KeyScan::KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress)
+    : Pipeline(Routing::follow),
+      pattern_(std::move(pattern)),
+      option_(option),
+      progress_(progress) {
   if (!in_cluster) {
-    send({"INFO", "cluster"}, [this](const redis::Reply& reply) {
-      is_partial_ = redis::ServerInfo(reply).number("cluster_enabled") == 1;
-    });
+    detect_cluster();
     return;
   }
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
+    count_.on_reply(elapsed());
     slots_before_ = reply;
-    if (!redis::is_denied_by_acl(reply.text)) return;
-    // The other masters are unknown.
-    error_ = redis::classify_unexpected(reply);
-    permission_ = "+scan +cluster|slots";
+    check_hash_slots(reply);
   });
 }
 
-/// SCAN comes last: KeyDB does not reply to commands after it until it receives more data.
-void KeyScan::finish_batch() {
-  if (patterns_.empty()) return;
-  send({"SCAN", cursor_, "MATCH", patterns_.back(), "COUNT", "1000"},
-       [this](const redis::Reply& reply) { on_scan_reply(reply); });
+void KeyScan::detect_cluster() {
+  send({"INFO", "cluster"}, [this](const redis::Reply& info) {
+    count_.on_reply(elapsed());
+    if (redis::ServerInfo(info).number("cluster_enabled") == 1) return check_only_master();
+    if (info.kind != redis::Reply::Kind::error) return;
+    // HELLO also reports the mode, and requires no permission. Only proxies have neither command.
+    send({"HELLO", "2"}, [this, info](const redis::Reply& hello) {
+      if (std::ranges::count(hello.elements, "cluster", &redis::Reply::text) > 0)
+        check_only_master();
+      if (hello.kind != redis::Reply::Kind::error) return;
+      if (!is_unavailable_command(info)) set_error(info, "INFO", "+info");
+      if (!is_unavailable_command(hello)) set_error(hello, "HELLO", "+info");
+    });
+  });
 }
 
-void KeyScan::fail(core::Outcome error) {
-  error_ = std::move(error);
-  patterns_.clear();
+void KeyScan::check_only_master() {
+  send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
+    if (redis::parse_masters(reply, endpoint).size() == 1) return check_hash_slots(reply);
+    error = redis::with_reason(core::ReplyCode::failed,
+                               "only the locks on this Redis Cluster node are listed; use "
+                               "redis+cluster://HOST:PORT to list all");
+  });
+}
+
+void KeyScan::check_hash_slots(const redis::Reply& reply) {
+  // A standalone server has all keys.
+  if (reply.text.find("cluster support disabled") != std::string::npos) return;
+  if (reply.kind != redis::Reply::Kind::array)
+    return set_error(reply, "CLUSTER SLOTS", "+scan +cluster|slots +cluster|nodes");
+  std::int64_t missing = kHashSlots;
+  for (const redis::Reply& range : reply.elements) {
+    const redis::Reply single{.elements = {range}};
+    if (redis::parse_masters(single, endpoint).empty()) continue;
+    const auto bound = [&range](std::size_t i) {
+      return std::clamp<std::int64_t>(range.elements[i].integer, 0, kHashSlots);
+    };
+    missing -= bound(1) - bound(0) + 1;
+  }
+  if (missing <= 0) return;
+  error = redis::with_reason(
+      core::ReplyCode::failed,
+      fmt::format("no master serves {} of the {} hash slots; see redis-cli --cluster check",
+                  missing, kHashSlots));
+}
+
+/// In this order, a migration that ends between the two commands is still detected.
+void KeyScan::check_migrations() {
+  send({"CLUSTER", "NODES"}, [this](const redis::Reply& reply) {
+    nodes_after_ = reply;
+    if (reply.kind != redis::Reply::Kind::text) set_error(reply, "CLUSTER NODES", "+cluster|nodes");
+  });
+  send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
+    slots_after_ = reply;
+    check_hash_slots(reply);
+  });
+}
+
+void KeyScan::set_error(const redis::Reply& reply, const char* command, const char* permission) {
+  if (error) return;
+  error = redis::classify_unexpected(reply);
+  if (error->reply_code == core::ReplyCode::refused) {
+    error->reason += fmt::format(" ({} needs {})", option_, permission);
+  } else {
+    error->reason += fmt::format(" (for {})", command);
+  }
+}
+
+void KeyScan::abort(core::Outcome outcome) {
+  error = std::move(outcome);
+  finished_ = true;
+}
+
+/// SCAN is sent alone, so that it can be timed. Also, KeyDB does not reply to commands after it
+/// until it receives more data.
+void KeyScan::finish_batch() {
+  if (finished_ || keys_.size() >= kMinKeysPerBatch) {
+    for (const std::string& key : std::exchange(keys_, {})) on_key(key);
+  }
+  if (finished_ || has_commands()) return;
+  send({"SCAN", cursor_, "MATCH", pattern_, "COUNT", std::to_string(count_.get())},
+       [this](const redis::Reply& reply) { on_scan_reply(reply); });
 }
 
 void KeyScan::on_scan_reply(const redis::Reply& reply) {
   if (reply.kind != redis::Reply::Kind::array || reply.elements.size() != 2) {
-    return fail(redis::classify_unexpected(reply));
+    finished_ = true;
+    return set_error(reply, "SCAN", "+scan");
   }
+  progress_.add_scanned(static_cast<std::size_t>(count_.get()));
+  count_.on_scan(elapsed());
+  for (const redis::Reply& key : reply.elements[1].elements) keys_.push_back(key.text);
   cursor_ = reply.elements[0].text;
-  const bool finished = cursor_ == "0";
-  if (!finished && (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans)) {
-    return fail(redis::with_reason(core::ReplyCode::misconfigured, "SCAN does not terminate"));
+  finished_ = cursor_ == "0";
+  if (finished_) {
+    if (!slots_before_.elements.empty()) check_migrations();
+  } else if (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans) {
+    abort(redis::with_reason(core::ReplyCode::failed, "SCAN does not terminate"));
   }
-  if (finished) patterns_.pop_back();
-  if (finished) cursors_.clear();
-  for (const redis::Reply& key : reply.elements[1].elements) {
-    if (bytes_ > kMaxResultBytes) {
-      return fail(redis::with_reason(core::ReplyCode::failed,
-                                     "too many locks to list; use a pattern, as in --list 'a*'"));
-    }
-    if (on_key(key.text)) bytes_ += 3 * key.text.size() + kEntryOverhead;
-  }
-  if (!patterns_.empty() || slots_before_.elements.empty()) return;
-  // In this order, a migration that ends between the two commands is still detected.
-  send({"CLUSTER", "NODES"}, [this](const redis::Reply& nodes) { nodes_after_ = nodes; });
-  send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& slots) { slots_after_ = slots; });
 }
 
 void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
@@ -92,36 +159,6 @@ void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
   for (const redis::Endpoint& target : targets) {
     if (std::ranges::count(nodes, target) == 0) nodes.push_back(target);
   }
-}
-
-std::string redis_glob(std::string glob) {
-  for (std::size_t i = 0; i + 1 < glob.size(); ++i) {
-    if (glob[i] == '\\') {
-      ++i;
-    } else if (glob[i] == '[' && glob[i + 1] == '!') {
-      glob[i + 1] = '^';
-    }
-  }
-  return glob;
-}
-
-int KeyScan::report_errors(const char* option, int code, Log& log) const {
-  if (is_partial_) {
-    log.warning(server +
-                ": only the locks on this Redis Cluster node are listed; use "
-                "redis+cluster://HOST:PORT to list all");
-  }
-  if (redis::is_denied_by_acl(nodes_after_.text)) {
-    log.warning(server +
-                ": CLUSTER NODES is denied, so locks in migrating hash slots may be missing; allow "
-                "it in the ACL (+cluster|nodes)");
-  }
-  if (!error_) return code;
-  const bool denied = error_->reply_code == core::ReplyCode::refused;
-  const std::string hint = denied ? fmt::format(" ({} needs {})", option, permission_) : "";
-  log.error(fmt::format("{}: {}{}", server, error_->reason, hint));
-  if (code != 0) return code;
-  return denied ? config::kExitDenied : config::kExitUnavailable;
 }
 
 }  // namespace redlock::inspect

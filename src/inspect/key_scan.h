@@ -1,16 +1,14 @@
-// Iterates over the keys of all masters with SCAN.
+// Iterates over the keys of one master with SCAN, and detects whether that can miss any.
 #pragma once
 
-#include <cstddef>
-#include <list>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
-#include "config/config.h"
 #include "inspect/pipeline.h"
-#include "redis/query_client.h"
+#include "inspect/progress.h"
+#include "inspect/scan_count.h"
 
 namespace redlock::inspect {
 
@@ -20,59 +18,43 @@ class KeyScan : public Pipeline {
   /// `scanned`, or were scanned too early.
   void add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
                         std::vector<redis::Endpoint>& nodes) const;
-  /// Logs why the scan for `option` is incomplete. Returns the exit status: `code`, unless that is
-  /// 0 and the scan has failed.
-  int report_errors(const char* option, int code, Log& log) const;
+
+  /// Why keys may be missing although the connection has not failed.
+  std::optional<core::Outcome> error;
 
  protected:
-  /// `patterns` use the syntax of SCAN MATCH. If there are none, nothing is scanned.
-  KeyScan(std::vector<std::string> patterns, bool in_cluster);
+  /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. `in_cluster` is set if the
+  /// other masters of a cluster are scanned too.
+  KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress);
 
-  /// May be called repeatedly for a key. Returns whether it has stored a new entry.
-  virtual bool on_key(const std::string& key) = 0;
+  /// May be called repeatedly for a key, and may send commands.
+  virtual void on_key(const std::string& key) = 0;
+  /// Ends the scan with an error.
+  void abort(core::Outcome outcome);
 
  private:
   void finish_batch() final;
-  void fail(core::Outcome error);
   void on_scan_reply(const redis::Reply& reply);
+  void detect_cluster();
+  void check_only_master();
+  void check_migrations();
+  void check_hash_slots(const redis::Reply& reply);
+  void set_error(const redis::Reply& reply, const char* command, const char* permission);
 
-  /// The remaining patterns, the current one last.
-  std::vector<std::string> patterns_;
+  const std::string pattern_;
+  const char* const option_;
+  Progress& progress_;
+  ScanCount count_;
+  bool finished_ = false;
   std::string cursor_ = "0";
-  /// The cursors seen for this pattern; a repeated one means an endless scan.
+  /// A repeated cursor means an endless scan.
   std::set<std::string> cursors_;
-  std::size_t bytes_ = 0;
-  std::optional<core::Outcome> error_;
-  const char* permission_ = "+scan";
-  /// The server is a cluster node, but the URL is not a cluster URL.
-  bool is_partial_ = false;
+  /// Keys that have not been passed to on_key() yet.
+  std::vector<std::string> keys_;
   /// CLUSTER SLOTS and CLUSTER NODES, before and after the scan.
   redis::Reply slots_before_;
   redis::Reply slots_after_;
   redis::Reply nodes_after_;
 };
-
-/// Runs a `Scan(config, deployment)` on all masters. A migrated key can be missed on both nodes, so
-/// the target is scanned again after the source. A deployment can therefore report a key twice.
-template <class Scan>
-std::list<Scan> scan_masters(const config::Config& config, redis::QueryClient& client) {
-  std::list<Scan> scans = client.query<Scan>(redis::Scope::masters, config);
-  std::vector<redis::Endpoint> scanned;
-  scanned.reserve(scans.size());
-  for (const Scan& scan : scans) scanned.push_back(scan.endpoint);
-  std::vector<std::vector<redis::Endpoint>> rescan(config.servers.urls.size());
-  for (const Scan& scan : scans) scan.add_rescan_nodes(scanned, rescan[scan.deployment]);
-  for (std::size_t i = 0; i < rescan.size(); ++i) {
-    scans.splice(scans.end(), client.query_nodes<Scan>(i, rescan[i], config));
-  }
-  return scans;
-}
-
-inline bool is_cluster(const config::Config& config, std::size_t deployment) {
-  return config.servers.urls[deployment].kind == redis::Url::Kind::cluster;
-}
-
-/// Converts a shell glob for Redis, where a negated set starts with ^ instead of !.
-std::string redis_glob(std::string glob);
 
 }  // namespace redlock::inspect

@@ -1,4 +1,4 @@
-// --list: all locks that are held.
+// --list: all locks that are held or paused.
 #pragma once
 
 #include "base/log.h"

@@ -9,39 +9,42 @@
 #include "config/exit_code.h"
 #include "core/validity.h"
 #include "inspect/job_query.h"
-#include "os/clock.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {
 namespace {
 
-LockView::Server server_of(const JobQuery& query, const LockKey& key) {
-  const auto entry = query.locks.find(key.get());
-  const redis::Reply* const reply = entry == query.locks.end() ? nullptr : &entry->second;
-  LockView::Server server{.name = query.server};
-  if (reply != nullptr) server.status = redis::parse_lock_status(*reply);
-  if (server.status) return server;
-  const core::Outcome outcome = reply != nullptr ? redis::classify_unexpected(*reply)
-                                                 : query.failure.value_or(core::Outcome());
-  server.refused = outcome.reply_code == core::ReplyCode::refused;
-  server.error = outcome.reason.empty() ? "no reply" : outcome.reason;
-  return server;
-}
-
-std::vector<NamedView> views_of(const config::Config& config, const std::list<JobQuery>& queries) {
-  std::vector<NamedView> slots;
-  for (std::size_t i = 0; i < config.lock.slot_keys.size(); ++i) {
-    std::vector<LockView::Server> servers;
-    servers.reserve(queries.size());
-    for (const JobQuery& query : queries) {
-      servers.push_back(server_of(query, config.lock.slot_keys[i]));
+std::vector<NamedView> views_of(const config::Config& config, const JobCopies& copies) {
+  const std::size_t configured = config.lock.slot_keys.size();
+  std::set<std::uint32_t> numbers = configured_slots(config);
+  if (configured == 1 ||
+      (config.action != config::Action::status && config.action != config::Action::break_lock)) {
+    for (const JobData& copy : copies) {
+      for (const auto& [slot, lock] : copy.locks) numbers.insert(slot);
     }
-    const std::string number = config.lock.slot_keys.size() > 1 ? fmt::format("#{}", i + 1) : "";
-    slots.push_back(
-        {config.lock.name.get() + number,
-         view_of(config.lock.slot_keys[i], std::move(servers), config.servers.urls.size())});
+  }
+  std::vector<NamedView> slots;
+  for (const std::uint32_t slot : numbers) {
+    std::vector<LockView::Server> servers;
+    servers.reserve(copies.size());
+    for (const JobData& copy : copies) servers.push_back(server_view(copy, slot));
+    slots.push_back({.name = config.lock.name.get() + (slot > 0 ? fmt::format("#{}", slot) : ""),
+                     .lock = view_of(key_of_slot(config, config.lock.key, slot), std::move(servers),
+                                     copies.size()),
+                     .slot = slot,
+                     .pause = pause_of(copies)});
   }
   return slots;
+}
+
+std::string history_problem_of(const JobCopies& copies) {
+  std::vector<Problem> problems = problems_of(copies);
+  for (const JobData& copy : copies) {
+    if (copy.history_denial) problems.emplace_back(copy.server, *copy.history_denial);
+  }
+  std::string text;
+  for (const Problem& problem : problems) text += (text.empty() ? "" : "; ") + problem.text;
+  return text;
 }
 
 }  // namespace
@@ -50,17 +53,31 @@ void print(const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
 }
 
-LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client) {
-  const std::list<JobQuery> queries = query_jobs(config, client);
-  LockSnapshot snapshot{.slots = views_of(config, queries)};
-  std::vector<NamedHistory> jobs = merge_histories(config, queries, os::wall_ms() / 1000);
-  if (!jobs.empty()) snapshot.job = std::move(jobs.front().job);
-  if (config.action != config::Action::status || snapshot.slots.size() > 1) return snapshot;
-  std::vector<redis::OccurrenceRecord> records;
-  records.reserve(queries.size());
-  for (const JobQuery& query : queries) {
-    records.push_back(query.jobs.at(config.lock.name.get()).occurrence_record);
+LockView::Server server_view(const JobData& job, std::uint32_t slot) {
+  if (job.lock_error) {
+    return {.name = job.server,
+            .error = job.lock_error->reason,
+            .refused = job.lock_error->reply_code == core::ReplyCode::refused};
   }
+  const auto found = job.locks.find(slot);
+  redis::LockStatus status = found == job.locks.end() ? redis::LockStatus() : found->second;
+  if (job.pause) status.pause = job.pause;
+  return {.name = job.server, .status = std::move(status)};
+}
+
+LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client) {
+  const JobCopies copies = query_job(config, client);
+  NamedHistory history = history_of(config.lock.name.get(), copies);
+  LockSnapshot snapshot{.slots = views_of(config, copies),
+                        .job = std::move(history.job),
+                        .pause = history.pause,
+                        .problems = problems_of(copies),
+                        .complete = is_complete(copies),
+                        .history_problem = history.incomplete ? history_problem_of(copies) : ""};
+  if (config.action != config::Action::status || config.lock.slot_keys.size() > 1) return snapshot;
+  std::vector<redis::OccurrenceRecord> records;
+  records.reserve(copies.size());
+  for (const JobData& copy : copies) records.push_back(copy.record);
   snapshot.occurrence =
       occurrence_view(config.lock.occurrence, snapshot.slots.front().lock, records);
   return snapshot;
@@ -87,20 +104,18 @@ int unknown_code(const std::vector<NamedView>& slots) {
 int report_failures(const config::Config& config, const std::vector<redis::ServerResult>& queries,
                     Log& log) {
   std::vector<bool> reached(config.servers.urls.size(), true);
-  int code = config::kExitUnavailable;
   for (const redis::ServerResult& query : queries) {
     if (query.failure) reached[query.deployment] = false;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   const bool enough = count >= core::quorum_of(reached.size());
+  std::vector<Problem> problems;
   for (const redis::ServerResult& query : queries) {
     if (!query.failure) continue;
-    log.write(enough ? LogLevel::warning : LogLevel::error,
-              query.server + ": " + query.failure->reason);
-    if (query.failure->reply_code == core::ReplyCode::refused) code = config::kExitDenied;
-    if (query.failure->reply_code == core::ReplyCode::misconfigured) code = config::kExitConfig;
+    problems.emplace_back(query.server, *query.failure);
+    log.write(enough ? LogLevel::warning : LogLevel::error, problems.back().text);
   }
-  return enough ? 0 : code;
+  return enough ? 0 : exit_status_of(problems);
 }
 
 }  // namespace redlock::inspect

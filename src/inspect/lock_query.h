@@ -7,7 +7,7 @@
 
 #include "base/log.h"
 #include "config/config.h"
-#include "inspect/job_history.h"
+#include "inspect/job_data.h"
 #include "inspect/lock_report.h"
 #include "inspect/occurrence_view.h"
 #include "redis/query_client.h"
@@ -15,13 +15,24 @@
 namespace redlock::inspect {
 
 struct LockSnapshot {
-  /// One view for each slot.
+  /// The lock, or the slots of --slots; then the other slots that the job has used. --status and
+  /// --break omit the latter if --slots is given. A server has a status either for all or for none.
   std::vector<NamedView> slots;
   JobHistory job = {};
   /// Only for --status of a lock without slots.
   std::optional<OccurrenceView> occurrence = {};
+  std::optional<redis::Pause> pause = {};
+  /// One for each server whose locks, pause, history, record, counters or queue could not be read.
+  std::vector<Problem> problems = {};
+  /// A quorum has no problem.
+  bool complete = true;
+  /// Why `job` is incomplete, printable; otherwise empty. Also covers an ACL without the history.
+  std::string history_problem = {};
 };
 LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
+
+/// The state of a slot in one deployment; see JobData::locks.
+LockView::Server server_view(const JobData& job, std::uint32_t slot);
 
 bool has_state(const std::vector<NamedView>& slots, LockView::State state);
 

@@ -63,10 +63,6 @@ void add_occurrence(JsonObject& object, const OccurrenceView& view) {
   object.json("attempts", json_array(attempts));
 }
 
-std::string occurrence_cell(const std::string& id) {
-  return id.empty() ? "-" : report::printable_occurrence(id);
-}
-
 void warn_about_record(const std::string& name, const RecordProblem& problem, Log& log) {
   if (!problem.is_fault) return;
   log.warning(

@@ -15,8 +15,6 @@ std::string occurrence_text(const OccurrenceView& view);
 /// Adds occurrence, occurrence_state, and either attempts or occurrence_problem.
 void add_occurrence(JsonObject& object, const OccurrenceView& view);
 
-/// The table cell for `id`, which is empty if a run has no occurrence.
-std::string occurrence_cell(const std::string& id);
 /// Logs a warning for the lock `name` if `problem` is a fault.
 void warn_about_record(const std::string& name, const RecordProblem& problem, Log& log);
 

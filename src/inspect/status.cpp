@@ -12,24 +12,45 @@
 #include "os/clock.h"
 
 namespace redlock::inspect {
+namespace {
+
+void print_status_json(const std::string& name, const LockSnapshot& snapshot) {
+  JsonObject object = status_json(name, snapshot.slots);
+  if (snapshot.occurrence) add_occurrence(object, *snapshot.occurrence);
+  object.json("last_run", last_end_json(snapshot.job));
+  if (!snapshot.history_problem.empty()) object.text("history_problem", snapshot.history_problem);
+  if (!snapshot.complete) object.flag("incomplete", true);
+  print(object.done() + '\n');
+}
+
+void print_status_text(const std::string& name, const LockSnapshot& snapshot) {
+  const auto print_line = [&name](const std::string& text) {
+    if (!text.empty()) print(printable(name) + ": " + text + '\n');
+  };
+  print(status_text(name, snapshot.slots, os::boot_now()));
+  if (snapshot.occurrence && snapshot.occurrence->is_relevant)
+    print_line(occurrence_text(*snapshot.occurrence));
+  if (snapshot.history_problem.empty()) return print_line(last_end_text(snapshot.job));
+  // In that case the table of servers has the errors.
+  if (has_state(snapshot.slots, LockView::State::unknown)) return;
+  print_line("last run unknown; " + snapshot.history_problem);
+  if (!snapshot.complete) print_line("the result is incomplete");
+}
+
+}  // namespace
 
 int show_status(const config::Config& config, redis::QueryClient& client) {
-  const auto [slots, job, occurrence] = query_lock(config, client);
-  const std::string& name = config.lock.name.get();
-  if (config.output.json) {
-    JsonObject object = status_json(name, slots);
-    if (occurrence) add_occurrence(object, *occurrence);
-    print(object.json("last_run", last_end_json(job)).done() + '\n');
-  } else {
-    print(status_text(name, slots, os::boot_now()));
-    if (occurrence && occurrence->is_relevant) {
-      print(printable(name) + ": " + occurrence_text(*occurrence) + '\n');
-    }
-    const std::string last = last_end_text(job);
-    if (!last.empty()) print(printable(name) + ": " + last + '\n');
-  }
-  if (has_state(slots, LockView::State::free)) return 0;
-  return has_state(slots, LockView::State::unknown) ? unknown_code(slots) : config::kExitHeld;
+  const LockSnapshot snapshot = query_lock(config, client);
+  (config.output.json ? print_status_json : print_status_text)(config.lock.name.get(), snapshot);
+  const std::vector<NamedView>& slots = snapshot.slots;
+  if (has_state(slots, LockView::State::unknown)) return unknown_code(slots);
+  if (!snapshot.complete) return exit_status_of(snapshot.problems);
+  // Without --slots their number is unknown, so no slot can be assumed to be available.
+  const bool free =
+      config.lock.slot_keys.size() > 1
+          ? has_state(slots, LockView::State::free)
+          : !has_state(slots, LockView::State::held) && !has_state(slots, LockView::State::split);
+  return free && !snapshot.pause ? 0 : config::kExitHeld;
 }
 
 }  // namespace redlock::inspect

@@ -7,7 +7,7 @@
 namespace redlock::inspect {
 
 /// Prints the lock to stdout. Returns the exit status: 0 if it or one of its slots is free; 75 if
-/// it is held; 69 or 77 without a quorum of replies.
+/// it is held or paused; 69, 77 or 78 if the result is incomplete.
 int show_status(const config::Config& config, redis::QueryClient& client);
 
 }  // namespace redlock::inspect

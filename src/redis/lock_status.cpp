@@ -3,6 +3,7 @@
 #include <charconv>
 
 #include "redis/lock_text.h"
+#include "redis/pause.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {
@@ -10,6 +11,10 @@ namespace redlock::redis {
 Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
   const std::string queue = base_key ? waiters_key(*base_key) : key.get();
   return eval_command(scripts::kStatus, {key.get(), fence_key(key), queue});
+}
+
+Command single_key_status_command(const std::string& key) {
+  return eval_command(scripts::kStatus, {key, key, key});
 }
 
 std::optional<LockStatus> parse_lock_status(const Reply& reply) {
@@ -20,9 +25,18 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   status.exists = pttl != scripts::kPttlNoKey;
   status.remaining = pttl == scripts::kPttlNoExpiry ? Duration::infinite()
                                                     : Duration::milliseconds(pttl < 0 ? 0 : pttl);
+  if (const std::optional<Holder> origin = parse_pause(parts[1].text)) {
+    status.pause = {*origin, status.remaining};
+    status.exists = false;
+  }
   status.holder = parts[1].text;
-  std::from_chars(parts[2].text.data(), parts[2].text.data() + parts[2].text.size(), status.fence);
+  const std::string& counter = parts[2].text;
+  status.has_valid_counter =
+      std::from_chars(counter.data(), counter.data() + counter.size(), status.fence).ec ==
+      std::errc();
   status.waiting = parts[3].integer;
+  if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
+  status.queue_error = parts[3].text;
   return status;
 }
 

@@ -9,6 +9,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "redis/commands.h"
+#include "redis/lock_text.h"
 #include "redis/reply.h"
 
 namespace redlock::redis {
@@ -16,8 +17,15 @@ namespace redlock::redis {
 /// The scripts truncate a key's value to this many bytes.
 inline constexpr std::size_t kMaxHolderBytes = 512;
 
+struct Pause {
+  Holder origin;
+  /// Infinite if only --resume ends it.
+  Duration remaining;
+};
+
 /// The state of a lock key on one server.
 struct LockStatus {
+  /// False for a pause, which is not a holder.
   bool exists = false;
   /// Infinite when it never expires.
   Duration remaining;
@@ -25,13 +33,22 @@ struct LockStatus {
   std::string holder;
   /// The last fencing token issued; 0 if there is none.
   std::uint64_t fence = 0;
-  /// The length of the wait queue, including waiters that have died.
-  std::int64_t waiting = 0;
+  /// If false, `fence` is unknown.
+  bool has_valid_counter = true;
+  /// The length of the wait queue, including waiters that have died; nullopt after `queue_error`.
+  std::optional<std::int64_t> waiting = 0;
+  /// The server's error reply, not sanitized.
+  std::string queue_error;
+  std::optional<Pause> pause;
+  /// Set by the caller. Counted from 1; 0 for a lock without slots.
+  std::uint32_t slot = 0;
 };
 
 /// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
 /// the wait queue, which all slots share. Without it, the number of waiters is meaningless.
 Command status_command(const LockKey& key, const std::optional<LockKey>& base_key);
+/// Reads `key` as a lock key, and no other key. The counter and the waiters are meaningless.
+Command single_key_status_command(const std::string& key);
 /// Returns nullopt for an error or an unexpected reply.
 std::optional<LockStatus> parse_lock_status(const Reply& reply);
 

@@ -45,6 +45,7 @@ extern const char kForgetHistory[];
 extern const char kQueue[];
 extern const char kQueueForSlots[];
 extern const char kStatus[];
+extern const char kFindKeys[];
 extern const char kReadHistory[];
 extern const char kCheckCommands[];
 

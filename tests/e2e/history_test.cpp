@@ -356,7 +356,7 @@ TEST_CASE("the minimum ACL permissions for locking suffice to record and read th
                   "~{lock:one}:history{}:fence"});
   CHECK_EXIT(run({"one", "true"}), exit_with(0));
   CHECK(contains(run({"--history", "one"}).out, "  ok\n"));
-  CHECK_EXIT(run({"--status", "one"}), exit_with(77));
+  CHECK_EXIT(run({"--status", "one"}), exit_with(0));
   // Without access to the history key, the run is not recorded and needs no further permission.
   server.command({"ACL", "SETUSER", "cron", "resetkeys", "~lock:other", "~{lock:other}:fence"});
   CHECK_EXIT(run({"other", "true"}), exit_with(0));

@@ -1,0 +1,58 @@
+#include "inspect/job_data.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/validity.h"
+#include "os/clock.h"
+
+namespace redlock::inspect {
+
+std::vector<Problem> problems_of(const JobCopies& copies) {
+  std::vector<Problem> problems;
+  for (const JobData& copy : copies) {
+    const std::optional<core::Outcome>& error =
+        copy.lock_error ? copy.lock_error : copy.detail_error;
+    if (error) problems.emplace_back(copy.server, *error);
+  }
+  return problems;
+}
+
+bool is_complete(const JobCopies& copies) {
+  return copies.size() - problems_of(copies).size() >= core::quorum_of(copies.size());
+}
+
+std::optional<redis::Pause> pause_of(const JobCopies& copies) {
+  std::vector<redis::Pause> pauses;
+  std::size_t not_paused = 0;
+  for (const JobData& copy : copies) {
+    if (copy.pause) pauses.push_back(*copy.pause);
+    if (!copy.pause && !copy.lock_error) ++not_paused;
+  }
+  const std::size_t quorum = core::quorum_of(copies.size());
+  if (pauses.empty() || not_paused >= quorum) return std::nullopt;
+  std::ranges::sort(pauses, std::less(), &redis::Pause::remaining);
+  return pauses[std::min(quorum - not_paused, pauses.size()) - 1];
+}
+
+NamedHistory history_of(const std::string& name, const JobCopies& copies) {
+  NamedHistory result{
+      .name = name, .key = copies.front().key, .job = {}, .pause = pause_of(copies)};
+  std::vector<JobRecord> records;
+  for (const JobData& copy : copies) {
+    if (copy.lock_error || copy.detail_error || copy.history_denial) continue;
+    result.record_problem.add(copy.server, copy.record.error);
+    JobRecord record{.history = copy.history,
+                     .reply_age = os::boot_now() - copy.history_read_at,
+                     .occurrences = copy.occurrences};
+    for (const auto& [slot, lock] : copy.locks) record.locks.push_back(lock);
+    records.push_back(std::move(record));
+  }
+  result.job =
+      merge_history(records, copies.size(), copies.size() - records.size(), os::wall_ms() / 1000);
+  result.incomplete = records.size() < core::quorum_of(copies.size());
+  return result;
+}
+
+}  // namespace redlock::inspect

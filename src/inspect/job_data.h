@@ -1,0 +1,59 @@
+// What each deployment stores about one job, and the combined result.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "inspect/job_history.h"
+#include "inspect/problem.h"
+#include "redis/occurrence_record.h"
+
+namespace redlock::inspect {
+
+/// One job in one deployment.
+struct JobData {
+  /// Without a slot suffix, unless the job's name has one.
+  LockKey key;
+  std::string server = {};
+  /// The keys of possible slots, if a scan has found any.
+  std::set<std::string> scanned_slots = {};
+
+  /// By slot, counted from 1; 0 is `key` itself. A slot that is missing here is free.
+  std::map<std::uint32_t, redis::LockStatus> locks = {};
+  /// From the pause key or, failing that, the lock key.
+  std::optional<redis::Pause> pause = {};
+  redis::History history = {};
+  TimePoint history_read_at = {};
+  /// Listings keep only the error.
+  redis::OccurrenceRecord record = {};
+  /// Occurrence IDs by HistoryEntry::id.
+  std::map<std::string, std::string> occurrences = {};
+  /// The name refers to one slot of a job with several.
+  bool is_slot = false;
+
+  /// Why `locks` and `pause` are unreliable.
+  std::optional<core::Outcome> lock_error = {};
+  /// Why the history, the record, a counter or the wait queue is unknown.
+  std::optional<core::Outcome> detail_error = {};
+  /// The ACL does not cover the history, which is optional for all actions except --history.
+  std::optional<core::Outcome> history_denial = {};
+};
+
+/// One element for each deployment, in the order of the URLs.
+using JobCopies = std::vector<JobData>;
+
+/// One for each deployment with a lock error or a detail error.
+std::vector<Problem> problems_of(const JobCopies& copies);
+/// Whether a quorum has no problem.
+bool is_complete(const JobCopies& copies);
+/// The pause, if it leaves too few servers for a quorum. Its remaining time is the time for which
+/// that stays true.
+std::optional<redis::Pause> pause_of(const JobCopies& copies);
+/// Merges the deployments that have no problem.
+NamedHistory history_of(const std::string& name, const JobCopies& copies);
+
+}  // namespace redlock::inspect

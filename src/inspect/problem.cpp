@@ -1,0 +1,16 @@
+#include "inspect/problem.h"
+
+#include "config/exit_code.h"
+
+namespace redlock::inspect {
+
+int exit_status_of(const std::vector<Problem>& problems) {
+  int code = config::kExitUnavailable;
+  for (const Problem& problem : problems) {
+    if (problem.code == core::ReplyCode::refused) code = config::kExitDenied;
+    if (problem.code == core::ReplyCode::misconfigured) code = config::kExitConfig;
+  }
+  return code;
+}
+
+}  // namespace redlock::inspect

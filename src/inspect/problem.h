@@ -1,0 +1,23 @@
+// Why a server could not be read.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "core/node_io.h"
+
+namespace redlock::inspect {
+
+struct Problem {
+  Problem(const std::string& server, const core::Outcome& error)
+      : text(server + ": " + error.reason), code(error.reply_code) {}
+
+  /// "SERVER: REASON", printable.
+  std::string text;
+  core::ReplyCode code;
+};
+
+/// The exit status of a result that is incomplete because of `problems`: 69, 77 or 78.
+int exit_status_of(const std::vector<Problem>& problems);
+
+}  // namespace redlock::inspect
