@@ -76,7 +76,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
   // A standalone server has all keys.
   if (reply.text.find("cluster support disabled") != std::string::npos) return;
   if (reply.kind != redis::Reply::Kind::array)
-    return set_error(reply, "CLUSTER SLOTS", "+scan +cluster|slots +cluster|nodes");
+    return set_error(reply, "CLUSTER SLOTS", "+scan +cluster|slots");
   std::int64_t missing = kHashSlots;
   for (const redis::Reply& range : reply.elements) {
     const redis::Reply single{.elements = {range}};
@@ -97,7 +97,15 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
 void KeyScan::check_migrations() {
   send({"CLUSTER", "NODES"}, [this](const redis::Reply& reply) {
     nodes_after_ = reply;
-    if (reply.kind != redis::Reply::Kind::text) set_error(reply, "CLUSTER NODES", "+cluster|nodes");
+    // The ACL that released versions documented omits this command, and must keep working.
+    if (redis::is_denied_by_acl(reply.text)) {
+      warning =
+          redis::with_reason(core::ReplyCode::failed,
+                             "CLUSTER NODES is denied, so keys that are migrating to a new, empty "
+                             "master would be missing; allow it in the ACL (+cluster|nodes)");
+    } else if (reply.kind != redis::Reply::Kind::text) {
+      set_error(reply, "CLUSTER NODES", "+cluster|nodes");
+    }
   });
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
     slots_after_ = reply;
@@ -108,6 +116,7 @@ void KeyScan::check_migrations() {
 void KeyScan::set_error(const redis::Reply& reply, const char* command, const char* permission) {
   if (error) return;
   error = redis::classify_unexpected(reply);
+  if (redis::requires_authentication(reply.text)) return;
   if (error->reply_code == core::ReplyCode::refused) {
     error->reason += fmt::format(" ({} needs {})", option_, permission);
   } else {
@@ -151,10 +160,12 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
 void KeyScan::add_rescan_nodes(const std::vector<redis::Endpoint>& scanned,
                                std::vector<redis::Endpoint>& nodes) const {
   auto targets = redis::parse_migration_targets(nodes_after_, slots_after_, endpoint);
-  const bool changed = !same_reply(slots_before_, slots_after_);
+  // Without CLUSTER NODES, any master may be the target of a migration.
+  const bool rescan_all =
+      nodes_after_.kind != redis::Reply::Kind::text || !same_reply(slots_before_, slots_after_);
   for (const redis::Endpoint& master : redis::parse_masters(slots_after_, endpoint)) {
     if (master == endpoint) continue;
-    if (changed || std::ranges::count(scanned, master) == 0) targets.push_back(master);
+    if (rescan_all || std::ranges::count(scanned, master) == 0) targets.push_back(master);
   }
   for (const redis::Endpoint& target : targets) {
     if (std::ranges::count(nodes, target) == 0) nodes.push_back(target);

@@ -21,6 +21,8 @@ class KeyScan : public Pipeline {
 
   /// Why keys may be missing although the connection has not failed.
   std::optional<core::Outcome> error;
+  /// A limitation that does not affect the exit status.
+  std::optional<core::Outcome> warning;
 
  protected:
   /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. `in_cluster` is set if the

@@ -61,6 +61,7 @@ void Listing::scan(Progress& progress) {
   }
   for (const JobScan& scan : scans_) {
     if (error_of(scan)) add_problem({scan.server, *error_of(scan)});
+    if (scan.warning) log_.warning(Problem(scan.server, *scan.warning).text);
   }
 }
 
