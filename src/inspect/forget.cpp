@@ -62,14 +62,18 @@ class ForgetUpdate : public Update {
 
 /// Returns the exit status: 0 if every server has replied and none has a running holder.
 int check_forgettable(const LockSnapshot& snapshot, Log& log) {
+  if (!snapshot.problems.empty()) {
+    for (const Problem& problem : snapshot.problems) log.error(problem.text);
+    log.error("nothing was deleted, because --forget must be able to read every server");
+    return exit_status_of(snapshot.problems);
+  }
+  if (snapshot.is_slot) {
+    log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
+    return config::kExitUsage;
+  }
   for (const NamedView& slot : snapshot.slots) {
     for (const LockView::Server& server : slot.lock.servers) {
-      if (!server.status) {
-        log.error(server.name + ": " + server.error +
-                  "; nothing was deleted, because --forget requires all servers");
-        return server.refused ? config::kExitDenied : config::kExitUnavailable;
-      }
-      if (!server.status->exists || redis::parse_pause(server.status->holder)) continue;
+      if (!server.status->exists) continue;
       const auto holder = redis::parse_holder(server.status->holder);
       if (holder && holder->finished) continue;
       log.error(
@@ -122,7 +126,7 @@ int forget_job(const config::Config& config, redis::QueryClient& client, Log& lo
   if (code == 0) {
     const auto updates = client.query<ForgetUpdate>(redis::Scope::one, config, snapshot.slots);
     code = report_forget_errors(updates, log);
-    forgotten = code == 0 && (!snapshot.job.runs.empty() ||
+    forgotten = code == 0 && (!snapshot.job.runs.empty() || snapshot.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));
   }
   if (config.output.json) {

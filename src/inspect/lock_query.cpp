@@ -73,7 +73,8 @@ LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client
                         .pause = history.pause,
                         .problems = problems_of(copies),
                         .complete = is_complete(copies),
-                        .history_problem = history.incomplete ? history_problem_of(copies) : ""};
+                        .history_problem = history.incomplete ? history_problem_of(copies) : "",
+                        .is_slot = std::ranges::any_of(copies, &JobData::is_slot)};
   if (config.action != config::Action::status || config.lock.slot_keys.size() > 1) return snapshot;
   std::vector<redis::OccurrenceRecord> records;
   records.reserve(copies.size());

@@ -28,6 +28,8 @@ struct LockSnapshot {
   bool complete = true;
   /// Why `job` is incomplete, printable; otherwise empty. Also covers an ACL without the history.
   std::string history_problem = {};
+  /// The name refers to one slot of a job with several.
+  bool is_slot = false;
 };
 LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
 

@@ -8,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "config/exit_code.h"
 #include "inspect/lock_query.h"
 #include "inspect/update.h"
 #include "os/clock.h"
@@ -65,7 +66,7 @@ JsonObject job_json(const config::LockConfig& lock) {
 /// Warns if the job is still running, or if NAME may be mistyped.
 void warn_about_paused_job(const config::Config& config, redis::QueryClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
-  if (has_state(snapshot.slots, LockView::State::unknown))
+  if (!snapshot.history_problem.empty())
     return log.warning("cannot determine whether the job is still running; see --status");
   if (snapshot.job.runs.empty())
     log.warning("no runs are recorded under this name; check NAME with --history");
@@ -79,6 +80,11 @@ void warn_about_paused_job(const config::Config& config, redis::QueryClient& cli
 }  // namespace
 
 int pause_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+  // Runs with --slots read only the pause of the whole job.
+  if (redis::split_slot(config.lock.key) && query_lock(config, client).is_slot) {
+    log.error("NAME is one slot of a job; omit the slot number to pause the whole job");
+    return config::kExitUsage;
+  }
   // Parsing yields the escaped and truncated text that other hosts will see.
   const redis::Holder origin =
       redis::parse_origin(redis::format_origin({.host = os::host_name(),

@@ -8,7 +8,7 @@
 namespace redlock::inspect {
 
 /// Stores a pause, replacing any other. Returns the exit status: 0 if a quorum has stored it,
-/// otherwise 69, 77 or 78.
+/// 64 for the name of a single slot, otherwise 69, 77 or 78.
 int pause_job(const config::Config& config, redis::QueryClient& client, Log& log);
 
 /// Deletes the pause and notifies the waiters. Returns the exit status: 0 if a quorum no longer has

@@ -66,6 +66,8 @@ TEST_CASE("--forget covers all slots without --slots") {
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
   job.finish();
   CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--forget", "--yes", "job#2"}).run(), exit_with(64));
+  CHECK_EXIT(redlock(server, {"--pause", "1h", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
   check_unlisted({"-r", server.url()});
 }
