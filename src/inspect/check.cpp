@@ -53,9 +53,9 @@ redis::Command try_commands(const LockKey& key) {
           scratch_channel(key)};
 }
 
-/// A script that declares the occurrence record together with its lock and does nothing.
-redis::Command declare_record(const LockKey& key) {
-  return redis::eval_command("return 1", {key.get(), redis::occurrence_key(key)});
+/// A script that declares an auxiliary key together with its lock and does nothing.
+redis::Command declare_key(const LockKey& key, std::string (*auxiliary_key)(const LockKey&)) {
+  return redis::eval_command("return 1", {key.get(), auxiliary_key(key)});
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {
@@ -71,12 +71,21 @@ class ReplicaCheck : public redis::QueryHandler {
       : key_(std::move(scratch_key)), needs_record_(needs_record) {}
 
   redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (replies.empty()) return {try_commands(key_), declare_record(key_)};
+    if (replies.empty()) {
+      return {try_commands(key_), declare_key(key_, redis::pause_key),
+              declare_key(key_, redis::occurrence_key)};
+    }
+    for (const Reply& each : replies) {
+      if (is_request_failure(each.text) && !each.text.starts_with("READONLY"))
+        request_error = redis::server_error_text(each.text);
+    }
     const Reply& reply = replies.front();
     if (std::exchange(tried_, true)) {
       ahead = parse_clock_offset(reply, took);
+      if (!ahead) clock_error = "TIME failed: " + redis::server_error_text(reply.text);
       return {};
     }
+    denies_pause = redis::is_key_denied(replies[1].text);
     if (needs_record_) check_error(replies.back().text);
     check_error(reply.text);
     for (std::size_t i = 1; i + 1 < reply.elements.size(); i += 2) {
@@ -86,6 +95,9 @@ class ReplicaCheck : public redis::QueryHandler {
   }
   std::optional<Duration> ahead;
   std::optional<core::Outcome> denial;
+  bool denies_pause = false;
+  std::string request_error;
+  std::string clock_error;
 
  private:
   void check_error(const std::string& error) {
@@ -134,6 +146,7 @@ class MasterCheck : public redis::QueryHandler {
       return {{"TIME"}};
     }
     if (step == 2) facts.ahead = parse_clock_offset(replies.front(), took);
+    if (step < kRoundTrips + 3) record_failure(step == 2 ? "time" : "ping", replies.front());
     if (step > 2 && step < kRoundTrips + 3) facts.round_trips.push_back(took);
     if (step < kRoundTrips + 2) return {{"PING"}};
     // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
@@ -180,7 +193,8 @@ class MasterCheck : public redis::QueryHandler {
                               declare_keys(redis::HistoryKey::none),
                               declare_keys(redis::HistoryKey::standard),
                               declare_keys(redis::HistoryKey::tagged),
-                              declare_record(key)};
+                              declare_key(key, redis::occurrence_key),
+                              declare_key(key, redis::pause_key)};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
     if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
@@ -196,6 +210,8 @@ class MasterCheck : public redis::QueryHandler {
   void parse_first_batch(const std::vector<Reply>& replies) {
     record_failure("info", replies[0]);
     record_failure("role", replies[1]);
+    record_failure("config", replies[2]);
+    record_failure("scan", replies.back());
     facts.tried = !replies[3].text.starts_with("MOVED");
     record_failure("eval", replies[3]);
     migrating = std::ranges::any_of(replies, [](const Reply& reply) {
@@ -207,9 +223,11 @@ class MasterCheck : public redis::QueryHandler {
     facts.keys_error = replies[4].text;
     facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
     facts.record_error = replies[7].text;
-    if (in_cluster_) record_failure("cluster", replies[8]);
-    if (in_cluster_ && replies[9].elements.size() == 2) {
-      cluster_node_timeout = parse_milliseconds(replies[9].elements[1].text);
+    facts.pause_error = replies[8].text;
+    if (in_cluster_) record_failure("cluster", replies[9]);
+    if (in_cluster_) record_failure("config", replies[10]);
+    if (in_cluster_ && replies[10].elements.size() == 2) {
+      cluster_node_timeout = parse_milliseconds(replies[10].elements[1].text);
     }
     if (config_.servers.wait_replicas > 0) record_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);
@@ -274,7 +292,15 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Quer
     } else if (replica.failure &&
                (direct || redis::requires_authentication(replica.failure->reason))) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
+    } else if (replica.failure) {
+      facts.unchecked_replicas.emplace_back(replica.server, replica.failure->reason);
+    } else if (!replica.request_error.empty()) {
+      facts.unchecked_replicas.emplace_back(replica.server, replica.request_error);
+    } else if (facts.ahead && !replica.ahead) {
+      facts.unchecked_replicas.emplace_back(replica.server, replica.clock_error);
     }
+    if (replica.denies_pause && !replica.denial)
+      facts.replicas_without_pause.push_back(replica.server);
     if (replica.ahead && facts.ahead) {
       facts.replica_offsets.emplace_back(replica.server, *replica.ahead - *facts.ahead);
     }
@@ -317,6 +343,11 @@ ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck
   } else {
     const std::string master = address.elements[0].text + ":" + address.elements[1].text;
     entry.findings.push_back({report::Severity::good, "master", printable(master)});
+    if (is_request_failure(node.state.text)) {
+      entry.findings.push_back({report::Severity::warning, kIncomplete,
+                                fmt::format("SENTINEL MASTER failed: {}; repeat --check",
+                                            redis::server_error_text(node.state.text))});
+    }
     const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
     entry.findings.push_back(
         check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
@@ -344,9 +375,18 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   return findings;
 }
 
-bool has_failure(const std::vector<Finding>& findings) {
-  return std::any_of(findings.begin(), findings.end(),
-                     [](const Finding& finding) { return finding.tone == report::Severity::bad; });
+/// A definite failure takes precedence over an incomplete check.
+int findings_status(const std::vector<ServerReport>& servers, std::vector<Finding> findings) {
+  for (const ServerReport& entry : servers) {
+    findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());
+  }
+  int code = 0;
+  for (const Finding& finding : findings) {
+    if (finding.tone != report::Severity::bad) continue;
+    if (finding.category != kIncomplete) return config::kExitConfig;
+    code = config::kExitUnavailable;
+  }
+  return code;
 }
 
 }  // namespace
@@ -373,10 +413,7 @@ int check_servers(const config::Config& config, redis::QueryClient& client, Log&
     log.error("too few servers are usable to acquire a lock");
     return refused ? config::kExitDenied : config::kExitUnavailable;
   }
-  const bool bad = has_failure(list) ||
-                   std::any_of(servers.begin(), servers.end(),
-                               [](const auto& entry) { return has_failure(entry.findings); });
-  return bad ? config::kExitConfig : 0;
+  return findings_status(servers, list);
 }
 
 }  // namespace redlock::inspect

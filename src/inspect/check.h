@@ -8,7 +8,8 @@
 namespace redlock::inspect {
 
 /// Prints the findings to stdout. Returns the exit status: 0 if no check fails, 69 or 77 without a
-/// quorum, otherwise 78. Leaves no keys on the servers.
+/// quorum, 69 if the only failure is an incomplete check, otherwise 78. Leaves no keys on the
+/// servers.
 int check_servers(const config::Config& config, redis::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

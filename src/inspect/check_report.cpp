@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <climits>
 #include <cstdio>
 #include <string_view>
 
 #include "base/json.h"
+#include "base/printable.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
@@ -49,6 +51,19 @@ std::string json_of(const ServerReport& one) {
       .done();
 }
 
+std::string sources_text(const config::Sources& sources) {
+  std::string file = sources.file.empty() ? "none" : printable(sources.file, PATH_MAX);
+  if (!sources.hidden_file.empty()) {
+    file += fmt::format(" ({} is not read)", printable(sources.hidden_file, PATH_MAX));
+  }
+  return fmt::format("configuration file: {}\nsource of the server URL: {}\n", file,
+                     sources.servers);
+}
+
+std::string path_json(const std::string& path) {
+  return path.empty() ? "null" : json_string(path);
+}
+
 }  // namespace
 
 void print_findings(const config::Config& config, const std::vector<ServerReport>& servers,
@@ -58,14 +73,21 @@ void print_findings(const config::Config& config, const std::vector<ServerReport
     std::vector<std::string> all;
     all.reserve(servers.size());
     for (const ServerReport& one : servers) all.push_back(json_of(one));
-    text =
-        JsonObject().json("servers", json_array(all)).json("findings", json_of(list)).done() + '\n';
+    text = JsonObject()
+               .json("servers", json_array(all))
+               .json("findings", json_of(list))
+               .json("config_file", path_json(config.sources.file))
+               .json("hidden_config_file", path_json(config.sources.hidden_file))
+               .text("server_source", config.sources.servers)
+               .done() +
+           '\n';
   } else {
     for (const ServerReport& one : servers) {
       text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
       text += text_of(one.findings);
     }
     if (!list.empty()) text += "all servers\n" + text_of(list);
+    text += sources_text(config.sources);
   }
   std::fwrite(text.data(), 1, text.size(), stdout);
 }

@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
+#include <set>
 #include <string_view>
 
 #include "base/duration.h"
@@ -10,6 +12,7 @@
 #include "base/text.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
+#include "redis/query.h"
 #include "report/format.h"
 
 namespace redlock::inspect {
@@ -23,21 +26,29 @@ struct OptionalPermission {
 constexpr OptionalPermission kOptionalPermissions[] = {
     {"zadd zrange zrank zrem publish subscribe unsubscribe",
      "waiters poll instead of being notified"},
-    {"role", "a lagging replica cannot be distinguished from a master that lost the key"},
+    {"role",
+     "a lagging replica cannot be distinguished from a master that lost the key, and the replicas "
+     "are not checked"},
     {"info", "--min-uptime and the detection of duplicate servers do not work"},
-    {"cluster", "there is no fallback if the nodes in the URL fail"},
+    {"cluster",
+     "there is no fallback if the nodes in the URL fail, and the other masters are not checked"},
 };
-/// AOF must be enabled at run time. If it is first enabled in the configuration file, the server
-/// loads an empty AOF instead of its snapshot.
-constexpr const char* kAppendOnly =
-    "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
-    "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, CONFIG REWRITE (enabling it only in "
-    "the configuration file can lose all data at the next start)";
 /// Appended to advice to change the settings, if the server refuses CONFIG.
-constexpr const char* kConfigDenied =
-    " (CONFIG is denied for this user; use an administrator account or the service's settings)";
+constexpr const char* kConfigUnavailable =
+    " (CONFIG is not available to this user; use an administrator account or the service's "
+    "settings)";
 constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
                                                   "pexpire", "del", "wait"};
+
+std::string command_name(std::string command) {
+  for (char& c : command) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return command;
+}
+
+/// +cluster would also allow the administrative subcommands.
+std::string command_rule(const std::string& command) {
+  return command == "cluster" ? "+cluster|slots" : "+" + command;
+}
 
 class ServerChecks {
  public:
@@ -52,7 +63,12 @@ class ServerChecks {
     }
     check_role();
     check_address();
-    if (facts_.tried) check_permissions();
+    check_requests();
+    if (facts_.tried) {
+      check_permissions();
+    } else if (facts_.failures.contains("cluster")) {
+      report_unchecked("rights", "cluster", "the permissions and the other masters");
+    }
     if (!facts_.failures.contains("eval")) check_keys();
     if (!facts_.info.empty()) {
       check_eviction();
@@ -60,10 +76,7 @@ class ServerChecks {
       check_uptime();
       check_replica_count();
     } else {
-      add(report::Severity::warning, "settings",
-          "INFO is denied: cannot check eviction, persistence and uptime; allow it in the ACL "
-          "(+info), "
-          "or check them manually");
+      report_unchecked("settings", "info", "eviction, persistence and uptime");
     }
     check_clock();
     check_replica_access();
@@ -79,6 +92,46 @@ class ServerChecks {
   }
 
   std::string user() const { return facts_.user.empty() ? "default" : facts_.user; }
+
+  /// Empty if the command has succeeded.
+  std::string error_of(const std::string& command) const {
+    const auto failure = facts_.failures.find(command);
+    return failure == facts_.failures.end() ? "" : failure->second;
+  }
+
+  /// Reports that `subject` cannot be checked without the reply to `command`.
+  void report_unchecked(const char* category, const std::string& command, const char* subject) {
+    const std::string error = error_of(command);
+    std::string cause = is_request_failure(error) ? "failed" : "is not supported";
+    std::string remedy = "check manually";
+    if (redis::is_denied_by_acl(error)) {
+      cause = "is denied";
+      remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
+    }
+    add(report::Severity::warning, category,
+        fmt::format("{} {}: cannot check {}; {}", command_name(command), cause, subject, remedy));
+  }
+
+  /// Reports each distinct error once. check_permissions() reports those of required commands.
+  void check_requests() {
+    std::set<std::string> reported;
+    for (const auto& [command, error] : facts_.failures) {
+      if (facts_.tried && is_required(command)) reported.insert(error);
+    }
+    const auto check = [&](const std::string& command, const std::string& error) {
+      if (!is_request_failure(error) || !reported.insert(error).second) return;
+      add(report::Severity::bad, kIncomplete,
+          fmt::format("{} failed: {}; repeat --check", command_name(command),
+                      redis::server_error_text(error)));
+    };
+    for (const auto& [command, error] : facts_.failures) check(command, error);
+    if (facts_.failures.contains("eval")) return;
+    for (const std::string& error : key_errors()) check("eval", error);
+  }
+
+  std::vector<std::string> key_errors() const {
+    return {facts_.keys_error, facts_.history_error, facts_.record_error, facts_.pause_error};
+  }
 
   void check_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
@@ -114,7 +167,7 @@ class ServerChecks {
     if (error_text.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
     // Without EVAL none of the others could be tried.
     if (command == "eval") return " +eval +get +set +pttl +pexpire +del";
-    return " +" + command;
+    return " " + command_rule(command);
   }
 
   static void add_rule(std::string& rules, const std::string& rule) {
@@ -149,11 +202,15 @@ class ServerChecks {
     for (const OptionalPermission& permission : kOptionalPermissions)
       has_optional = check_optional(permission) && has_optional;
     if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
-    add(report::Severity::good, "rights",
-        facts_.unusable_replicas.empty() ? "complete" : "sufficient on this node");
+    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
+    const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
+                          facts_.replicas_without_pause.empty() &&
+                          std::ranges::none_of(key_errors(), redis::is_key_denied);
+    add(report::Severity::good, "rights", complete ? "complete" : "sufficient on this node");
   }
 
   void check_keys() {
+    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
     if (!facts_.keys_error.empty()) {
       add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).outcome.reason);
     } else if (!facts_.history_error.empty()) {
@@ -161,37 +218,87 @@ class ServerChecks {
           fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
                       redis::server_error_text(facts_.history_error)));
     }
-    if (facts_.keys_error.empty() && !facts_.record_error.empty()) report_record_error();
+    if (!facts_.keys_error.empty()) return;
+    if (!facts_.record_error.empty()) report_record_error();
+    check_pause_key();
+  }
+
+  LockKey lock_pattern() const { return LockKey(redis::escape_pattern(config_.lock.prefix) + "*"); }
+
+  void check_pause_key() {
+    const std::string effect = "--pause and --resume fail, and runs can start during a pause";
+    const std::string remedy =
+        fmt::format("; allow it with ACL SETUSER {} ~{}", user(), redis::pause_key(lock_pattern()));
+    if (!facts_.pause_error.empty()) {
+      add(report::Severity::warning, "pause",
+          fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).outcome.reason,
+                      redis::is_denied_by_acl(facts_.pause_error) ? remedy : ""));
+    }
+    for (const std::string& replica : facts_.replicas_without_pause) {
+      add(report::Severity::warning, "pause",
+          fmt::format("replica {} denies access to the pause key: after a failover to it, {}{}",
+                      replica, effect, remedy));
+    }
   }
 
   void report_record_error() {
     std::string text = "--schedule and --once-for cannot access their record: " +
                        redis::classify_error(facts_.record_error).outcome.reason;
     if (redis::is_denied_by_acl(facts_.record_error)) {
-      const LockKey pattern(redis::escape_pattern(config_.lock.prefix) + "*");
-      text +=
-          fmt::format("; allow it with ACL SETUSER {} ~{}", user(), redis::occurrence_key(pattern));
+      text += fmt::format("; allow it with ACL SETUSER {} ~{}", user(),
+                          redis::occurrence_key(lock_pattern()));
     }
     add(config_.lock.occurrence.exists() ? report::Severity::bad : report::Severity::warning,
         "occurrences", std::move(text));
   }
 
+  /// Returns whether all of the commands have succeeded.
   bool check_optional(const OptionalPermission& permission) {
+    bool succeeded = true;
     std::string missing;
-    std::string_view rest = permission.commands;
-    while (!rest.empty()) {
+    std::vector<std::string> unsupported;
+    for (std::string_view rest = permission.commands; !rest.empty();) {
       const std::string command(take_field(rest, " "));
-      const auto failure = facts_.failures.find(command);
-      if (failure != facts_.failures.end())
-        add_rule(missing, acl_rule_for(command, failure->second));
+      const std::string error = error_of(command);
+      if (error.empty()) continue;
+      succeeded = false;
+      if (redis::is_denied_by_acl(error)) {
+        add_rule(missing, acl_rule_for(command, error));
+      } else if (!is_request_failure(error)) {
+        unsupported.push_back(command_name(command));
+      }
     }
-    if (missing.empty()) return true;
-    add(report::Severity::warning, "rights",
-        fmt::format("without{}: {}", missing, permission.effect));
-    return false;
+    if (!unsupported.empty()) {
+      add(report::Severity::warning, "rights",
+          fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
+                      permission.effect));
+    } else if (!missing.empty()) {
+      add(report::Severity::warning, "rights",
+          fmt::format("without{}: {}", missing, permission.effect));
+    }
+    return succeeded;
   }
 
-  std::string config_hint() const { return facts_.snapshots ? "" : kConfigDenied; }
+  std::string config_hint() const {
+    return facts_.snapshots || is_request_failure(error_of("config")) ? "" : kConfigUnavailable;
+  }
+
+  /// How to keep `setting` across a restart. CONFIG REWRITE fails without a configuration file.
+  std::string persist_setting(const char* setting) const {
+    if (!facts_.info.field("config_file").empty()) return "CONFIG REWRITE";
+    return fmt::format(
+        "add --{} to the server's command line, because it has no configuration file", setting);
+  }
+
+  /// AOF must be enabled at run time. If it is first enabled at startup, the server loads an empty
+  /// AOF instead of its snapshot.
+  std::string aof_remedy() const {
+    return fmt::format(
+        "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
+        "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, {} (enabling it without CONFIG SET "
+        "can lose all data at the next start){}",
+        persist_setting("appendonly yes"), config_hint());
+  }
 
   /// On a cache noeviction would make every write of its application fail when memory is full.
   std::string eviction_remedy() const {
@@ -199,9 +306,9 @@ class ServerChecks {
       return "use a server that is not a cache, and set its maxmemory-policy to noeviction";
     }
     if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
-    return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, and "
-           "CONFIG REWRITE" +
-           config_hint();
+    return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, "
+           "and " +
+           persist_setting("maxmemory-policy noeviction") + config_hint();
   }
 
   void check_eviction() {
@@ -215,7 +322,11 @@ class ServerChecks {
                                  : "",
                              eviction_remedy()));
     }
-    if (policy.empty()) return;
+    if (policy.empty()) {
+      return add(
+          report::Severity::warning, "eviction",
+          "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
+    }
     if (max_memory == 0 && policy != "noeviction") {
       return add(report::Severity::good, "eviction",
                  policy + ", but memory is not limited (maxmemory)");
@@ -243,7 +354,7 @@ class ServerChecks {
                  fmt::format("{}: after a crash, {}a job can run again if no server still has its "
                              "occurrence record; run {}",
                              setting, covers_ttl ? "" : "a held lock can be acquired again, and ",
-                             kAppendOnly + config_hint()));
+                             aof_remedy()));
     }
     if (covers_ttl) {
       return add(report::Severity::good, "persistence",
@@ -255,7 +366,7 @@ class ServerChecks {
     add(report::Severity::warning, "persistence",
         fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
                     "all hosts, or run {}",
-                    setting, printable(config_.lock.timing.ttl), kAppendOnly + config_hint()));
+                    setting, printable(config_.lock.timing.ttl), aof_remedy()));
   }
 
   void check_uptime() {
@@ -278,6 +389,11 @@ class ServerChecks {
   }
 
   void check_replica_access() {
+    for (const auto& [replica, reason] : facts_.unchecked_replicas) {
+      add(report::Severity::warning, kIncomplete,
+          fmt::format("replica {}: {}; check its clock and permissions manually", replica,
+                      report::strip_trailing_period(reason)));
+    }
     for (const auto& [replica, failure] : facts_.unusable_replicas) {
       const char* const remedy = failure.reply_code == core::ReplyCode::refused
                                      ? "ACLs are not replicated, so set up the user, password and "
@@ -303,7 +419,7 @@ class ServerChecks {
   }
 
   void check_clock() {
-    if (!facts_.ahead) return;
+    if (!facts_.ahead) return report_unchecked("clock", "time", "the clocks");
     const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
       return add(report::Severity::good, "clock", "in sync with this host");
@@ -342,6 +458,11 @@ class ServerChecks {
 };
 
 }  // namespace
+
+bool is_request_failure(std::string_view error) {
+  return !error.empty() && !redis::is_command_unavailable(error) &&
+         redis::classify_error(error).outcome.reply_code != core::ReplyCode::misconfigured;
+}
 
 bool is_required(std::string_view command) {
   return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);

@@ -16,7 +16,7 @@
 namespace redlock::inspect {
 
 struct ServerFacts {
-  /// Empty if INFO is denied.
+  /// Empty if INFO has failed.
   redis::ServerInfo info;
   /// Empty for the default user.
   std::string user;
@@ -24,9 +24,9 @@ struct ServerFacts {
   bool is_local = false;
   /// The URL is a cluster URL.
   bool in_cluster = false;
-  /// From ROLE; empty if that is denied.
+  /// From ROLE; empty if that has failed.
   std::string role;
-  /// From CONFIG GET save; nullopt if that is denied.
+  /// From CONFIG GET save; nullopt if that has failed.
   std::optional<std::string> snapshots;
   /// Whether the server stores keys other than locks; nullopt if unknown.
   std::optional<bool> has_other_keys;
@@ -35,8 +35,9 @@ struct ServerFacts {
   /// The errors for the keys of a run without and with the history key; empty if accepted.
   std::string keys_error;
   std::string history_error;
-  /// The same for the key of the occurrence record.
+  /// The same for the keys of the occurrence record and the pause.
   std::string record_error;
+  std::string pause_error;
   /// The replies are not those of a Redis server.
   bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
@@ -47,6 +48,10 @@ struct ServerFacts {
   std::vector<std::pair<std::string, Duration>> replica_offsets;
   /// The replicas that could not be used after a failover, and why.
   std::vector<std::pair<std::string, core::Outcome>> unusable_replicas;
+  /// The other replicas whose checks could not be completed, and why.
+  std::vector<std::pair<std::string, std::string>> unchecked_replicas;
+  /// The replicas that deny access to the pause key.
+  std::vector<std::string> replicas_without_pause;
   std::vector<Duration> round_trips;
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
@@ -59,6 +64,13 @@ struct Finding {
   /// The result and, for a warning or failure, the remedy.
   std::string text;
 };
+
+/// The category for checks that have no result because a request failed.
+inline constexpr const char* kIncomplete = "incomplete";
+
+/// Whether `error` is the failure of one request, and says nothing about the permissions, the
+/// supported commands or the placement of keys. False for an empty string.
+bool is_request_failure(std::string_view error);
 
 /// Whether locking requires this command, given in lower case.
 bool is_required(std::string_view command);

@@ -75,9 +75,7 @@ class QueryClient::Deployment {
     seeds_.pop_front();
     const auto next = [this, seed](const std::vector<Reply>& replies, Duration) {
       if (replies.empty()) return Query::Batch{{"CLUSTER", "SLOTS"}};
-      // There are none if the command is denied or cluster mode is disabled.
-      const std::vector<Endpoint> masters = parse_masters(replies.front(), seed);
-      query(scope_ == Scope::one || masters.empty() ? std::vector{seed} : masters);
+      on_slots(replies.front(), seed);
       return Query::Batch();
     };
     seed_query_ = std::make_unique<Query>(client_.io(), seed, session_options(url_), next,
@@ -86,9 +84,21 @@ class QueryClient::Deployment {
     seed_query_->start(seeds_.empty() ? timeout_ : share);
   }
 
+  /// Starts the queries, unless they need the list of masters and the request for it has failed.
+  void on_slots(const Reply& reply, const Endpoint& seed) {
+    if (scope_ == Scope::one || is_command_unavailable(reply.text)) return query({seed});
+    if (reply.kind == Reply::Kind::array) {
+      const std::vector<Endpoint> masters = parse_masters(reply, seed);
+      return query(masters.empty() ? std::vector{seed} : masters);
+    }
+    if (first_failure_) return;
+    first_failure_ = classify_unexpected(reply);
+    first_failure_->reason.insert(0, "cannot find the masters: CLUSTER SLOTS failed: ");
+  }
+
   void on_seed_closed() {
     const std::unique_ptr<Query> closed = std::exchange(seed_query_, nullptr);
-    if (!closed->failure()) return;
+    if (!queries_.empty()) return;
     if (!first_failure_) first_failure_ = closed->failure();
     if (!seeds_.empty()) return try_seed();
     new_handler().failure = first_failure_;

@@ -31,7 +31,8 @@ class QueryClient {
 
   /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
   /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
-  /// takes at most twice --connect-timeout; cluster seeds are tried in turn.
+  /// takes at most twice --connect-timeout; cluster seeds are tried in turn. If CLUSTER SLOTS is
+  /// denied or not supported, only the seed is queried, and the handler must report that.
   template <class Handler, class... Args>
   std::list<Handler> query(Scope scope, const Args&... args) {
     std::list<Handler> results;

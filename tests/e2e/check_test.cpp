@@ -10,8 +10,10 @@
 #include "support/certificates.h"
 #include "support/cluster.h"
 #include "support/fake_redis.h"
+#include "support/gateway.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
+#include "support/sandbox.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
 
@@ -194,6 +196,61 @@ TEST_CASE("--check reports a replica whose fast clock would expire locks early a
   CHECK_EXIT(result, exit_with(0));
   CHECK_MESSAGE(contains(result.out, replica.name()), result.out);
   CHECK_MESSAGE(contains(result.out, "s ahead: after"), result.out);
+}
+
+TEST_CASE("--check distinguishes a denied, an unsupported and a failed command") {
+  RedisServer server;
+  struct Row {
+    const char* error;
+    int status;
+    const char* text;
+  };
+  for (const Row& row : {Row{"NOPERM no", 0, "TIME is denied: cannot check the clocks"},
+                         Row{"ERR unknown command", 0, "TIME is not supported"},
+                         Row{"ERR proxy timeout", 69, "TIME failed: ERR proxy timeout"}}) {
+    const Gateway gateway(server.port(), [&row](const Gateway::Command& command, bool) {
+      return command[0] == "TIME" ? Gateway::failing_command(row.error) : command;
+    });
+    const ProcessResult result = check(gateway.url(), {"--json"});
+    CHECK_EXIT(result, exit_with(row.status));
+    CHECK_MESSAGE(contains(result.out, row.text), result.out);
+  }
+}
+
+TEST_CASE("--check names the ACL rule for the pause key") {
+  RedisServer server;
+  server.command({"ACL", "SETUSER", "u", "on", ">pw", "+@all", "&*", "~lock:*", "~*}:waiters",
+                  "~{lock:redlock-run?--check}:fence", "~*:history{*", "~*:once{*"});
+  const std::string rule = "~{lock:*}:pause{lock:*}:fence";
+  const ProcessResult result = check(server.url("u:pw"));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, "WARN  pause"));
+  CHECK(contains(result.out, rule));
+  server.command({"ACL", "SETUSER", "u", rule});
+  CHECK(!contains(check(server.url("u:pw")).out, "pause"));
+  CHECK_EXIT(redlock({"-r", server.url("u:pw"), "--pause", "1h", "job"}).run(), exit_with(0));
+}
+
+TEST_CASE("--check names the configuration file, a hidden one, and the source of the URL") {
+  Sandbox sandbox;
+  const std::string system_file = "/etc/redlock-run.conf";
+  const std::string user_file = "/srv/redlock-run.conf";
+  Launch launch = sandbox.launch({binary(), "--check"}).env("XDG_CONFIG_HOME", "/srv");
+  const auto sources = [&launch](const StringList& args) {
+    auto json = nlohmann::json::parse(Launch(launch).args({"--json"}).args(args).run().out);
+    return nlohmann::json{json["config_file"], json["hidden_config_file"], json["server_source"]};
+  };
+  CHECK(sources({}) == nlohmann::json{nullptr, nullptr, "default"});
+  sandbox.write(system_file, "redis = redis://lock-server\n");
+  CHECK(sources({}) == nlohmann::json{system_file, nullptr, system_file + ":1: redis"});
+  sandbox.write(user_file, "ttl = 10s\n");
+  CHECK(sources({}) == nlohmann::json{user_file, system_file, "default"});
+  CHECK(sources({"--config", system_file, "--redis", "redis://lock-server"}) ==
+        nlohmann::json{system_file, user_file, "--redis"});
+  CHECK(launch.env("REDLOCK_RUN_REDIS", "redis://lock-server")
+            .run()
+            .out.ends_with("configuration file: " + user_file + " (" + system_file +
+                           " is not read)\nsource of the server URL: REDLOCK_RUN_REDIS\n"));
 }
 
 TEST_CASE("--check --json covers all masters of a cluster") {

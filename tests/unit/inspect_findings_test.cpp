@@ -105,6 +105,20 @@ TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl")
   CHECK(faults(facts, with_min_uptime).size() == 1);
 }
 
+TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file") {
+  for (const std::string file : {"", "/etc/redis.conf"}) {
+    ServerFacts facts = good_server();
+    facts.has_other_keys = false;
+    facts.info = info("maxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
+    const std::vector<std::string> found = faults(facts);
+    REQUIRE(found.size() == 2);
+    for (const std::string& text : found) {
+      CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
+      CHECK((text.find("command line") != std::string::npos) == file.empty());
+    }
+  }
+}
+
 TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeated job") {
   ServerFacts facts = good_server();
   facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");
