@@ -6,6 +6,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "os/clock.h"
 #include "redis/scripts.h"
 
 namespace redlock::redis {
@@ -39,6 +40,17 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   return run;
 }
 
+/// The current time on the scale of AT. `entries` is the text after the header.
+Duration current_clock(Duration updated_at, Duration ttl, std::string_view entries) {
+  if (ttl >= Duration() && ttl <= kHistoryTtl) return updated_at + kHistoryTtl - ttl;
+  // As estimate_clock() in the script. Without an entry, a success must not appear recent.
+  const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
+  if (!latest) return updated_at + kHistoryTtl;
+  const Duration written =
+      Duration::seconds(latest->origin.since) + latest->took.value_or(Duration()) + latest->age;
+  return updated_at + std::max(Duration::milliseconds(os::wall_ms()) - written, Duration());
+}
+
 }  // namespace
 
 void History::merge(const History& other) {
@@ -55,6 +67,10 @@ std::string format_run_end(const core::RunEnd& end) {
   return end.lost_lock ? text + "!" : text;
 }
 
+Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token) {
+  return eval_command(scripts::kRecordBreak, {history_key(key, which)}, {token});
+}
+
 Command history_command(const LockKey& key, HistoryKey which) {
   return eval_command(scripts::kReadHistory, {history_key(key, which)});
 }
@@ -69,7 +85,7 @@ std::optional<History> parse_history(const Reply& reply) {
   const auto fence = parse_integer<std::uint64_t>(take_field(header, " "));
   const std::optional<Duration> success = take_ms(header);
   if (!updated_at || !fence || !success) return history;
-  const Duration clock = *updated_at + kHistoryTtl - Duration::milliseconds(parts[1].integer);
+  const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
   history.fence = *fence;
   if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
   while (!text.empty()) {

@@ -29,8 +29,8 @@ struct HistoryEntry {
   Duration age;
   /// nullopt if no end is recorded.
   std::optional<Duration> took;
-  /// A value of core::outcome_of(), or `running` if no end is recorded. Later versions may add
-  /// more.
+  /// A value of core::outcome_of(), or if no end is recorded, `running` or `broken` (by --break).
+  /// Later versions may add more.
   std::string outcome;
   /// failure: the exit status; killed: the signal; not_started: the errno.
   std::optional<int> value;
@@ -52,10 +52,15 @@ struct History {
 /// The "DURATION OUTCOME" fields of a history entry.
 std::string format_run_end(const core::RunEnd& end);
 
+/// The command that marks the run of `token` as `broken`, unless it has recorded its end.
+/// parse_holder() must accept `token`.
+Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token);
+
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 Command history_command(const LockKey& key, HistoryKey which);
 /// Returns an empty history if none is stored, and nullopt for an error or an unexpected reply.
-/// Malformed entries are skipped.
+/// Malformed entries are skipped. If the key's TTL was removed or extended, the ages depend on the
+/// clocks of this host and of the latest run's.
 std::optional<History> parse_history(const Reply& reply);
 
 }  // namespace redlock::redis

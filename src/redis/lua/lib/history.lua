@@ -7,7 +7,7 @@
 -- successful run) and AT are on the same scale. Every update resets the key's TTL, so PTTL gives
 -- the elapsed time without the permission for TIME and without any client's clock. FENCE is the
 -- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
--- lock has slots.
+-- lock has slots. DURATION is '-' and AT is the start until the run records its end.
 --
 -- Creating long strings dominates the run time, so the entries are not split into a table.
 --#include lib/common.lua
@@ -21,7 +21,30 @@ local HISTORY_TTL_MS = 7776000000
 local MAX_HISTORY_BYTES = 2048
 local MAX_ENTRIES_BYTES = 1984
 local MAX_ENTRIES = 20
+local MAX_PROTECTED_ENTRIES = 10
 local ID_DIGITS = 8
+
+-- Removes the least recently updated entry, but not that of a run that may still hold its slot.
+local function evict(entries)
+  local head, protected = entries, ''
+  for _ = 0, MAX_PROTECTED_ENTRIES do
+    local rest, last = head:match('^(.*\n)([^\n]+\n)$')
+    if not rest then break end
+    local slot = last:match('^%S+(#%d+ )%d+ %- running')
+    if not slot or rest:find(slot, 1, true) then return rest .. protected end
+    head, protected = rest, last .. protected
+  end
+  return entries:match('^(.*\n)[^\n]+\n$') or ''
+end
+
+-- For a key whose TTL was removed or extended: the current CLOCK according to the hosts' clocks,
+-- from SINCE + DURATION of this run and of the first entry. 0 if there is no entry.
+local function estimate_clock(text, result)
+  local at, took, since = text:match('\n%S+ (%d+) (%d*)[^\n]*:(%d+)\n')
+  if not at then return 0 end
+  local seconds = (TOKEN:match(':(%d+)$') or 0) - since
+  return at + seconds * 1000 + (result:match('^%d+') or 0) - (tonumber(took) or 0)
+end
 
 -- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
 -- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition. Errors
@@ -36,7 +59,12 @@ local function record_run(result, slot, fence)
   if clock and #text <= MAX_HISTORY_BYTES then
     local ttl = redis.pcall('PTTL', HISTORY_KEY)
     if is_error(ttl) then return end
-    clock, count = clock + HISTORY_TTL_MS - ttl, tonumber(count)
+    if ttl < 0 or ttl > HISTORY_TTL_MS then
+      clock = math.max(clock, estimate_clock(text, result))
+    else
+      clock = clock + HISTORY_TTL_MS - ttl
+    end
+    count = tonumber(count)
     found = text:find('\n' .. id .. '.', 1, true)
   else
     -- The history is missing or corrupt.
@@ -66,7 +94,7 @@ local function record_run(result, slot, fence)
 
   entries = entries .. text:sub(offset)
   while entries ~= '' and (count > MAX_ENTRIES or #entries > MAX_ENTRIES_BYTES) do
-    entries, count = entries:match('^(.*\n)[^\n]+\n$') or '', count - 1
+    entries, count = evict(entries), count - 1
   end
   max_fence = math.max(fence or 0, max_fence)
   text = ('%.0f %.0f %.0f %d\n'):format(clock, max_fence, success, count) .. entries

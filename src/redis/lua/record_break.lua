@@ -1,0 +1,23 @@
+-- Marks the entry of a running job after --break; see lib/history.lua. The entry gets no duration,
+-- because COMMAND may still be running, or may have ended long ago. Returns an error or {OK}.
+--#include lib/common.lua
+
+local HISTORY_KEY = KEYS[1]
+local TOKEN = ARGV[1]
+
+local ID_DIGITS = 8
+
+local text = redis.pcall('GET', HISTORY_KEY) or ''
+if is_error(text) then return text end
+local entry = '(\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s)running'
+local marked, count = text:gsub(entry, '%1broken')
+if count == 0 then return {OK} end
+
+-- The TTL is the clock of the history. KEEPTTL would require Redis 6.
+local ttl = redis.call('PTTL', HISTORY_KEY)
+if ttl > 0 then
+  redis.call('SET', HISTORY_KEY, marked, 'PX', ttl)
+elseif ttl < 0 then
+  redis.call('SET', HISTORY_KEY, marked)
+end
+return {OK}
