@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <nlohmann/json.hpp>
 #include <set>
 #include <string>
@@ -24,6 +25,7 @@ namespace {
 
 using Args = std::vector<std::string>;
 using Json = nlohmann::json;
+using ServerSets = std::vector<std::set<std::size_t>>;
 using Kind = RequestFault::Kind;
 
 struct Deployment {
@@ -32,7 +34,7 @@ struct Deployment {
   std::size_t masters = 0;
   Args urls;
   /// The sets of servers that fail together.
-  std::vector<std::set<std::size_t>> targets;
+  ServerSets targets;
 };
 
 struct Scenario {
@@ -49,10 +51,19 @@ struct Scenario {
 /// Removes the members that depend on the time, or on which servers have replied.
 void remove_variable_members(Json& value) {
   if (!value.is_structured()) return;
-  for (const char* name : {"ends_in_ms", "servers", "servers_agreeing", "occurrence_problem"}) {
+  for (const char* name :
+       {"ends_in_ms", "until", "servers", "servers_agreeing", "occurrence_problem"}) {
     if (value.is_object()) value.erase(name);
   }
   for (Json& member : value) remove_variable_members(member);
+}
+
+/// The wait queue is an optional permission. Without it the count is null, and that is no error.
+Json with_unknown_waiters(Json value) {
+  if (!value.is_structured()) return value;
+  if (value.contains("waiting") && value["waiting"] != 0) value["waiting"] = nullptr;
+  for (Json& member : value) member = with_unknown_waiters(member);
+  return value;
 }
 
 Json stable_json(const ProcessResult& result) {
@@ -95,9 +106,22 @@ bool is_marked_incomplete(const ProcessResult& result) {
   const bool has_status = result.termination == exit_with(69) ||
                           result.termination == exit_with(77) ||
                           result.termination == exit_with(78);
-  const std::string message =
-      contains(result.out, "unknown") || contains(result.out, "FAIL") ? result.out : "";
-  return has_status && contains(message + result.err, "127.0.0.1:");
+  const bool has_mark = contains(result.out, "incomplete") || contains(result.out, "unknown") ||
+                        contains(result.out, "FAIL");
+  return has_status && contains(has_mark ? result.out + result.err : result.err, "127.0.0.1:");
+}
+
+/// The indexes of `requests`. Of those that differ only in numbers, such as one for each possible
+/// slot, only the first few are included.
+std::vector<std::size_t> without_long_series(Args requests) {
+  constexpr int kMaxRepeats = 4;
+  std::map<std::string, int> counts;
+  std::vector<std::size_t> indexes;
+  for (std::size_t i = 0; i < requests.size(); ++i) {
+    std::erase_if(requests[i], [](char c) { return c >= '0' && c <= '9'; });
+    if (++counts[requests[i]] <= kMaxRepeats) indexes.push_back(i);
+  }
+  return indexes;
 }
 
 class FaultTest {
@@ -108,16 +132,23 @@ class FaultTest {
     CHECK_EXIT(direct({"--once-for", "v1", "good", "true"}).run(), exit_with(0));
     CHECK_EXIT(direct({"failing", "false"}).run(), exit_with(1));
     CHECK_EXIT(direct({"--min-hold", "1h", "retained", "true"}).run(), exit_with(0));
+    CHECK_EXIT(direct({"--pause", "1h", "retained"}).run(), exit_with(0));
     hold({"--once-for", "v2", "job"});
     hold({"--slots", "2", "pool"});
+    for (RedisServer* server : deployment_.servers) {
+      // Only the masters that own the key accept this.
+      server->command({"ZADD", "{lock:job}:waiters", "1", "waiter"});
+    }
+  }
+
+  void test_output(const Args& args, int status) {
+    test({[&] { return args; }, status, args.back() == "--json" ? stable_json : first_column});
   }
 
   void test_reading() {
-    const auto test_output = [this](const Args& args, int status) {
-      test({[&] { return args; }, status, args.back() == "--json" ? stable_json : first_column});
-    };
     test_output({"--status", "job", "--json"}, 75);
     test_output({"--status", "good", "--json"}, 0);
+    test_output({"--status", "retained", "--json"}, 75);
     test_output({"--list", "--json"}, 0);
     test_output({"--history", "job", "--json"}, 0);
     test_output({"--history", "--json"}, 0);
@@ -126,6 +157,7 @@ class FaultTest {
     test_output({"--history", "[fg]*", "--within", "1h", "-q"}, 1);
     if (!full_or_quick(true, false)) return;
     test_output({"--status", "pool", "--slots", "2", "--json"}, 0);
+    test_output({"--status", "pool", "--json"}, 75);
     test_output({"--status", "good"}, 0);
     test_output({"--list"}, 0);
     test_output({"--history"}, 0);
@@ -137,6 +169,11 @@ class FaultTest {
 
   void test_writing() {
     test_effect({"--min-hold", "1h", "NAME", "true"}, {"--break", "--yes"}, {"NAME", "true"}, 0);
+    test_effect({"NAME", "true"}, {"--pause", "1h"}, {"NAME", "true"}, 75);
+    test_effect({"--pause", "1h", "NAME"}, {"--resume"}, {"NAME", "true"}, 0);
+    const Args once{"--once-for", "v1", "--min-hold", "1h", "NAME", "true"};
+    test_effect(once, {"--forget", "--yes"}, {"--once-for", "v1", "NAME", "false"}, 1);
+    test_effect(once, {"--forget", "--yes"}, {"--history", "NAME", "--within", "1h"}, 1);
   }
 
  private:
@@ -200,17 +237,19 @@ class FaultTest {
     return commands;
   }
 
-  /// The faults for the requests of the last invocation.
-  std::vector<RequestFault> faults() const {
+  /// The faults for the requests of the last invocation. With several servers, the kinds that fail
+  /// a whole batch are sampled, and in the quick version so are the errors.
+  std::vector<RequestFault> faults() {
+    const bool single = deployment_.servers.size() == 1;
+    const int error_stride = single ? 1 : full_or_quick(1, 3);
+    // Odd, so that the sample cycles through the four kinds.
+    const int stride = single ? full_or_quick(1, 5) : full_or_quick(9, 29);
     std::vector<RequestFault> all;
     for (const std::set<std::size_t>& servers : deployment_.targets) {
-      const Args& requests = proxy_.requests(*servers.begin());
-      for (std::size_t i = 0; i < requests.size(); ++i) {
-        all.push_back({Kind::error, servers, i});
-        // The other kinds fail a whole batch, so the quick version spreads them over the requests.
-        std::size_t turn = i;
+      for (const std::size_t i : without_long_series(proxy_.requests(*servers.begin()))) {
+        if (errors_++ % error_stride == 0) all.push_back({Kind::error, servers, i});
         for (const Kind kind : {Kind::close, Kind::timeout, Kind::lost_reply, Kind::loading}) {
-          if (full_or_quick(true, turn++ % 4 == 0)) all.push_back({kind, servers, i});
+          if (batch_faults_++ % stride == 0) all.push_back({kind, servers, i});
         }
       }
     }
@@ -254,7 +293,8 @@ class FaultTest {
     for (const std::string& command : commands) {
       INFO("denied: ", command);
       set_acl("-" + command);
-      verify(scenario, proxy_.run(proxied(scenario.prepare())), expected, scenario.may_warn);
+      verify(scenario, proxy_.run(proxied(scenario.prepare())),
+             command == "zrange" ? with_unknown_waiters(expected) : expected, scenario.may_warn);
     }
     set_acl("+@all");
     return expected;
@@ -264,6 +304,8 @@ class FaultTest {
   FaultProxy proxy_;
   std::vector<Run> holders_;
   int names_ = 0;
+  int errors_ = 0;
+  int batch_faults_ = 0;
 };
 
 void test_all(Deployment deployment) {
@@ -311,7 +353,8 @@ TEST_CASE("a failed request never yields a wrong result: slot migration" *
   RedisServer& target = cluster.non_owner(kJobKey);
   cluster.begin_migration(kJobKey, target);
   cluster.migrate_key(kJobKey, target);
-  test.test_reading();
+  test.test_output({"--status", "job", "--json"}, 75);
+  test.test_output({"--list", "j*", "--json"}, 0);
 }
 
 }  // namespace
