@@ -36,6 +36,14 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
   }
 }
 
+void store_sources(Settings& settings, const std::string& path, config::GetEnv get_env) {
+  settings.sources.file = path;
+  std::string other = find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
+  if (other == path) other = find_default_config(nullptr, nullptr);
+  if (other != path) settings.sources.hidden_file = other;
+  if (!settings.urls.empty()) settings.sources.servers = settings.urls.front().source;
+}
+
 /// merge() keeps existing entries, so the sources are added in order of decreasing precedence.
 void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv get_env) {
   given.merge(environment_values(get_env));
@@ -46,6 +54,7 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
   if (!path.empty()) given.merge(file_values(path));
   store_values(settings, given, /*early=*/true);
   store_values(settings, given, /*early=*/false);
+  if (settings.action == config::Action::check) store_sources(settings, path, get_env);
 }
 
 /// The option or variable that supplied the option `key`, which must have been given.

@@ -128,6 +128,15 @@ struct InspectConfig {
   bool assume_yes = false;
 };
 
+/// Where the settings come from, for --check.
+struct Sources {
+  /// The configuration file, and one that would be read without it. Empty if there is none.
+  std::string file;
+  std::string hidden_file;
+  /// The option, variable or line of the file that has the first server URL.
+  std::string servers = "default";
+};
+
 struct Config {
   Action action = Action::run;
   redis::ServerConfig servers;
@@ -137,6 +146,7 @@ struct Config {
   InspectConfig inspect;
   /// About valid but suspicious operands; to be logged before a run.
   std::vector<std::string> warnings;
+  Sources sources;
 };
 
 /// Looks up an environment variable; returns nullptr if it is not set.

@@ -8,8 +8,9 @@
 namespace redlock::inspect {
 
 /// Prints the lock, prompts unless --yes was given, and deletes the key if its holder is unchanged.
-/// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed or the
-/// user declined; 64 without a terminal for the prompt; 69 or 77 for server errors.
+/// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed, the
+/// user declined, or there is only a pause or a slot that was not specified; 64 without a terminal
+/// for the prompt; 69 or 77 for server errors.
 int break_lock(const config::Config& config, redis::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

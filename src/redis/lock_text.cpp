@@ -219,7 +219,9 @@ std::optional<Holder> parse_origin(std::string_view text) {
   const auto since = take_last_number(text);
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
-  if (!pid || *pid == 0 || text.empty()) return std::nullopt;
+  if (!pid || *pid == 0) return std::nullopt;
+  // Older versions store an empty host name as it is.
+  if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
   Holder holder{printable(text.substr(0, open), 255), *pid, *since};
   if (open == std::string_view::npos) return holder;

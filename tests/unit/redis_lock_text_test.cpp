@@ -147,7 +147,6 @@ TEST_CASE("malformed tokens and tokens of other clients have no holder") {
                                   run + ".1@h:1",
                                   run + ".@h:1:2",
                                   run + "@h:1:2",
-                                  run + ".1@:1:2",
                                   run + ".1@h:1:",
                                   run + ".1@h::2",
                                   run + ".1@h:0:2",
