@@ -23,12 +23,6 @@ bool same_reply(const redis::Reply& a, const redis::Reply& b) {
          std::ranges::equal(a.elements, b.elements, same_reply);
 }
 
-/// Whether the error shows that the command is denied or not implemented.
-bool is_unavailable_command(const redis::Reply& reply) {
-  return redis::classify_unexpected(reply).reply_code == core::ReplyCode::refused ||
-         reply.text.find("support") != std::string::npos;
-}
-
 }  // namespace
 
 KeyScan::KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress)
@@ -57,8 +51,8 @@ void KeyScan::detect_cluster() {
       if (std::ranges::count(hello.elements, "cluster", &redis::Reply::text) > 0)
         check_only_master();
       if (hello.kind != redis::Reply::Kind::error) return;
-      if (!is_unavailable_command(info)) set_error(info, "INFO", "+info");
-      if (!is_unavailable_command(hello)) set_error(hello, "HELLO", "+info");
+      if (!redis::is_command_unavailable(info.text)) set_error(info, "INFO", "+info");
+      if (!redis::is_command_unavailable(hello.text)) set_error(hello, "HELLO", "+info");
     });
   });
 }

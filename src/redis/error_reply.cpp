@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace redlock::redis {
 namespace {
@@ -186,6 +187,26 @@ ParsedReply classify_error(std::string_view error) {
   Outcome outcome = with_reason(row->reply_code, std::move(reason));
   outcome.transient = row->transient;
   return {std::move(outcome), row->follow_up};
+}
+
+bool is_command_unavailable(std::string_view error) {
+  if (is_server_state(error)) return false;
+  if (classify_error(error).outcome.reply_code == core::ReplyCode::refused) return true;
+  // Proxies and managed services have no error code for this.
+  constexpr std::string_view kPhrases[] = {"unknown command",
+                                           "unknown subcommand",
+                                           "unsupported",
+                                           "not support",
+                                           "not implemented",
+                                           "not allowed",
+                                           "command is not available",
+                                           "disabled",
+                                           "restricted",
+                                           "invalid request"};
+  const std::string text = ascii_lower(error);
+  return std::ranges::any_of(kPhrases, [&text](std::string_view phrase) {
+    return text.find(phrase) != std::string::npos;
+  });
 }
 
 std::string_view rejected_password_hint(std::string_view password) {

@@ -17,6 +17,10 @@ core::Outcome with_reason(core::ReplyCode reply_code, std::string reason);
 
 ParsedReply classify_error(std::string_view error);
 
+/// Whether `error` means that the command is denied or not supported, rather than that this request
+/// has failed.
+bool is_command_unavailable(std::string_view error);
+
 /// The probable reason why AUTH rejected `password` (empty if there was none), as static text;
 /// empty if there is no apparent reason.
 std::string_view rejected_password_hint(std::string_view password);

@@ -1,34 +1,12 @@
 #include "redis/query.h"
 
 #include <algorithm>
-#include <cctype>
 #include <utility>
 
 #include "base/printable.h"
 #include "redis/error_reply.h"
 
 namespace redlock::redis {
-
-bool is_command_unavailable(std::string_view error) {
-  if (is_server_state(error)) return false;
-  if (classify_error(error).outcome.reply_code == core::ReplyCode::refused) return true;
-  // Proxies and managed services have no error code for this.
-  constexpr std::string_view kPhrases[] = {"unknown command",
-                                           "unknown subcommand",
-                                           "unsupported",
-                                           "not support",
-                                           "not implemented",
-                                           "not allowed",
-                                           "command is not available",
-                                           "disabled",
-                                           "restricted",
-                                           "invalid request"};
-  std::string text(error);
-  for (char& c : text) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-  return std::ranges::any_of(kPhrases, [&text](std::string_view phrase) {
-    return text.find(phrase) != std::string::npos;
-  });
-}
 
 Query::Query(const IoContext& io, const Endpoint& server, SessionOptions options, Next next,
              Done done)

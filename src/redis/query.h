@@ -7,7 +7,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include "base/time.h"
@@ -19,10 +18,6 @@
 #include "redis/session.h"
 
 namespace redlock::redis {
-
-/// Whether `error` means that the command is denied or not supported, rather than that this request
-/// has failed.
-bool is_command_unavailable(std::string_view error);
 
 class Query {
  public:

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/validity.h"
+#include "redis/error_reply.h"
 
 namespace redlock::redis {
 
