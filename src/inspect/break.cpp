@@ -133,7 +133,7 @@ int break_if_confirmed(const config::Config& config, redis::QueryClient& client,
                                    ? "Break the lock? Its holder stops COMMAND at the next renewal."
                                    : "Break the lock? The next host to start runs the job again.";
   if (const int code = confirm(config, "break the lock", question, log); code != 0) return code;
-  const auto removals = client.query<BreakQuery>(redis::Scope::one, config.lock.key, slots);
+  const auto removals = client.query<BreakQuery>(redis::Scope::update, config.lock.key, slots);
   return report_break_errors(config, removals, log);
 }
 

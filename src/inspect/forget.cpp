@@ -124,7 +124,7 @@ int forget_job(const config::Config& config, redis::QueryClient& client, Log& lo
   }
   bool forgotten = false;
   if (code == 0) {
-    const auto updates = client.query<ForgetUpdate>(redis::Scope::one, config, snapshot.slots);
+    const auto updates = client.query<ForgetUpdate>(redis::Scope::update, config, snapshot.slots);
     code = report_forget_errors(updates, log);
     forgotten = code == 0 && (!snapshot.job.runs.empty() || snapshot.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));

@@ -93,7 +93,7 @@ int pause_job(const config::Config& config, redis::QueryClient& client, Log& log
                                                 .user = os::user_name(),
                                                 .note = config.lock.note.value_or("")}))
           .value();
-  const auto updates = client.query<PauseUpdate>(redis::Scope::one, config, origin);
+  const auto updates = client.query<PauseUpdate>(redis::Scope::update, config, origin);
   if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
     log.error(
         "the pause is not confirmed, so the job may still start; repeat --pause, or use --resume "
@@ -113,7 +113,7 @@ int pause_job(const config::Config& config, redis::QueryClient& client, Log& log
 }
 
 int resume_job(const config::Config& config, redis::QueryClient& client, Log& log) {
-  const auto updates = client.query<ResumeUpdate>(redis::Scope::one, config);
+  const auto updates = client.query<ResumeUpdate>(redis::Scope::update, config);
   if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
     log.error("the job may still be paused; repeat --resume");
     return code;

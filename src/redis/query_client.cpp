@@ -43,6 +43,12 @@ class QueryClient::Deployment {
     }
   }
 
+  /// A replaced master accepts writes for several seconds, and then discards them.
+  void confirm_master() {
+    if (url_.kind == Url::Kind::sentinel && succeeded())
+      router_.sentinels().start(timeout_, Sentinels::Need::all);
+  }
+
   bool finished() const {
     return !seed_query_ && !router_.sentinels().in_progress() &&
            std::ranges::all_of(queries_, &RoutedQuery::finished);
@@ -66,7 +72,17 @@ class QueryClient::Deployment {
     return handler;
   }
 
+  void on_confirmation(const Sentinels::Found& found) {
+    QueryHandler& handler = queries_.front().handler();
+    if (found.masters.empty()) {
+      handler.failure = found.failure;
+    } else if (found.superseded || found.masters.front() != handler.endpoint) {
+      handler.failure = transient("a failover is in progress, which may discard the change");
+    }
+  }
+
   void on_found(const Sentinels::Found& found) {
+    if (!queries_.empty()) return on_confirmation(found);
     if (!found.masters.empty()) return query({found.masters.front()});
     new_handler().failure = found.failure;
   }
@@ -87,7 +103,7 @@ class QueryClient::Deployment {
 
   /// Starts the queries, unless they need the list of masters and the request for it has failed.
   void on_slots(const Reply& reply, const Endpoint& seed) {
-    if (scope_ == Scope::one || is_command_unavailable(reply.text)) return query({seed});
+    if (scope_ != Scope::masters || is_command_unavailable(reply.text)) return query({seed});
     if (reply.kind == Reply::Kind::array) {
       const std::vector<Endpoint> masters = parse_masters(reply, seed);
       return query(masters.empty() ? std::vector{seed} : masters);
@@ -142,6 +158,10 @@ void QueryClient::run(Scope scope, const AddHandler& add_handler) {
     const Duration timeout = os::EventLoop::now() - started + timing_.connect_limit();
     for (Deployment& deployment : deployments) deployment.limit_to(timeout);
   }
+  if (scope != Scope::update) return;
+  for (Deployment& deployment : deployments) deployment.confirm_master();
+  while (!std::ranges::all_of(deployments, &Deployment::finished))
+    loop_.wait_until(TimePoint::never());
 }
 
 void QueryClient::run(std::size_t index, const std::vector<Endpoint>& nodes,

@@ -18,6 +18,7 @@ namespace redlock::redis {
 
 enum class Scope {
   one,        ///< one server of each deployment; in a cluster, the first seed that replies
+  update,     ///< like `one`, but fails unless any Sentinels still report that master afterwards
   masters,    ///< like `one`, but all masters of a cluster that own a hash slot
   sentinels,  ///< only the Sentinels
 };

@@ -53,6 +53,7 @@ class RoutedQuery {
   RoutedQuery(const IoContext& io, Router& router, SessionOptions options, QueryHandler& handler,
               Duration timeout);
 
+  QueryHandler& handler() { return handler_; }
   bool finished() const { return !query_; }
   bool succeeded() const { return finished() && !handler_.failure; }
   void limit_to(Duration timeout);

@@ -217,6 +217,17 @@ TEST_CASE("a run does not start while a slot migration hides the pause key") {
   CHECK(contains(result.err, "the hash slot is being migrated"));
 }
 
+TEST_CASE("a pause during a manual failover either fails or reaches the new master") {
+  SentinelGroup group({.replicas = 1});
+  RedisServer& promoted = group.server(1);
+  REQUIRE(wait_until([&] {
+    return group.sentinel(2).command({"SENTINEL", "FAILOVER", SentinelGroup::kName}).text == "OK";
+  }));
+  REQUIRE(wait_until([&] { return promoted.info("replication", "role") == "master"; }));
+  const ProcessResult result = OnceJob({"-r", group.url()}).manage({"--pause", "1h"});
+  CHECK((result.termination == exit_with(69) || promoted.exists(kJobPause)));
+}
+
 }  // namespace
 }  // namespace redlock::test
 
