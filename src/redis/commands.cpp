@@ -13,7 +13,7 @@ namespace {
 /// pause_check in lua/lib/acquire.lua.
 const char* pause_argument(const Request& request) {
   if (request.reads_pause()) return "read";
-  return request.pause == PauseCheck::migrating ? "migrating" : "skip";
+  return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
 }
 
 /// min_uptime in lua/lib/acquire.lua.
@@ -61,12 +61,14 @@ Command Commands::acquire(const Request& request) const {
   std::vector arguments{
       identity_.token(request.attempt).get(), ttl_argument(request),
       min_fence + ":" + min_uptime_argument(identity_, heals) + ":" + pause_argument(request)};
+  const bool alone = request.pause == PauseCheck::alone;
+  if (alone) keys.assign(keys.size(), pause_key(identity_.key));
   if (request.reads_starts) {
     return with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
                            std::to_string(request.max_starts));
   }
   if (!has_slots()) return eval_command(scripts::kAcquire, keys, arguments);
-  for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
+  for (const LockKey& slot : identity_.slots) keys.push_back(alone ? keys.front() : slot.get());
   arguments.push_back("#" + std::to_string(slot_of(request) + 1));
   return eval_command(scripts::kAcquireSlot, keys, arguments);
 }

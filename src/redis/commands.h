@@ -25,7 +25,9 @@ inline Command eval_command(const char* script, const std::vector<std::string>& 
 enum class PauseCheck {
   read,
   skip,       ///< the ACL denies the key, so only a pause in the lock key applies
-  migrating,  ///< the key cannot be read now, so an acquire only reports the holder or fails
+  migrating,  ///< a slot migration separates the keys, so an acquire only reports the holder or
+              ///< fails
+  alone,      ///< the same, but the request reads only the pause key, in place of the lock
 };
 
 /// A request of the lease, adapted to what one server accepts.

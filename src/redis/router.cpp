@@ -77,6 +77,12 @@ bool drop_optional_key(Request& request) {
     request.pause = PauseCheck::migrating;
     return true;
   }
+  if (request.pause == PauseCheck::migrating) {
+    // The lock cannot be acquired now, but a pause must still prevent --on-error run.
+    request.pause = PauseCheck::alone;
+    request.reads_starts = false;
+    return true;
+  }
   if (request.history == HistoryKey::none || request.history_only) return false;
   if (request.kind == core::RequestKind::release) {
     request.history_only = true;

@@ -198,7 +198,9 @@ TEST_CASE("a job can be paused and resumed during a slot migration") {
   RedisServer& target = cluster.non_owner(kJobKey);
   cluster.begin_migration(kJobKey, target);
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
-  CHECK(job.launch({"-w", "0.5"}).run().termination != exit_with(0));
+  check_paused(job.launch({"--on-error", "run"}).run());
+  check_paused(job.launch({"--slots", "2"}).run());
+  check_paused(job.run("b"));
   CHECK(target.keys() == std::vector{kJobKey, kJobPause});
   CHECK(job.manage({"--resume"}).out == "job: resumed\n");
   CHECK(target.keys().empty());
