@@ -29,10 +29,10 @@ void store_prefix(Settings& settings, Value value) {
   const bool quoted = text.starts_with('"') || text.starts_with('\'') || has(" #");
   const bool suspect = has("\"") || has("'") || has("\u201C") || has("#") || has(" ;");
   if ((value.is_preset() && quoted) || (value.origin == Origin::file && suspect)) {
-    value.reject(
-        fmt::format("'{}' contains a quote or a comment; write values without quotes, and comments "
-                    "on lines of their own",
-                    text));
+    value.reject(fmt::format(
+        "'{}' contains a quote or a comment; write the prefix without quotes, and comments "
+        "on lines of their own",
+        text));
   }
   settings.lock.prefix = text;
 }
@@ -277,9 +277,9 @@ constexpr Option kOptions[] = {
        s.job.notify_given = true;
      }},
 
-    {kInspection, "--status", "", "show the holder of NAME (exit 0: free, 75: held)",
+    {kInspection, "--status", "", "show NAME (exit 0: free, 75: held or paused)",
      store_action<Action::status>, kAction | kCommon},
-    {kInspection, "--list", "", "list all held locks, or those matching GLOB",
+    {kInspection, "--list", "", "list held and paused locks, or those matching GLOB",
      store_action<Action::list>, kAction | kCommon},
     {kInspection, "--history", "", "show recent runs of NAME or of jobs matching GLOB",
      store_action<Action::history>, kAction | kCommon},
@@ -292,7 +292,7 @@ constexpr Option kOptions[] = {
      kAction | kNoVariable},
     {kInspection, "--resume", "", "end the pause of NAME", store_action<Action::resume>,
      kAction | kNoVariable},
-    {kInspection, "--forget", "", "delete the history and the occurrences of NAME",
+    {kInspection, "--forget", "", "delete the history, occurrences and pause of NAME",
      store_action<Action::forget>, kAction | kNoVariable},
     {kInspection, "--yes", "", "do not prompt with --break or --forget",
      [](Settings& s, Value v) { s.inspect.assume_yes = v.boolean(); }, kNoPreset},

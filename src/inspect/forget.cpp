@@ -12,7 +12,6 @@
 #include "inspect/lock_query.h"
 #include "inspect/update.h"
 #include "os/clock.h"
-#include "redis/history.h"
 #include "redis/pause.h"
 
 namespace redlock::inspect {
@@ -56,11 +55,11 @@ class ForgetUpdate : public Update {
   void forget_history(redis::HistoryKey which, std::uint64_t fence) {
     update(redis::eval_command(redis::scripts::kForgetHistory,
                                {redis::history_key(config().lock.key, which)},
-                               {std::to_string(fence), std::to_string(redis::kHistoryTtl.ms())}));
+                               {std::to_string(fence)}));
   }
 };
 
-/// Returns the exit status: 0 if every server has replied and none has a running holder.
+/// Returns the exit status: 0 if every server has replied and no run is active.
 int check_forgettable(const LockSnapshot& snapshot, Log& log) {
   if (!snapshot.problems.empty()) {
     for (const Problem& problem : snapshot.problems) log.error(problem.text);
@@ -76,10 +75,15 @@ int check_forgettable(const LockSnapshot& snapshot, Log& log) {
       if (!server.status->exists) continue;
       const auto holder = redis::parse_holder(server.status->holder);
       if (holder && holder->finished) continue;
-      log.error(
-          "the lock is held, so nothing was deleted; wait until the job has ended, or use --break");
+      log.error("the lock is held, so nothing was deleted; retry when the job has ended");
       return config::kExitHeld;
     }
+  }
+  if (snapshot.pause && snapshot.slots.front().lock.waiting() > 0) {
+    log.error(
+        "runs are waiting and would start without the pause, so nothing was deleted; stop them "
+        "first");
+    return config::kExitHeld;
   }
   return 0;
 }
@@ -129,6 +133,8 @@ int forget_job(const config::Config& config, redis::QueryClient& client, Log& lo
     forgotten = code == 0 && (!snapshot.job.runs.empty() || snapshot.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));
   }
+  if (forgotten && !snapshot.job.runs.empty() && snapshot.job.runs.front().outcome == "broken")
+    log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
   if (config.output.json) {
     print(JsonObject()
               .text("name", config.lock.name.get())

@@ -41,6 +41,8 @@ struct JobData {
   std::optional<core::Outcome> detail_error = {};
   /// The ACL does not cover the history, which is optional for all actions except --history.
   std::optional<core::Outcome> history_denial = {};
+  /// The ACL does not cover the pause key, so `pause` comes only from the lock key.
+  bool pause_denied = false;
 };
 
 /// One element for each deployment, in the order of the URLs.

@@ -128,7 +128,7 @@ void JobQuery::read_records(JobData& job) {
     read_runs(job, [&job](redis::History history) { job.history = std::move(history); });
     read_occurrences(job, false);
   }
-  read_pause(job);
+  read_pause(job, job.key);
 }
 
 /// The runs of NAME#N are in the history of NAME, unless it has one of its own.
@@ -193,18 +193,21 @@ void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
   });
 }
 
-void JobQuery::read_pause(JobData& job) {
-  send(redis::single_key_status_command(redis::pause_key(job.key)),
-       [&job](const redis::Reply& reply) {
-         if (const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply)) {
-           if (status->pause) job.pause = status->pause;
-         } else if (!redis::is_key_denied(reply.text)) {
-           set_read_error(job.lock_error, redis::pause_key(job.key), "pause", reply);
-         }
-       });
+void JobQuery::read_pause(JobData& job, const LockKey& key) {
+  const std::string pause_key = redis::pause_key(key);
+  send(redis::single_key_status_command(pause_key), [&job, pause_key](const redis::Reply& reply) {
+    if (const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply)) {
+      if (status->pause) job.pause = status->pause;
+    } else if (redis::is_key_denied(reply.text)) {
+      job.pause_denied = true;
+    } else {
+      set_read_error(job.lock_error, pause_key, "pause", reply);
+    }
+  });
 }
 
 void JobQuery::read_locks(JobData& job) {
+  if (job.is_slot && !is_listing()) read_pause(job, redis::split_slot(job.key).value().first);
   std::set<std::uint32_t> slots = configured_slots(config_);
   for (const redis::HistoryEntry& run : job.history.runs) {
     if (!run.took && !job.is_slot) slots.insert(run.slot);

@@ -68,13 +68,15 @@ LockView::Server server_view(const JobData& job, std::uint32_t slot) {
 LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client) {
   const JobCopies copies = query_job(config, client);
   NamedHistory history = history_of(config.lock.name.get(), copies);
-  LockSnapshot snapshot{.slots = views_of(config, copies),
-                        .job = std::move(history.job),
-                        .pause = history.pause,
-                        .problems = problems_of(copies),
-                        .complete = is_complete(copies),
-                        .history_problem = history.incomplete ? history_problem_of(copies) : "",
-                        .is_slot = std::ranges::any_of(copies, &JobData::is_slot)};
+  LockSnapshot snapshot{
+      .slots = views_of(config, copies),
+      .job = std::move(history.job),
+      .pause = history.pause,
+      .problems = problems_of(copies),
+      .complete = is_complete(copies),
+      .history_problem = history.incomplete ? history_problem_of(copies) : "",
+      .is_slot = std::ranges::any_of(copies, &JobData::is_slot),
+      .pause_denied = !history.pause && std::ranges::any_of(copies, &JobData::pause_denied)};
   if (config.action != config::Action::status || config.lock.slot_keys.size() > 1) return snapshot;
   std::vector<redis::OccurrenceRecord> records;
   records.reserve(copies.size());

@@ -30,6 +30,8 @@ struct LockSnapshot {
   std::string history_problem = {};
   /// The name refers to one slot of a job with several.
   bool is_slot = false;
+  /// No pause was found, but the ACL of a server denies the pause key.
+  bool pause_denied = false;
 };
 LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
 

@@ -36,7 +36,7 @@ std::string describe(const LockView& lock, TimePoint now) {
     case LockView::State::split:
       return "neither held nor free: the servers do not agree";
     case LockView::State::unknown:
-      return "unknown: too few servers replied";
+      return "unknown: too few servers could be read";
   }
   RR_UNREACHABLE();
 }
@@ -113,6 +113,7 @@ JsonObject json_of(const NamedView& view, bool with_servers) {
   }
   object.number("servers_agreeing", static_cast<std::int64_t>(lock.agreeing));
   if (!with_servers) return object;
+  if (view.pause && !lock.holder) object.number("waiting", lock.waiting());
   std::vector<std::string> servers;
   servers.reserve(lock.servers.size());
   for (const LockView::Server& server : lock.servers) servers.push_back(json_of(server));
@@ -159,6 +160,8 @@ std::string status_text(const std::string& name, const std::vector<NamedView>& s
   std::string text;
   if (first.pause)
     text = label + report::pause_text(first.pause->origin, first.pause->remaining) + '\n';
+  if (is_only_paused(first) && lock.waiting() > 0)
+    text += fmt::format("  {} waiting\n", *lock.waiting());
   if (!shown.empty() && !unknown) {
     text += label + slots_text(shown, first.slot > 0, now);
     if (first.slot > 0 || !is_taken(first)) return text;

@@ -8,6 +8,14 @@
 
 namespace redlock::inspect {
 
+std::optional<std::int64_t> LockView::waiting() const {
+  std::optional<std::int64_t> count;
+  for (const Server& server : servers) {
+    if (server.status) count = std::max(count, server.status->waiting);
+  }
+  return count;
+}
+
 LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t total) {
   LockView view{.key = key, .servers = std::move(servers)};
   std::size_t free = 0;

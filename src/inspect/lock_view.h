@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +34,9 @@ struct LockView {
   /// The holder on the most servers, if any, and the number of those servers.
   std::optional<redis::LockStatus> holder = {};
   std::size_t agreeing = 0;
+
+  /// The longest wait queue of any server; nullopt if none could be read.
+  std::optional<std::int64_t> waiting() const;
 };
 
 /// `total` is the number of deployments; those missing from `servers` count as failed.

@@ -63,6 +63,13 @@ JsonObject job_json(const config::LockConfig& lock) {
   return JsonObject().text("name", lock.name.get()).text("key", lock.key.get());
 }
 
+/// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
+bool reject_slot_name(const config::Config& config, redis::QueryClient& client, Log& log) {
+  if (!redis::split_slot(config.lock.key) || !query_lock(config, client).is_slot) return false;
+  log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
+  return true;
+}
+
 /// Warns if the job is still running, or if NAME may be mistyped.
 void warn_about_paused_job(const config::Config& config, redis::QueryClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
@@ -80,11 +87,7 @@ void warn_about_paused_job(const config::Config& config, redis::QueryClient& cli
 }  // namespace
 
 int pause_job(const config::Config& config, redis::QueryClient& client, Log& log) {
-  // Runs with --slots read only the pause of the whole job.
-  if (redis::split_slot(config.lock.key) && query_lock(config, client).is_slot) {
-    log.error("NAME is one slot of a job; omit the slot number to pause the whole job");
-    return config::kExitUsage;
-  }
+  if (reject_slot_name(config, client, log)) return config::kExitUsage;
   // Parsing yields the escaped and truncated text that other hosts will see.
   const redis::Holder origin =
       redis::parse_origin(redis::format_origin({.host = os::host_name(),
@@ -123,6 +126,7 @@ int resume_job(const config::Config& config, redis::QueryClient& client, Log& lo
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
   const bool was_paused = std::ranges::any_of(updates, &ResumeUpdate::was_paused);
+  if (!was_paused && reject_slot_name(config, client, log)) return config::kExitUsage;
   if (config.output.json) {
     print(job_json(config.lock).flag("resumed", was_paused).done() + '\n');
   } else if (log.is_enabled(LogLevel::warning)) {

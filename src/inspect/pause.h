@@ -12,7 +12,7 @@ namespace redlock::inspect {
 int pause_job(const config::Config& config, redis::QueryClient& client, Log& log);
 
 /// Deletes the pause and notifies the waiters. Returns the exit status: 0 if a quorum no longer has
-/// a pause, otherwise 69, 77 or 78.
+/// a pause, otherwise as above.
 int resume_job(const config::Config& config, redis::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -14,11 +14,15 @@
 namespace redlock::inspect {
 namespace {
 
+constexpr const char* kPauseDenied =
+    "the ACL denies the pause key; see RIGHTS in redlock-run-servers(7)";
+
 void print_status_json(const std::string& name, const LockSnapshot& snapshot) {
   JsonObject object = status_json(name, snapshot.slots);
   if (snapshot.occurrence) add_occurrence(object, *snapshot.occurrence);
   object.json("last_run", last_end_json(snapshot.job));
   if (!snapshot.history_problem.empty()) object.text("history_problem", snapshot.history_problem);
+  if (snapshot.pause_denied) object.text("pause_problem", kPauseDenied);
   if (!snapshot.complete) object.flag("incomplete", true);
   print(object.done() + '\n');
 }
@@ -28,6 +32,7 @@ void print_status_text(const std::string& name, const LockSnapshot& snapshot) {
     if (!text.empty()) print(printable(name) + ": " + text + '\n');
   };
   print(status_text(name, snapshot.slots, os::boot_now()));
+  if (snapshot.pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
   if (snapshot.occurrence && snapshot.occurrence->is_relevant)
     print_line(occurrence_text(*snapshot.occurrence));
   if (snapshot.history_problem.empty()) return print_line(last_end_text(snapshot.job));

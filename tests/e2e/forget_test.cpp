@@ -68,6 +68,9 @@ TEST_CASE("--forget covers all slots without --slots") {
   CHECK_EXIT(run.wait(), exit_with(0));
   CHECK_EXIT(redlock(server, {"--forget", "--yes", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(redlock(server, {"--pause", "1h", "job#2"}).run(), exit_with(64));
+  CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
+  CHECK(contains(redlock(server, {"--status", "job#2"}).run().out, "paused by"));
+  CHECK_EXIT(redlock(server, {"--resume", "job#2"}).run(), exit_with(64));
   CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
   check_unlisted({"-r", server.url()});
 }
@@ -124,6 +127,18 @@ TEST_CASE("--forget requires confirmation, and detects a run that starts during 
     job.finish();
     CHECK_EXIT(run.wait(), exit_with(0));
   }
+}
+
+TEST_CASE("a forgotten job stays unlisted when the server evicts volatile keys") {
+  RedisServer server({.arguments = {"--maxmemory-policy", "volatile-lru"}});
+  const OnceJob job(server);
+  CHECK_EXIT(job.run("x"), exit_with(0));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(0));
+  server.set_px("cache", "x", 600'000);
+  server.command({"CONFIG", "SET", "maxmemory", "1"});
+  REQUIRE(wait_until([&] { return contains(server.info("keyspace", "db0"), "expires=0"); }));
+  server.command({"CONFIG", "SET", "maxmemory", "0"});
+  check_unlisted({"-r", server.url()});
 }
 
 }  // namespace

@@ -100,6 +100,8 @@ TEST_CASE("waiters keep their order during a pause, and --resume notifies them")
   // The release notifies all four, which find the pause and subscribe to both channels again.
   REQUIRE(wait_until([&] { return server.calls("subscribe") >= 8; }));
   CHECK(job.starts() == "0;");
+  CHECK(contains(job.manage({"--status"}).out, "4 waiting"));
+  CHECK_EXIT(job.manage({"--forget", "--yes"}), exit_with(75));
   server.reset_counters();
   CHECK_EXIT(job.manage({"--resume"}), exit_with(0));
   CHECK(server.calls("zrem") > 0);
@@ -180,6 +182,7 @@ TEST_CASE("the permissions for the pause and for the history are independent") {
                     "~" + kJobFence, "~" + key});
   };
   allow(kJobHistory);
+  CHECK(contains(job.manage({"--status"}).out, "pause unknown"));
   CHECK(job.launch({}).run().err == "");
   CHECK_EXIT(admin.manage({"--history", "--within", "1h"}), exit_with(0));
   CHECK(contains(job.launch({"-v"}).run().err, kJobPause));
