@@ -232,6 +232,15 @@ TEST_CASE("invalid arguments or combinations of inspection options are usage err
   }
 }
 
+TEST_CASE("the history shows a break that the holder has not noticed") {
+  const RedisServer server;
+  CHECK_EXIT(redlock(server, {"--ttl", "5m", "job", binary(), "-r", server.url(), "--break",
+                              "--yes", "job"})
+                 .run(),
+             exit_with(0));
+  CHECK(contains(redlock(server, {"--history", "job"}).run().out, "ok, after the lock was lost"));
+}
+
 }  // namespace
 }  // namespace redlock::test
 

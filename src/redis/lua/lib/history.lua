@@ -76,6 +76,10 @@ local function record_run(result, slot, fence)
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
     -- A delayed release of a failed attempt must not remove a later attempt's entry.
     if result == '' and old_attempt ~= attempt then return end
+    -- '!' marks a lost lock. A run that ends before its next renewal is unaware of a --break.
+    if text:find('^%S+ %d+ %- broken', found + 1) and result:find('^%d.*[^!]$') then
+      result = result .. '!'
+    end
     slot, count = slot or old_slot, count - 1
     -- Acquiring the key again in the same attempt keeps the start time.
     if fence and old_attempt == attempt then at = old_at end
