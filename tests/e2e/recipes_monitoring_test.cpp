@@ -120,6 +120,7 @@ TEST_CASE("monitoring: a first run is omitted until it has lasted a day") {
     const std::string since = std::to_string(std::time(nullptr) - hours * 3600);
     const std::string token = std::string(32, 'a') + ".1@web:7:" + since;
     host.sandbox.server().command({"SET", "lock:dump", token, "EX", "600"});
+    host.sandbox.server().set("{lock:dump}:fence", since + "000");
     return host.export_metrics();
   };
   CHECK(!contains(export_after_hours(23), "dump"));

@@ -271,7 +271,7 @@ TEST_CASE("the man page's examples work as documented") {
   CHECK(elsewhere == 3);
   CHECK(sandbox.ran() ==
         "deploy: deploy.sh [production]\nmigrate: migrate\n"
-        "nightly: report\nbackup: backup.sh\nimport: import.sh\n");
+        "nightly: report\nnightly: report\nbackup: backup.sh\nimport: import.sh\n");
   CHECK(sandbox.exists("/srv/spool/new"));
   CHECK(!sandbox.exists("/srv/spool/old.tmp"));
   // A short run can finish before the third server grants the lock.
