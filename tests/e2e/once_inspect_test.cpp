@@ -172,7 +172,9 @@ TEST_CASE("an ACL without the record matters only if an occurrence is requested"
   server.command({"ACL", "SETUSER", "old", "on", ">pw", "+@all", "&*", "~lock:*", "~*}:waiters",
                   "~" + kJobFence, "~{lock:redlock-run?--check}:fence", "~*:history{}:fence"});
   const OnceInspector client{{"-r", server.url("old:pw")}};
-  CHECK(client.run({"--status", "job"}).out == "job: free\n");
+  CHECK(client.run({"--status", "job"}).out ==
+        "job: free\njob: pause unknown: the ACL denies the pause key; see RIGHTS in "
+        "redlock-run-servers(7)\n");
   CHECK(client.json({"--status", "job"})["occurrence_state"] == "unknown");
   CHECK(contains(client.run({"--status", "job", "--once-for", "v1"}).out,
                  "'v1': unknown; " + server.name() + ": NOPERM"));
