@@ -81,9 +81,8 @@ enum class ShellKind { bash, bash_alone, zsh };
 class CompletionShell {
  public:
   explicit CompletionShell(ShellKind kind) {
-    const std::string build = std::filesystem::path(binary()).parent_path();
     const std::string prefix = home_.file(".local");
-    const ProcessResult result = Launch({"cmake", "--install", build, "--prefix", prefix}).run();
+    const ProcessResult result = cmake_install(prefix).run();
     REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
     std::filesystem::remove(prefix + "/bin/redlock-run");
     for (const char* program : {"redlock-run", "fetch"}) {

@@ -47,7 +47,9 @@ std::string content_of(int fd) {
 
 std::vector<std::string> base_environment() {
   std::vector<std::string> kept{
-      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"};
+      "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+      // The machine's /etc/redlock-run.conf may be unreadable, or name a production server.
+      "REDLOCK_RUN_CONFIG=/dev/null"};
   for (const char* name : {"ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS", "LSAN_OPTIONS"}) {
     if (const char* value = std::getenv(name)) kept.push_back(std::string(name) + "=" + value);
   }

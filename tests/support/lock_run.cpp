@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 
 #ifndef RR_BINARY
 #define RR_BINARY "redlock-run"
@@ -44,6 +45,13 @@ Launch redlock(const RedisServer& server, const std::vector<std::string>& args) 
 Launch probe_job(const RedisServer& server, const std::vector<std::string>& options,
                  const std::vector<std::string>& actions) {
   return redlock(server, joined(joined(options, {"job", probe()}), actions));
+}
+
+Launch cmake_install(const std::string& prefix) {
+  // Naming the default component gives the manifest another name. install_manifest.txt records the
+  // user's own installation, and belongs to root after `sudo cmake --install`.
+  return Launch({"cmake", "--install", std::filesystem::path(binary()).parent_path(), "--component",
+                 "Unspecified", "--prefix", prefix});
 }
 
 bool only_records_left(RedisServer& server) {

@@ -25,6 +25,9 @@ Launch redlock(const RedisServer& server, const std::vector<std::string>& args);
 Launch probe_job(const RedisServer& server, const std::vector<std::string>& options,
                  const std::vector<std::string>& actions);
 
+/// Installs the build of binary() into `prefix`.
+Launch cmake_install(const std::string& prefix);
+
 /// The key of the lock that probe_job() acquires.
 inline const std::string kJobKey = "lock:job";
 /// The keys of its fencing counter and its history.

@@ -5,6 +5,7 @@
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "cli/options.h"
@@ -17,10 +18,13 @@ using Variables = std::map<std::string, std::string>;
 /// The fake environment. It is shared between tests, so do not assume that it is empty.
 inline Variables variables;
 
-/// getenv(3) for the fake environment.
+/// getenv(3) for the fake environment. Unless a test provides its own configuration file, an empty
+/// one replaces the machine's /etc/redlock-run.conf.
 inline const char* fake_getenv(const char* name) {
-  const auto found = variables.find(name);
-  return found == variables.end() ? nullptr : found->second.c_str();
+  if (const auto found = variables.find(name); found != variables.end())
+    return found->second.c_str();
+  const bool is_config = std::string_view(name) == "REDLOCK_RUN_CONFIG";
+  return is_config && !variables.contains("XDG_CONFIG_HOME") ? "/dev/null" : nullptr;
 }
 
 /// The error for `args`. Fails the test if they are accepted.
