@@ -17,7 +17,7 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
 add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-O0>)
 
 # main() for all test executables.
-add_library(rr_doctest STATIC support/machine.cpp support/machine.h support/runner.cpp)
+add_library(rr_doctest STATIC support/machine.cpp support/machine.h support/runner.cpp support/skip.cpp)
 set_target_properties(rr_doctest PROPERTIES UNITY_BUILD OFF)
 target_include_directories(rr_doctest PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest)
@@ -29,7 +29,7 @@ target_include_directories(rr_test_job PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_test_job PUBLIC rr_options)
 
 file(GLOB support CONFIGURE_DEPENDS support/*.cpp support/*.h)
-list(FILTER support EXCLUDE REGEX "/(machine|runner|heartbeat|escaping_processes|job_log|wait)\\.cpp$")
+list(FILTER support EXCLUDE REGEX "/(machine|runner|skip|heartbeat|escaping_processes|job_log|wait)\\.cpp$")
 add_library(rr_test_support STATIC ${support})
 target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base PkgConfig::HIREDIS doctest::doctest)
 target_compile_definitions(rr_test_support
@@ -53,7 +53,7 @@ function(rr_add_tests tier)
     add_test(NAME ${tier}.${name} COMMAND ${tier} --source-file=*/${tier}/${stem}.cpp)
     # doctest succeeds when a filter matches nothing.
     set_tests_properties(${tier}.${name} PROPERTIES
-      LABELS ${tier} TIMEOUT 900 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
+      LABELS ${tier} TIMEOUT 900 SKIP_RETURN_CODE 77 FAIL_REGULAR_EXPRESSION "test cases: +0 ")
   endforeach()
 endfunction()
 

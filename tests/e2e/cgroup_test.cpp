@@ -15,6 +15,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/unprivileged.h"
 
 TEST_SUITE_BEGIN("cgroup");
@@ -60,6 +61,7 @@ struct CgroupJob {
 };
 
 TEST_CASE("the cgroup under DIR contains exactly the job's processes and is removed on exit") {
+  SKIP_UNLESS(is_privileged());
   CgroupJob job;
   Run run = job.start();
   const std::string group = job.group();
@@ -73,6 +75,7 @@ TEST_CASE("the cgroup under DIR contains exactly the job's processes and is remo
 }
 
 TEST_CASE("an unrelated process moved into the cgroup is killed before the lock is released") {
+  SKIP_UNLESS(is_privileged());
   CgroupJob job;
   Run run = job.start();
   const pid_t unrelated = fork_and_run([] { ::pause(); });
@@ -84,6 +87,7 @@ TEST_CASE("an unrelated process moved into the cgroup is killed before the lock 
 }
 
 TEST_CASE("--cgroup auto creates a child of the current cgroup if that is delegated") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TestCgroup parent = TestCgroup::unified();
   const Unprivileged user;
@@ -98,6 +102,7 @@ TEST_CASE("--cgroup auto creates a child of the current cgroup if that is delega
 }
 
 TEST_CASE("--cgroup auto without delegation still runs COMMAND, and only -v logs it") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TestCgroup parent = TestCgroup::unified();
   const Unprivileged user;
@@ -113,6 +118,7 @@ TEST_CASE("--cgroup auto without delegation still runs COMMAND, and only -v logs
 }
 
 TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server request") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
   const TestCgroup parent = TestCgroup::unified();
@@ -141,6 +147,7 @@ TEST_CASE("an unusable cgroup exits 78 with a one-line remedy before any server 
 }
 
 TEST_CASE("COMMAND inherits no cgroup file descriptor") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
   const TestCgroup parent = TestCgroup::unified();
@@ -158,6 +165,7 @@ TEST_CASE("COMMAND inherits no cgroup file descriptor") {
 }
 
 TEST_CASE("child cgroups created by COMMAND are killed and removed when the runner is killed") {
+  SKIP_UNLESS(is_privileged());
   CgroupJob job;
   const std::string move =
       "for g in \"$0\"/redlock-run.*; do mkdir \"$g/a\" \"$g/a/b\" \"$g/empty\" && "
@@ -201,6 +209,7 @@ struct JobWithRootChild {
 };
 
 TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and keeps the key") {
+  SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
   Run run = job.start({"--ttl", "10s", "--max-run", "2s", "-k", "0"});
   const ProcessResult& result = run.wait();
@@ -213,6 +222,7 @@ TEST_CASE("without --cgroup, EPERM from kill exits 123, names the process and ke
 }
 
 TEST_CASE("with --cgroup, a privileged descendant is killed before a lost lease expires") {
+  SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
   Run run = job.start({"--ttl", "2s", "--cgroup", "auto"});
   const std::int64_t expires = boottime_ns() + job.server.pttl(kJobKey) * 1'000'000;
@@ -225,6 +235,7 @@ TEST_CASE("with --cgroup, a privileged descendant is killed before a lost lease 
 }
 
 TEST_CASE("the runner kills the cgroup if the guard is killed") {
+  SKIP_UNLESS(is_privileged());
   JobWithRootChild job;
   Run run = job.start({"--ttl", "2s", "--cgroup", "auto"});
   ::kill(run.guard(), SIGKILL);
@@ -234,6 +245,7 @@ TEST_CASE("the runner kills the cgroup if the guard is killed") {
 }
 
 TEST_CASE("if runner and guard are killed, cgroup.kill works and the next run removes the cgroup") {
+  SKIP_UNLESS(is_privileged());
   CgroupJob job;
   Run run = job.start();
   const pid_t guard = run.guard();
@@ -255,6 +267,7 @@ TEST_CASE("if runner and guard are killed, cgroup.kill works and the next run re
 }
 
 TEST_CASE("a waiter's empty cgroup is removed by another run only after the waiter is killed") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TestCgroup parent = TestCgroup::unified();
   const std::vector<std::string> other{"--cgroup", parent.path(), "other", "true"};
@@ -273,6 +286,7 @@ TEST_CASE("a waiter's empty cgroup is removed by another run only after the wait
 }
 
 TEST_CASE("COMMAND is not started if its cgroup has been removed") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
   const TestCgroup parent = TestCgroup::unified();
@@ -291,6 +305,7 @@ TEST_CASE("COMMAND is not started if its cgroup has been removed") {
 }
 
 TEST_CASE("a daemon keeps running in the cgroup after COMMAND exits") {
+  SKIP_UNLESS(is_privileged());
   CgroupJob job;
   Run run = job.start();
   touch(job.go);
@@ -300,6 +315,7 @@ TEST_CASE("a daemon keeps running in the cgroup after COMMAND exits") {
 }
 
 TEST_CASE("the fallback for cgroup.kill kills only processes that are still in the cgroup") {
+  SKIP_UNLESS(is_privileged());
   const TestCgroup parent = TestCgroup::unified();
   const pid_t member = fork_and_run([] { ::pause(); });
   REQUIRE(write_control_file(parent.file("cgroup.procs"), std::to_string(member)));

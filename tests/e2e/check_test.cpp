@@ -13,6 +13,7 @@
 #include "support/gateway.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 #include "support/sentinel_group.h"
 #include "support/terminal.h"
@@ -232,6 +233,7 @@ TEST_CASE("--check names the ACL rule for the pause key") {
 }
 
 TEST_CASE("--check names the configuration file, a hidden one, and the source of the URL") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox;
   const std::string system_file = "/etc/redlock-run.conf";
   const std::string user_file = "/srv/redlock-run.conf";

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "support/lock_run.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("command line");
 
@@ -176,7 +177,8 @@ TEST_CASE("help and version go to stdout and need neither a server nor a name") 
 
 /// Runs in a new network namespace, where nothing listens on the default address.
 TEST_CASE("use of the default server is reported, even with -q") {
-  const Words isolated{"unshare", ::geteuid() == 0 ? "-n" : "-rn"};
+  SKIP_UNLESS(has_user_namespaces());
+  const Words isolated{"unshare", "--map-root-user", "--net"};
   const ProcessResult result = redlock({"-q", "job", "true"}).under(isolated).run();
   CHECK_EXIT(result, exit_with(69));
   CHECK(contains(result.err, "no server was named"));

@@ -12,6 +12,7 @@
 #include "support/lock_run.h"
 #include "support/notify_stub.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/temp_dir.h"
 #include "support/wait.h"
 
@@ -70,6 +71,7 @@ std::size_t count_children(pid_t pid) {
 
 /// Some versions of systemd pass the outer pid with PrivatePIDs=.
 TEST_CASE("as init, the runner sends READY=1 although SYSTEMD_EXEC_PID is its outer pid") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   NotifyStub manager;
   CHECK_EXIT(redlock(server, {"job", "true"})
@@ -87,6 +89,7 @@ std::vector<std::string> in_pid_namespace_of(pid_t member) {
 }
 
 TEST_CASE("COMMAND's exit status is propagated as init, below init and with a foreign /proc") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   for (const auto& under : {kAsInit, kBelowInit, kWithForeignProc}) {
     CAPTURE(under);
@@ -98,6 +101,7 @@ TEST_CASE("COMMAND's exit status is propagated as init, below init and with a fo
 }
 
 TEST_CASE("as init, the runner forwards TERM and exits 143 if that terminates COMMAND") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   TempDir dir;
   Run trapping =
@@ -120,6 +124,7 @@ TEST_CASE("as init, the runner forwards TERM and exits 143 if that terminates CO
 }
 
 TEST_CASE("as init, a waiter exits 143 on TERM") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   server.command({"SET", kJobKey, "another", "PX", "60000"});
   Run run = redlock(server, {"-w", "60s", "job", "true"}).under(kAsInit).start();
@@ -130,6 +135,7 @@ TEST_CASE("as init, a waiter exits 143 on TERM") {
 }
 
 TEST_CASE("as init, a lost lease kills every descendant, whichever /proc is mounted") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   TempDir dir;
   for (const auto& under : {kAsInit, kWithForeignProc}) {
@@ -151,6 +157,7 @@ TEST_CASE("as init, a lost lease kills every descendant, whichever /proc is moun
 }
 
 TEST_CASE("failure to mount the namespace's /proc exits 71 before any server request") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   std::vector<std::string> under = kWithForeignProc;
   under.insert(under.end(), {"setpriv", "--bounding-set", "-sys_admin"});
@@ -163,6 +170,7 @@ TEST_CASE("failure to mount the namespace's /proc exits 71 before any server req
 }
 
 TEST_CASE("as init, the runner reaps unrelated orphans and does not kill running ones") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   TempDir dir;
   Run run = redlock(server, {"-w", "10s", "job", probe(), "await", dir.file("go")})

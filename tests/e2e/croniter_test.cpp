@@ -15,6 +15,7 @@
 
 #include "schedule/cron.h"
 #include "support/launch.h"
+#include "support/requirements.h"
 
 namespace redlock::test {
 namespace {
@@ -91,6 +92,7 @@ void compare_with_croniter(const CronSample& sample, std::int64_t first, std::in
 }
 
 TEST_CASE("the cron matcher agrees with croniter") {
+  SKIP_UNLESS(has_python_module("croniter"));
   CronGenerator generator;
   std::vector<CronSample> samples(5000);
   std::string input;

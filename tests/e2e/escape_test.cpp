@@ -9,6 +9,7 @@
 
 #include "e2e/tracked_job.h"
 #include "support/escaping_processes.h"
+#include "support/requirements.h"
 #include "support/test_size.h"
 
 TEST_SUITE_BEGIN("escape");
@@ -52,15 +53,15 @@ enum class ForkWorkload {
 void check_workload_killed(KillCause cause, const std::string& result, ForkWorkload workload,
                            User user) {
   const bool all = full_or_quick(true, false);
-  const bool is_root = ::geteuid() == 0;
+  const bool root = is_root().met;
   std::vector<std::vector<SpawnSpec>> workloads;
   if (all || workload == ForkWorkload::shapes) {
     workloads.push_back({{kCommonProcessKinds, kCommonProcessKinds.size() + 1}, {{"storm"}, 64}});
   }
   if (all || workload == ForkWorkload::bouncers) workloads.push_back({{{"bouncers"}, 64}});
   for (const std::vector<SpawnSpec>& specs : workloads) {
-    if (!is_root || all || user == User::current) check_jobs_killed(nullptr, specs, cause, result);
-    if (!is_root || (!all && user == User::current)) continue;
+    if (!root || all || user == User::current) check_jobs_killed(nullptr, specs, cause, result);
+    if (!root || (!all && user == User::current)) continue;
     const Unprivileged nobody;
     check_jobs_killed(&nobody, specs, cause, result);
   }

@@ -1,4 +1,4 @@
-// Deliberately failing test cases for the test runner's retry logic. harness_test.cpp selects them
+// Test cases that fail or are skipped on purpose, to test the runner. harness_test.cpp selects them
 // by name and reads the file RR_FLAKY_LOG to see which ones ran.
 #include <doctest/doctest.h>
 #include <signal.h>
@@ -8,6 +8,8 @@
 #include <cstdlib>
 #include <fstream>
 #include <string>
+
+#include "support/skip.h"
 
 namespace {
 
@@ -60,6 +62,11 @@ std::string crash() {
 TEST_CASE("crashes while its failure is printed") {
   INFO(crash());
   CHECK(false);
+}
+
+TEST_CASE("is skipped") {
+  SKIP_UNLESS((redlock::test::Requirement{false, "a missing tool"}));
+  log_run("not skipped");
 }
 
 TEST_CASE("passes") {

@@ -9,6 +9,7 @@
 #include "support/cgroups.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/terminal.h"
 
 TEST_SUITE_BEGIN("forward");
@@ -82,14 +83,15 @@ TEST_CASE("--forward main sends TERM, INT and QUIT to COMMAND alone") {
   SUBCASE("-k") {
     job.start_main({"--ttl", "10m", "-k", "1m"});
   }
-  SUBCASE("--cgroup") {
-    job.start_main({"--cgroup", cgroup.emplace(TestCgroup::unified()).path()});
-  }
   SUBCASE("inside a run of the same lock with --forward all") {
     job.start_main({"job", binary(), "-r", job.server.url()});
   }
   SUBCASE("inside a run of another lock with --forward main") {
     job.start_main({"--forward", "main", "outer", binary(), "-r", job.server.url()});
+  }
+  SUBCASE("--cgroup") {
+    SKIP_UNLESS(is_privileged());
+    job.start_main({"--cgroup", cgroup.emplace(TestCgroup::unified()).path()});
   }
   std::string expected;
   for (const int signal : {SIGTERM, SIGINT, SIGQUIT}) {

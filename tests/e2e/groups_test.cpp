@@ -9,6 +9,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/unprivileged.h"
 
 TEST_SUITE_BEGIN("groups");
@@ -71,6 +72,7 @@ TEST_CASE("a process receives TERM before KILL even if it has left the session")
 
 // htop#676: with hidepid, /proc omits processes that the user may not inspect.
 TEST_CASE("leftover processes hidden by hidepid are waited for") {
+  SKIP_UNLESS(is_privileged());
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");
@@ -100,6 +102,7 @@ TEST_CASE("a leftover process that repeatedly forks and exits is waited for") {
 
 // Orphans in a PID namespace are reparented to its init, not to the guard.
 TEST_CASE("processes that a job starts in an unrelated PID namespace are killed with the job") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
   const std::string log = dir.file("log");

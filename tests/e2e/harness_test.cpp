@@ -143,6 +143,14 @@ TEST_CASE("a failed test is retried only if it was starved of CPU time") {
   CHECK(has_outcome_when_idle("fails o*", exit_with(1) + ": calm\nonce\n"));
 }
 
+TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is set") {
+  CHECK(retry_outcome("is skipped") == exit_with(77) + ": ");
+  CHECK(retry_outcome("is skipped,passes") == exit_with(0) + ": passes\n");
+  Launch skipped({RR_FLAKY, "--test-case=is skipped"});
+  CHECK(contains(skipped.run().out, "requires a missing tool: e2e/flaky.cpp: is skipped\n"));
+  CHECK_EXIT(skipped.env("RR_NO_SKIP", "1").run(), exit_with(1));
+}
+
 TEST_CASE("a test that crashes while its failure is printed does not hang") {
   CHECK_EXIT(Launch({RR_FLAKY, "--test-case=crashes*"}).run(), killed_by(SIGABRT));
 }

@@ -11,6 +11,7 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/sentinel_group.h"
 
 TEST_SUITE_BEGIN("host");
@@ -83,6 +84,7 @@ std::string url(const RedisServer& server) {
 }
 
 TEST_CASE("the addresses of a host name are tried until one connects") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   HostsFile names;
   names.set_entries("127.0.0.7 locks.test\n127.0.0.8 locks.test\n127.0.0.1 locks.test\n");
@@ -91,10 +93,8 @@ TEST_CASE("the addresses of a host name are tried until one connects") {
 }
 
 TEST_CASE("a server is reachable over IPv6, by address and by name") {
-  if (read_file("/proc/net/if_inet6").empty()) {
-    MESSAGE("not tested: this machine has no IPv6");
-    return;
-  }
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS((Requirement{!read_file("/proc/net/if_inet6").empty(), "IPv6"}));
   RedisServer server({.addresses = {"127.0.0.1", "::1"}});
   const std::string port = std::to_string(server.port());
   CHECK_EXIT(redlock({"-r", "redis://[::1]:" + port, "job", "true"}).run(), exit_with(0));
@@ -105,6 +105,7 @@ TEST_CASE("a server is reachable over IPv6, by address and by name") {
 }
 
 TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
+  SKIP_UNLESS(is_privileged());
   const std::uint16_t port = ReservedPort().number();
   RedisServer first({.port = port, .addresses = {"127.0.0.11"}});
   RedisServer second({.arguments = {"--replicaof", "127.0.0.11", std::to_string(port)},
@@ -129,6 +130,7 @@ TEST_CASE("the lease is kept when the host name moves to a promoted replica") {
 }
 
 TEST_CASE("an unresponsive name server times out at startup but does not affect a held lease") {
+  SKIP_UNLESS(is_privileged());
   const NameServer silent(NameServer::kFirst);
   RedisServer server;
   HostsFile names;
@@ -156,6 +158,7 @@ TEST_CASE("an unresponsive name server times out at startup but does not affect 
 }
 
 TEST_CASE("the job runs with any TTL when the first of two name servers is down") {
+  SKIP_UNLESS(is_privileged());
   const NameServer dead(NameServer::kFirst);
   const NameServer second(NameServer::kSecond);
   SentinelGroup group({.replicas = 1});

@@ -10,6 +10,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("interoperation");
 
@@ -27,6 +28,11 @@ struct InteropClient {
 };
 
 const std::string kClientsDirectory = std::string(RR_SOURCE_DIR) + "/tests/clients/";
+
+Requirement has_npm_client() {
+  return {exists(RR_SOURCE_DIR "/build/deps/clients/complete"),
+          "the npm packages redlock and ioredis"};
+}
 
 InteropClient python_client(const std::string& name) {
   return {name, {kClientsDirectory + "py-lock", name}};
@@ -101,10 +107,13 @@ void check_excluded_by_clients(std::size_t servers) {
 }
 
 TEST_CASE("-n exits 75 and modifies nothing while another client holds the lock") {
+  SKIP_UNLESS(has_python_module("redis"));
   check_excluded_by_clients(1);
 }
 
 TEST_CASE("-n exits 75 and modifies nothing while another client holds the lock on 5 servers") {
+  SKIP_UNLESS(has_python_module("redis"));
+  SKIP_UNLESS(has_npm_client());
   check_excluded_by_clients(5);
 }
 
@@ -125,10 +134,13 @@ void check_excludes_clients(std::size_t servers) {
 }
 
 TEST_CASE("other clients acquire the lock only after redlock-run releases it") {
+  SKIP_UNLESS(has_python_module("redis"));
   check_excludes_clients(1);
 }
 
 TEST_CASE("other clients acquire the lock on 5 servers only after redlock-run releases it") {
+  SKIP_UNLESS(has_python_module("redis"));
+  SKIP_UNLESS(has_npm_client());
   check_excludes_clients(5);
 }
 
@@ -149,10 +161,13 @@ void check_waiter(std::size_t servers) {
 }
 
 TEST_CASE("a waiter acquires the lock soon after another client releases it without notifying") {
+  SKIP_UNLESS(has_python_module("redis"));
   check_waiter(1);
 }
 
 TEST_CASE("a waiter acquires the lock on 5 servers soon after another client releases it") {
+  SKIP_UNLESS(has_python_module("redis"));
+  SKIP_UNLESS(has_npm_client());
   check_waiter(5);
 }
 
@@ -242,14 +257,18 @@ void check_client_contention(std::size_t servers) {
 }
 
 TEST_CASE("redlock-run never overlaps with any of 2 other clients in 50 acquisitions each") {
+  SKIP_UNLESS(has_python_module("redis"));
   check_client_contention(1);
 }
 
 TEST_CASE("redlock-run never overlaps with any of 3 clients on 5 servers in 50 acquisitions each") {
+  SKIP_UNLESS(has_python_module("redis"));
+  SKIP_UNLESS(has_npm_client());
   check_client_contention(5);
 }
 
 TEST_CASE("the overlap check detects a client with a check-then-set race") {
+  SKIP_UNLESS(has_python_module("redis"));
   Quorum quorum(1);
   compete(python_client("racy"), quorum,
           [](const AcquisitionCounts& so_far) { return !overlap(so_far.log).empty(); });

@@ -7,6 +7,7 @@
 #include "support/network.h"
 #include "support/quorum.h"
 #include "support/quorum_job.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("partition");
 
@@ -42,6 +43,7 @@ struct Partition {
 };
 
 TEST_CASE("a holder partitioned from a majority kills its job before a contender acquires") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   Run holder = partition.start_holder();
   Run contender = partition.start_contender();
@@ -55,6 +57,7 @@ TEST_CASE("a holder partitioned from a majority kills its job before a contender
 }
 
 TEST_CASE("a holder partitioned from all servers kills its job before a contender acquires") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   Run holder = partition.start_holder();
   Run contender = partition.start_contender();
@@ -65,6 +68,7 @@ TEST_CASE("a holder partitioned from all servers kills its job before a contende
 }
 
 TEST_CASE("a holder that receives no replies from a majority kills its job before lease expiry") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 0, 3, Network::Cut::replies);
@@ -74,6 +78,7 @@ TEST_CASE("a holder that receives no replies from a majority kills its job befor
 }
 
 TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warning") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 3, 5);
@@ -89,6 +94,7 @@ TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warn
 }
 
 TEST_CASE("two hosts that share only one reachable server do not both acquire the lock") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   partition.cut(0, 3, 5);
   partition.cut(1, 0, 2);
@@ -102,6 +108,7 @@ TEST_CASE("two hosts that share only one reachable server do not both acquire th
 }
 
 TEST_CASE("the key is set on a partitioned minority once it is reachable again") {
+  SKIP_UNLESS(has_user_namespaces());
   Partition partition;
   partition.cut(0, 0, 2);
   Run holder = partition.start_holder();

@@ -11,6 +11,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/unprivileged.h"
 
 TEST_SUITE_BEGIN("quota");
@@ -91,31 +92,29 @@ void check_fenced_in_time(const std::vector<std::string>& options,
 }
 
 TEST_CASE("with 64 busy loops, root and unprivileged jobs are killed before the lease expires") {
+  SKIP_UNLESS(is_root());
   check_fenced_in_time({"--ttl", "7s", "-k", "500ms", "--kill-margin", "2s"}, {});
 }
 
-/// A cgroup limited to `percent` of one CPU; if unsupported, logs why the test is skipped.
-std::optional<TestCgroup> cgroup_with_quota(int percent) {
-  std::optional<TestCgroup> group = TestCgroup::with_cpu(percent);
-  if (!group) MESSAGE("not tested: cgroup CPU quotas are unavailable on this machine");
-  return group;
+Requirement has_cpu_quotas() {
+  if (!is_privileged().met) return is_privileged();
+  return {TestCgroup::with_cpu(100).has_value(), "the cgroup cpu controller"};
 }
 
 TEST_CASE("with a 20% CPU quota and 64 busy loops, the job is killed before the lease expires") {
-  const std::optional<TestCgroup> group = cgroup_with_quota(20);
-  if (!group) return;
+  SKIP_UNLESS(has_cpu_quotas());
+  const TestCgroup group = TestCgroup::with_cpu(20).value();
   check_fenced_in_time({"--ttl", "12s", "-k", "500ms", "--kill-margin", "4s"},
-                       group->command_prefix());
+                       group.command_prefix());
 }
 
 TEST_CASE("a CPU quota of 20% causes one warning that names the options to increase") {
-  const std::optional<TestCgroup> group = cgroup_with_quota(20);
-  if (!group) return;
+  SKIP_UNLESS(has_cpu_quotas());
+  const TestCgroup group = TestCgroup::with_cpu(20).value();
   RedisServer server;
   const TempDir dir;
   const std::string go = dir.file("go");
-  Run run =
-      probe_job(server, {"--ttl", "6s"}, {"await", go}).under(group->command_prefix()).start();
+  Run run = probe_job(server, {"--ttl", "6s"}, {"await", go}).under(group.command_prefix()).start();
   CHECK(wait_until([&run] { return contains(run.err(), "--kill-margin (300ms) to 2.0s"); }));
   touch(go);
   const ProcessResult& result = run.wait();
@@ -126,9 +125,9 @@ TEST_CASE("a CPU quota of 20% causes one warning that names the options to incre
 }
 
 TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin, or with -q") {
-  const std::optional<TestCgroup> low = cgroup_with_quota(20);
-  const std::optional<TestCgroup> enough = cgroup_with_quota(50);
-  if (!low || !enough) return;
+  SKIP_UNLESS(has_cpu_quotas());
+  const TestCgroup low = TestCgroup::with_cpu(20).value();
+  const TestCgroup enough = TestCgroup::with_cpu(50).value();
   RedisServer server;
   const TempDir dir;
   const std::vector<std::string> job{"beat", dir.file("log"), "first", "800"};
@@ -138,9 +137,9 @@ TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin,
     all.insert(all.end(), {"--prefix", std::to_string(runs.size()) + ":"});
     runs.push_back(probe_job(server, all, job).under(group.command_prefix()).start());
   };
-  start(*enough, {});
-  start(*low, {"--kill-margin", "2s"});
-  start(*low, {"-q"});
+  start(enough, {});
+  start(low, {"--kill-margin", "2s"});
+  start(low, {"-q"});
   for (Run& run : runs) {
     const ProcessResult& result = run.wait();
     CHECK_EXIT(result, exit_with(0));
@@ -152,6 +151,7 @@ TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin,
 const std::vector<std::string> kNoLockedMemory{"sh", "-c", "ulimit -l 0 && exec \"$@\"", "sh"};
 
 TEST_CASE("without privileges or lockable memory, the job runs and is killed in time") {
+  SKIP_UNLESS(is_root());
   const Unprivileged user;
   RedisServer server;
   const std::string go = user.file("go");

@@ -13,6 +13,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
+#include "support/skip.h"
 
 TEST_SUITE_BEGIN("released");
 
@@ -38,16 +39,9 @@ std::string program_of(Version version) {
   return version == Version::current ? binary() : released_directory(version) + "redlock-run";
 }
 
-/// Returns false if the released commits are missing from the git history.
-bool has_released() {
-  for (const Version version : {Version::format1, Version::format2}) {
-    if (exists(program_of(version))) continue;
-    REQUIRE_MESSAGE(exists(released_directory(version) + "missing"), "run scripts/released");
-    MESSAGE("skipped, released versions unavailable: ",
-            read_file(released_directory(version) + "missing"));
-    return false;
-  }
-  return true;
+Requirement has_released() {
+  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)),
+          "the released versions, built from the git history"};
 }
 
 /// Runs the probe under the lock "job" with the given version of redlock-run.
@@ -62,7 +56,7 @@ Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,
 }
 
 TEST_CASE("different versions exclude each other and identify the holder") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
     for (const auto& pair : kPairs) {
       const Version version = pair.first;
@@ -84,7 +78,7 @@ TEST_CASE("different versions exclude each other and identify the holder") {
 }
 
 TEST_CASE("released versions identify a holder with a note, and honour the pause of a free lock") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const Version version : {Version::format1, Version::format2}) {
     const Quorum quorum(1);
     const OnceJob current(quorum.arguments());
@@ -104,7 +98,7 @@ TEST_CASE("released versions identify a holder with a note, and honour the pause
 }
 
 TEST_CASE("a job of a released version can be forgotten, and reappears when it runs again") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const Version version : {Version::format1, Version::format2}) {
     const Quorum quorum(1);
     const auto check_listed = [&](bool listed) {
@@ -124,7 +118,7 @@ TEST_CASE("a job of a released version can be forgotten, and reappears when it r
 }
 
 TEST_CASE("waiters of different versions share one wait queue and run in arrival order") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const auto& pair : kPairs) {
     const Version first = pair.first;
     CAPTURE(static_cast<int>(first));
@@ -152,7 +146,7 @@ TEST_CASE("waiters of different versions share one wait queue and run in arrival
 }
 
 TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --history shows") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   Quorum quorum(1);
   const TempDir dir;
   const std::string log = dir.file("log");
@@ -193,7 +187,7 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
 }
 
 TEST_CASE("a format 1 run is listed as not recorded, and --within raises no false alarm") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   Quorum quorum(1);
   CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
   CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
@@ -212,7 +206,7 @@ TEST_CASE("a format 1 run is listed as not recorded, and --within raises no fals
 }
 
 TEST_CASE("versions share one history, which stays readable after the database is sharded") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   Quorum quorum(1);
   const auto history = [&](Version version) {
     return Launch({program_of(version), "--history", "job"}).args(quorum.arguments()).run().out;
@@ -235,7 +229,7 @@ TEST_CASE("versions share one history, which stays readable after the database i
 }
 
 TEST_CASE("released versions respect a --min-hold whose holder was killed, and run after it") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const Version version : {Version::format1, Version::format2}) {
     Quorum quorum(3);
     const TempDir dir;
@@ -251,7 +245,7 @@ TEST_CASE("released versions respect a --min-hold whose holder was killed, and r
 }
 
 TEST_CASE("metrics have the same help texts as in the released version") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   const Quorum quorum(1);
   const auto help_texts = [&](Version version) {
     const TempDir dir;
@@ -264,7 +258,7 @@ TEST_CASE("metrics have the same help texts as in the released version") {
 }
 
 TEST_CASE("released versions share a queue with occurrences, and do not list their records") {
-  if (!has_released()) return;
+  SKIP_UNLESS(has_released());
   for (const Version old : {Version::format1, Version::format2}) {
     Quorum quorum(1);
     const OnceJob once(quorum.arguments());

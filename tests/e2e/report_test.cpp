@@ -11,6 +11,7 @@
 #include "support/hung_mount.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("report");
 
@@ -115,9 +116,12 @@ TEST_CASE("metrics count runs, and a skipped run preserves the last success time
   CHECK(value(metrics, "redlock_run_last_success_timestamp_seconds{name=\"a \\\"b\\\"\\\\x0a\"}") ==
         0);
   CHECK(value(metrics, "redlock_run_last_exit_status{name=\"a \\\"b\\\"\\\\x0a\"}") == 1);
-  const ProcessResult lint = Launch({"promtool", "check", "metrics"}).stdin_text(metrics).run();
-  CHECK_EXIT(lint, exit_with(0));
-  CHECK(lint.err + lint.out == "");
+  SUBCASE("promtool accepts the file") {
+    SKIP_UNLESS(has_program("promtool", "prometheus"));
+    const ProcessResult lint = Launch({"promtool", "check", "metrics"}).stdin_text(metrics).run();
+    CHECK_EXIT(lint, exit_with(0));
+    CHECK(lint.err + lint.out == "");
+  }
 }
 
 TEST_CASE("concurrent runs lose no updates in a shared metrics file") {
@@ -165,6 +169,7 @@ TEST_CASE("the metrics file is world-readable regardless of the umask") {
 }
 
 TEST_CASE("alerts fire for a host's first lost lease and for a job that succeeds on no host") {
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   const TempDir dir;
   const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
   const std::string test = dir.write("test.yml", "rule_files: [" + rules + R"(]
@@ -204,6 +209,7 @@ tests:
 }
 
 TEST_CASE("the example alerts are valid Prometheus rules and use only existing metrics") {
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
   CHECK_EXIT(Launch({"promtool", "check", "rules", rules}).run(), exit_with(0));
   RedisServer server;
@@ -230,6 +236,7 @@ TEST_CASE("an unwritable result file is logged and does not affect the status or
 }
 
 TEST_CASE("writing to a hung file system times out without affecting the status or the release") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const HungMount hung;
   const ProcessResult result =
@@ -240,6 +247,7 @@ TEST_CASE("writing to a hung file system times out without affecting the status 
 }
 
 TEST_CASE("a bind-mounted result file is written in place") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const TempDir dir;
   const std::string file = dir.write("result", "old");

@@ -8,6 +8,7 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/unprivileged.h"
 
 TEST_SUITE_BEGIN("secrets");
@@ -16,13 +17,16 @@ namespace redlock::test {
 namespace {
 
 TEST_CASE("an unreadable configuration file exits 78 and suggests a remedy") {
+  SKIP_UNLESS(is_root());
   const Unprivileged user;
   RedisServer server;
   const TempDir dir;
   ::chmod(dir.path().c_str(), 0755);
   ::chmod(dir.write("redlock-run.conf", "ttl = 9s\n").c_str(), 0600);
-  const ProcessResult result =
-      user.job(server, {}, {"true"}).env("XDG_CONFIG_HOME", dir.path()).run();
+  const ProcessResult result = user.job(server, {}, {"true"})
+                                   .without_env("REDLOCK_RUN_CONFIG")
+                                   .env("XDG_CONFIG_HOME", dir.path())
+                                   .run();
   CHECK_EXIT(result, exit_with(78));
   CHECK(contains(result.err, "Permission denied; grant this user read permission"));
 }

@@ -2,7 +2,9 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include "support/fake_redis.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("server fault");
 
@@ -36,9 +38,10 @@ TEST_CASE("a refused connection exits 69 promptly and reports the address and th
 }
 
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
+  SKIP_UNLESS(has_user_namespaces());
   // The network namespace keeps the DNS query on this host.
   const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
-                            .under({"unshare", "--net"}),
+                            .under({"unshare", "--map-root-user", "--net"}),
                         69);
   CHECK(contains(refused.result.err, "no-such-host.invalid"));
 }
@@ -220,23 +223,13 @@ TEST_CASE("a redis:// URL that points to a Sentinel exits 78 and is diagnosed") 
 }
 
 TEST_CASE("a server that does not use the Redis protocol is rejected and its address reported") {
-  const TempDir dir;
-  Launch http({"python3", "-c",
-               "import socket,sys\n"
-               "s=socket.socket(); s.bind(('127.0.0.1',0)); s.listen()\n"
-               "open(sys.argv[1],'w').write(str(s.getsockname()[1])+'\\n')\n"
-               "while True:\n"
-               "  c,_=s.accept(); c.recv(100); c.send(b'HTTP/1.1 400 Bad Request\\r\\n\\r\\n')\n"
-               "  c.close()\n",
-               dir.file("port")});
-  const Run listener = http.start();
-  std::string port;
-  REQUIRE(wait_until([&] { return contains(port = read_file(dir.file("port")), "\n"); }));
-  port.pop_back();
-  const ProcessResult result = redlock({"-r", "redis://127.0.0.1:" + port, "job", "true"}).run();
+  const FakeRedis http([](const FakeRedis::Command&) {
+    return FakeResponse{.bytes = "HTTP/1.1 400 Bad Request\r\n\r\n", .close = true};
+  });
+  const ProcessResult result = redlock({"-r", http.url(), "job", "true"}).run();
   const bool refused = result.termination == exit_with(69) || result.termination == exit_with(78);
   CHECK_MESSAGE(refused, result.termination);
-  CHECK(contains(result.err, "127.0.0.1:" + port));
+  CHECK(contains(result.err, "127.0.0.1:" + std::to_string(http.port())));
 }
 
 }  // namespace

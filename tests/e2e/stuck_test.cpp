@@ -12,6 +12,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/wait.h"
 
 TEST_SUITE_BEGIN("stuck");
@@ -63,6 +64,7 @@ struct StuckJob {
 };
 
 TEST_CASE("an unkillable process is reported with status 123, and the lock is left to expire") {
+  SKIP_UNLESS(is_privileged());
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t command = job.hang(run);
@@ -79,6 +81,7 @@ TEST_CASE("an unkillable process is reported with status 123, and the lock is le
 }
 
 TEST_CASE("after a lost lease or a killed guard, only the unkillable process survives (123)") {
+  SKIP_UNLESS(is_privileged());
   for (const bool guard_dies : {false, true}) {
     CAPTURE(guard_dies);
     StuckJob job;
@@ -102,6 +105,7 @@ bool has_raised_priority(pid_t pid) {
 }
 
 TEST_CASE("a blocked process that unblocks before the deadline is killed normally") {
+  SKIP_UNLESS(is_privileged());
   StuckJob job;
   Run run = job.start({"--ttl", "6s", "--max-run", "1500ms", "-k", "0"});
   const pid_t guard = run.guard();
@@ -118,6 +122,7 @@ TEST_CASE("a blocked process that unblocks before the deadline is killed normall
 }
 
 TEST_CASE("a COMMAND that hangs in exec does not hold the lock indefinitely") {
+  SKIP_UNLESS(is_privileged());
   RedisServer server;
   const HungMount hung;
   const ProcessResult result =

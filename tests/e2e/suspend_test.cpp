@@ -9,6 +9,7 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/proxy.h"
+#include "support/requirements.h"
 #include "support/terminal.h"
 
 TEST_SUITE_BEGIN("suspend");
@@ -217,12 +218,13 @@ TEST_CASE("a forward jump of the wall clock triggers a lease check on the server
 }
 
 TEST_CASE("the job is killed before its lease expires in a time namespace with a clock offset") {
+  SKIP_UNLESS(has_user_namespaces());
   RedisServer server;
   const TempDir dir;
   const std::string day = std::to_string(24 * 60 * 60);
   std::vector<std::string> time_namespace{"unshare",     "-T", "--boottime", day,
                                           "--monotonic", day,  "-f"};
-  if (::geteuid() != 0) time_namespace.emplace_back("-Ur");
+  if (!is_privileged().met) time_namespace.emplace_back("-Ur");
   const std::string log = dir.file("log");
   Run run = probe_job(server, {"--ttl", "1s"},
                       {"ignore", "15", "enter", log, "a", "beat-forever", log, "a"})

@@ -10,6 +10,7 @@
 #include "support/certificates.h"
 #include "support/lock_run.h"
 #include "support/proxy.h"
+#include "support/requirements.h"
 #include "support/strace.h"
 
 TEST_SUITE_BEGIN("tls");
@@ -224,6 +225,7 @@ TEST_CASE("relative SSL_CERT_FILE and SSL_CERT_DIR work for a reconnect") {
 }
 
 TEST_CASE("an unrelated hashed certificate does not hide the system's bundle") {
+  SKIP_UNLESS(is_privileged());
   const Certificates certificates;
   const Certificates unrelated;
   const TlsServer tls(certificates);

@@ -9,6 +9,7 @@
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/strace.h"
 #include "support/unprivileged.h"
 
@@ -70,6 +71,7 @@ TEST_CASE("without subreaper support, as under qemu-user, COMMAND runs with a wa
 }
 
 TEST_CASE("a setuid COMMAND is terminated when the runner is killed") {
+  SKIP_UNLESS(is_root());
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");

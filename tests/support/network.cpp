@@ -1,16 +1,12 @@
 #include "support/network.h"
 
 #include <doctest/doctest.h>
-#include <unistd.h>
 
 #include "support/process.h"
+#include "support/requirements.h"
 
 namespace redlock::test {
 namespace {
-
-bool is_root() {
-  return ::geteuid() == 0;
-}
 
 /// Runs a system utility; fails the test on error.
 void run_tool(const std::vector<std::string>& under, const std::vector<std::string>& args,
@@ -40,7 +36,7 @@ std::string Network::address(std::size_t server) {
 /// Starts a process that keeps a new network namespace alive. Without root, the first call also
 /// creates a user namespace.
 Run Network::start_namespace(const std::vector<std::string>& under) const {
-  const bool as_root = is_root() || !under.empty();
+  const bool as_root = is_privileged().met || !under.empty();
   Run machine =
       Launch({"unshare", as_root ? "-n" : "-rn", "sleep", "infinity"}).under(under).start();
   const bool ready = wait_until([&machine] {
@@ -54,7 +50,7 @@ Run Network::start_namespace(const std::vector<std::string>& under) const {
 
 std::vector<std::string> Network::command_prefix(const Run& machine) {
   std::vector<std::string> args{"nsenter", "-t", std::to_string(machine.pid()), "-n"};
-  if (!is_root()) args.insert(args.end(), {"-U", "--preserve-credentials"});
+  if (!is_privileged().met) args.insert(args.end(), {"-U", "--preserve-credentials"});
   return args;
 }
 
@@ -64,8 +60,8 @@ Network::Network() {
   std::string batch = "link set lo up\n";
   for (std::size_t i = 0; i < kServers; ++i) batch += "addr add " + address(i) + "/32 dev lo\n";
   for (std::size_t host = 0; host < kHosts; ++host) {
-    namespaces_.push_back(
-        std::make_unique<Run>(start_namespace(is_root() ? std::vector<std::string>{} : servers)));
+    namespaces_.push_back(std::make_unique<Run>(
+        start_namespace(is_privileged().met ? std::vector<std::string>{} : servers)));
     batch += "link add " + veth_name(host) + " type veth peer name wire netns " +
              std::to_string(namespaces_.back()->pid()) + "\n";
     batch += "addr add " + veth_address(host, 1) + "/24 dev " + veth_name(host) + "\n";

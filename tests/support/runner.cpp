@@ -19,10 +19,13 @@
 
 #include "support/listener.h"
 #include "support/machine.h"
+#include "support/skip.h"
 
 namespace redlock::test {
 namespace {
 
+/// SKIP_RETURN_CODE in CMakeLists.txt.
+constexpr int kSkippedStatus = 77;
 constexpr int kMaxRetries = 2;
 /// Environment variable that passes the retry count to the new process.
 constexpr const char* kRetriesVariable = "RR_TEST_REPEATS";
@@ -104,6 +107,7 @@ int run(int argc, char** argv) {
   std::optional<ExclusiveMachineLock> exclusive;
   if (retries > 0) exclusive.emplace();
   const int status = doctest::Context(argc, argv).run();
+  if (status == 0 && all_skipped()) return kSkippedStatus;
   if (status == 0 || failed_on_idle_machine || starved_failures.empty()) return status;
   if (retries == kMaxRetries) {
     std::cout << "All attempts failed, each under CPU contention." << std::endl;

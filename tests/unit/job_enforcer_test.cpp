@@ -15,6 +15,7 @@
 #include "os/clock.h"
 #include "support/forked.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/wait.h"
 
 TEST_SUITE_BEGIN("job.enforcer");
@@ -363,10 +364,7 @@ TEST_CASE("a stop request signals the whole tree and continues a stopped job") {
 }
 
 TEST_CASE("unkillable processes are reported after the kill timeout") {
-  if (::getuid() != 0) {
-    MESSAGE("skipped: changing the user requires root");
-    return;
-  }
+  SKIP_UNLESS(test::is_root());
   enforce(
       [] {
         shared_state->pids[0] = ::getpid();

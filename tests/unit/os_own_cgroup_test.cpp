@@ -7,6 +7,7 @@
 #include <string>
 
 #include "os/own_cgroup.h"
+#include "support/skip.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("os.own_cgroup");
@@ -96,10 +97,8 @@ TEST_CASE("root requires the delegation attribute in a systemd unit") {
   const FakeCgroup unit("/system.slice/cron.service");
   CHECK(!is_delegated(unit.location, kRoot, kManaged));
   const std::string directory = unit.location.directory();
-  if (::setxattr(directory.c_str(), "user.delegate", "1", 1, 0) != 0) {
-    MESSAGE("no extended attributes in " << directory << ": the delegated unit is not tested");
-    return;
-  }
+  const bool marked = ::setxattr(directory.c_str(), "user.delegate", "1", 1, 0) == 0;
+  SKIP_UNLESS((test::Requirement{marked, "extended attributes in the temporary directory"}));
   CHECK(is_delegated(unit.location, kRoot, kManaged));
   CHECK(::setxattr(directory.c_str(), "user.delegate", "0", 1, 0) == 0);
   CHECK(!is_delegated(unit.location, kRoot, kManaged));

@@ -11,6 +11,7 @@
 
 #include "support/forked.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/temp_dir.h"
 #include "unit/tree_helpers.h"
 
@@ -304,10 +305,7 @@ TEST_CASE("list_alive respects the capacity") {
 }
 
 TEST_CASE("processes that cannot be killed (EPERM) are counted and reported as alive") {
-  if (::getuid() != 0) {
-    MESSAGE("skipped: changing the user ID requires root");
-    return;
-  }
+  SKIP_UNLESS(test::is_root());
   in_child([] {
     const test::Shared<TreeState> state;
     const pid_t main = fork_and_run([&] {

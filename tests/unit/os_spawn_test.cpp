@@ -21,6 +21,7 @@
 #include "os/spawn.h"
 #include "support/forked.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("os.spawn");
@@ -297,10 +298,7 @@ TEST_CASE("directory, umask and standard descriptors are those of the caller") {
 }
 
 TEST_CASE("a failed fork reports errno") {
-  if (::getuid() != 0) {
-    MESSAGE("skipped: changing the user ID requires root");
-    return;
-  }
+  SKIP_UNLESS(test::is_root());
   test::in_child([] {
     const rlimit none{0, 0};
     ::setrlimit(RLIMIT_NPROC, &none);

@@ -1,0 +1,48 @@
+#include "support/requirements.h"
+
+#include <unistd.h>
+
+#include <vector>
+
+#include "support/launch.h"
+#include "support/temp_dir.h"
+
+namespace redlock::test {
+namespace {
+
+bool command_succeeds(const std::vector<std::string>& argv) {
+  return Launch(argv).run().termination == exit_with(0);
+}
+
+}  // namespace
+
+Requirement is_root() {
+  return {::geteuid() == 0, "root"};
+}
+
+Requirement is_privileged() {
+  if (!is_root().met) return is_root();
+  static const bool met = command_succeeds(
+      {"unshare", "--net", "--pid", "--fork", "--mount-proc", "--propagation", "private", "true"});
+  return {met, "CAP_SYS_ADMIN (in a container, --privileged)"};
+}
+
+Requirement has_user_namespaces() {
+  static const bool met = command_succeeds({"unshare", "--map-root-user", "--net", "true"});
+  return {met, "user namespaces"};
+}
+
+Requirement has_file(const std::string& path, const std::string& package) {
+  return {exists(path), "the package " + package};
+}
+
+Requirement has_program(const std::string& name, const std::string& package) {
+  return {command_succeeds({"sh", "-c", "command -v \"$0\"", name}), "the package " + package};
+}
+
+Requirement has_python_module(const std::string& module) {
+  return {command_succeeds({"/usr/bin/python3", "-c", "import " + module}),
+          "the package python3-" + module};
+}
+
+}  // namespace redlock::test
