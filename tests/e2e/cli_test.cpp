@@ -177,8 +177,8 @@ TEST_CASE("help and version go to stdout and need neither a server nor a name") 
 
 /// Runs in a new network namespace, where nothing listens on the default address.
 TEST_CASE("use of the default server is reported, even with -q") {
-  SKIP_UNLESS(has_user_namespaces());
-  const Words isolated{"unshare", "--map-root-user", "--net"};
+  SKIP_UNLESS(can_unshare());
+  const Words isolated = unshare_command({"--net"});
   const ProcessResult result = redlock({"-q", "job", "true"}).under(isolated).run();
   CHECK_EXIT(result, exit_with(69));
   CHECK(contains(result.err, "no server was named"));

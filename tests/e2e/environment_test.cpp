@@ -6,6 +6,7 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 
 TEST_SUITE_BEGIN("environment");
 
@@ -159,6 +160,7 @@ TEST_CASE("COMMAND receives REDLOCK_RUN_REDIS with the password removed") {
 }
 
 TEST_CASE("no password appears in the cmdline or environ of runner, guard or COMMAND") {
+  SKIP_UNLESS(can_inspect_runner());
   RedisServer server({{}, kSecret, 0});
   const std::string url = server.url(std::string("default:") + kSecret);
   const TempDir dir;

@@ -158,7 +158,7 @@ TEST_CASE("a refusing proxy resets both established and new connections") {
 }
 
 TEST_CASE("a test network can partition one host from one server and then heal") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Network network;
   RedisServer server(
       {.port = 6379, .addresses = {Network::address(2)}, .under = network.on_server_host()});
@@ -179,7 +179,7 @@ TEST_CASE("a test network can partition one host from one server and then heal")
 }
 
 TEST_CASE("a test network leaves no processes when it goes out of scope") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   std::vector<pid_t> machines;
   {
     const Network network;

@@ -10,6 +10,7 @@
 
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/strace.h"
 
 TEST_SUITE_BEGIN("inherit");
@@ -198,12 +199,14 @@ void check_not_pinned(int number) {
 }
 
 TEST_CASE("neither runner nor guard keeps the caller's pipes open") {
+  SKIP_UNLESS(can_inspect_runner());
   check_not_pinned(0);
   check_not_pinned(1);
   check_not_pinned(7);
 }
 
 TEST_CASE("neither runner nor guard keeps the caller's working directory busy") {
+  SKIP_UNLESS(can_inspect_runner());
   RedisServer server;
   const TempDir dir;
   Run run = probe_job(server, {}, {"await", dir.file("go")}).cwd(dir.path()).start();
@@ -236,6 +239,7 @@ TEST_CASE("runner and guard release inherited resources as soon as COMMAND start
 }
 
 TEST_CASE("the guard has none of the caller's descriptors and no controlling terminal") {
+  SKIP_UNLESS(can_inspect_runner());
   RedisServer server;
   const TempDir dir;
   const Pipe pipe;

@@ -74,7 +74,11 @@ std::vector<Step> steps_to_command() {
   TracedStartup start;
   Run run = start.launch({}).start();
   REQUIRE(wait_until([&start] { return exists(start.ran); }));
-  REQUIRE(wait_until([&run] { return proc_link(run.pid(), "cwd") == "/"; }));
+  // The runner and the guard each change their directory last.
+  REQUIRE(wait_until([&start] {
+    const std::string log = read_file(start.log);
+    return log.find(" chdir(") != log.rfind(" chdir(");
+  }));
   run.signal(SIGTERM);
   CHECK_EXIT(run.wait(), killed_by(SIGTERM));
   std::vector<Step> steps;

@@ -43,7 +43,7 @@ struct Partition {
 };
 
 TEST_CASE("a holder partitioned from a majority kills its job before a contender acquires") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   Run holder = partition.start_holder();
   Run contender = partition.start_contender();
@@ -57,7 +57,7 @@ TEST_CASE("a holder partitioned from a majority kills its job before a contender
 }
 
 TEST_CASE("a holder partitioned from all servers kills its job before a contender acquires") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   Run holder = partition.start_holder();
   Run contender = partition.start_contender();
@@ -68,7 +68,7 @@ TEST_CASE("a holder partitioned from all servers kills its job before a contende
 }
 
 TEST_CASE("a holder that receives no replies from a majority kills its job before lease expiry") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 0, 3, Network::Cut::replies);
@@ -78,7 +78,7 @@ TEST_CASE("a holder that receives no replies from a majority kills its job befor
 }
 
 TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warning") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   Run holder = partition.start_holder();
   partition.cut(0, 3, 5);
@@ -94,7 +94,7 @@ TEST_CASE("a holder partitioned from a minority keeps the lock and logs one warn
 }
 
 TEST_CASE("two hosts that share only one reachable server do not both acquire the lock") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   partition.cut(0, 3, 5);
   partition.cut(1, 0, 2);
@@ -108,7 +108,7 @@ TEST_CASE("two hosts that share only one reachable server do not both acquire th
 }
 
 TEST_CASE("the key is set on a partitioned minority once it is reachable again") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   Partition partition;
   partition.cut(0, 0, 2);
   Run holder = partition.start_holder();

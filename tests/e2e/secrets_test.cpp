@@ -198,6 +198,7 @@ TEST_CASE("a password command that fails, hangs or prints nothing causes exit st
 }
 
 TEST_CASE("the runner and the guard expose no password in argv, the environment or a core file") {
+  SKIP_UNLESS(can_inspect_runner());
   RedisServer server({.password = "hunter2"});
   const TempDir dir;
   const std::string go = dir.file("go");

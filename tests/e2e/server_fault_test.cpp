@@ -38,10 +38,10 @@ TEST_CASE("a refused connection exits 69 promptly and reports the address and th
 }
 
 TEST_CASE("an unresolvable host name exits 69 and is reported") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   // The network namespace keeps the DNS query on this host.
   const Refused refused(redlock({"-r", "redis://no-such-host.invalid", "--connect-timeout", "1s"})
-                            .under({"unshare", "--map-root-user", "--net"}),
+                            .under(unshare_command({"--net"})),
                         69);
   CHECK(contains(refused.result.err, "no-such-host.invalid"));
 }

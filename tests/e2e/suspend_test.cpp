@@ -218,13 +218,12 @@ TEST_CASE("a forward jump of the wall clock triggers a lease check on the server
 }
 
 TEST_CASE("the job is killed before its lease expires in a time namespace with a clock offset") {
-  SKIP_UNLESS(has_user_namespaces());
+  SKIP_UNLESS(can_unshare());
   RedisServer server;
   const TempDir dir;
   const std::string day = std::to_string(24 * 60 * 60);
-  std::vector<std::string> time_namespace{"unshare",     "-T", "--boottime", day,
-                                          "--monotonic", day,  "-f"};
-  if (!is_privileged().met) time_namespace.emplace_back("-Ur");
+  const std::vector<std::string> time_namespace =
+      unshare_command({"--time", "--boottime", day, "--monotonic", day, "--fork"});
   const std::string log = dir.file("log");
   Run run = probe_job(server, {"--ttl", "1s"},
                       {"ignore", "15", "enter", log, "a", "beat-forever", log, "a"})

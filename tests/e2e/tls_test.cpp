@@ -249,6 +249,7 @@ long count_opens(const Launch& job, const std::string& file) {
 }
 
 TEST_CASE("CA certificates are read once, and the bundle only if the directory is not enough") {
+  SKIP_UNLESS(can_inspect_runner());
   const Certificates certificates;
   const Certificates unrelated;
   const TlsServer first(certificates);

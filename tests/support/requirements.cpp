@@ -2,8 +2,6 @@
 
 #include <unistd.h>
 
-#include <vector>
-
 #include "support/launch.h"
 #include "support/temp_dir.h"
 
@@ -27,9 +25,13 @@ Requirement is_privileged() {
   return {met, "CAP_SYS_ADMIN (in a container, --privileged)"};
 }
 
-Requirement has_user_namespaces() {
-  static const bool met = command_succeeds({"unshare", "--map-root-user", "--net", "true"});
-  return {met, "user namespaces"};
+Requirement can_inspect_runner() {
+  return is_privileged();
+}
+
+Requirement can_unshare() {
+  static const bool met = command_succeeds(unshare_command({"--net", "true"}));
+  return {met, "root or user namespaces"};
 }
 
 Requirement has_file(const std::string& path, const std::string& package) {
@@ -43,6 +45,12 @@ Requirement has_program(const std::string& name, const std::string& package) {
 Requirement has_python_module(const std::string& module) {
   return {command_succeeds({"/usr/bin/python3", "-c", "import " + module}),
           "the package python3-" + module};
+}
+
+std::vector<std::string> unshare_command(std::vector<std::string> options) {
+  if (!is_privileged().met) options.insert(options.begin(), "--map-root-user");
+  options.insert(options.begin(), "unshare");
+  return options;
 }
 
 }  // namespace redlock::test

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "support/skip.h"
 
@@ -12,13 +13,20 @@ namespace redlock::test {
 Requirement is_root();
 /// The test can create namespaces and mount file systems. Root cannot in a default container.
 Requirement is_privileged();
-/// `unshare --map-root-user --net` works, with or without root.
-Requirement has_user_namespaces();
+/// The test can read the memory, environment and /proc links of the runner and the guard. They are
+/// not dumpable, so even their own user sees nothing, and a check for absence would always pass.
+Requirement can_inspect_runner();
+/// unshare_command() works.
+Requirement can_unshare();
 /// `path` exists. The Debian package `package` provides it.
 Requirement has_file(const std::string& path, const std::string& package);
 /// The program `name` is in PATH.
 Requirement has_program(const std::string& name, const std::string& package);
 /// /usr/bin/python3 can import `module`.
 Requirement has_python_module(const std::string& module);
+
+/// Command prefix that runs a program in new namespaces, given as options of unshare(1). Without
+/// privileges, it also creates a user namespace.
+std::vector<std::string> unshare_command(std::vector<std::string> options);
 
 }  // namespace redlock::test
