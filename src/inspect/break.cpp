@@ -54,10 +54,7 @@ class BreakQuery : public Pipeline {
       const LockView& lock = slots[i].lock;
       const LockView::Server& view = lock.servers[index];
       // A server that could not be read keeps its key, so it must not count in the quorum.
-      if (!view.status) {
-        failure = redis::with_reason(
-            view.refused ? core::ReplyCode::refused : core::ReplyCode::failed, view.error);
-      }
+      if (!view.status) failure = redis::with_reason(view.error_code, view.error);
       if (!has_holder(view)) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
       send_break(redis::break_command(lock.key, base_key, view.status->holder, slot), lock.key,

@@ -213,7 +213,9 @@ void JobQuery::read_locks(JobData& job) {
     if (!run.took && !job.is_slot) slots.insert(run.slot);
   }
   // A long run may have been dropped from the history, and older versions do not write one.
-  if (!is_listing()) find_slots(job);
+  // After an error the result is unknown anyway. A server that requires a password would close the
+  // connection on this large request, which would hide that cause.
+  if (!is_listing() && !job.lock_error) find_slots(job);
   for (const std::uint32_t slot : slots) read_lock(job, key_of_slot(config_, job.key, slot), slot);
   if (!has_slot_runs(job.history)) return;
   for (const std::string& key : job.scanned_slots) read_possible_slot(job, LockKey(key));

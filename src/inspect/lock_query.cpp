@@ -57,7 +57,7 @@ LockView::Server server_view(const JobData& job, std::uint32_t slot) {
   if (job.lock_error) {
     return {.name = job.server,
             .error = job.lock_error->reason,
-            .refused = job.lock_error->reply_code == core::ReplyCode::refused};
+            .error_code = job.lock_error->reply_code};
   }
   const auto found = job.locks.find(slot);
   redis::LockStatus status = found == job.locks.end() ? redis::LockStatus() : found->second;
@@ -98,10 +98,13 @@ const LockView& first_unknown(const std::vector<NamedView>& slots) {
 
 int unknown_code(const std::vector<NamedView>& slots) {
   const std::vector<LockView::Server>& servers = first_unknown(slots).servers;
-  const bool refused = std::all_of(servers.begin(), servers.end(), [](const auto& server) {
-    return server.status || server.refused;
-  });
-  return refused ? config::kExitDenied : config::kExitUnavailable;
+  const auto all_errors_are = [&servers](core::ReplyCode code) {
+    return std::ranges::all_of(
+        servers, [code](const auto& server) { return server.status || server.error_code == code; });
+  };
+  if (all_errors_are(core::ReplyCode::refused)) return config::kExitDenied;
+  if (all_errors_are(core::ReplyCode::misconfigured)) return config::kExitConfig;
+  return config::kExitUnavailable;
 }
 
 int report_failures(const config::Config& config, const std::vector<redis::ServerResult>& queries,

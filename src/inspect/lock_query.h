@@ -42,7 +42,7 @@ bool has_state(const std::vector<NamedView>& slots, LockView::State state);
 
 /// The first slot whose state is unknown; there must be one.
 const LockView& first_unknown(const std::vector<NamedView>& slots);
-/// The exit status for that slot: 69 or 77.
+/// The exit status for that slot: 69, 77 or 78.
 int unknown_code(const std::vector<NamedView>& slots);
 
 /// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.

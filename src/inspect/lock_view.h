@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/strong.h"
+#include "core/node_io.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {
@@ -24,8 +25,7 @@ struct LockView {
     /// nullopt if the query failed; see `error`.
     std::optional<redis::LockStatus> status = {};
     std::string error = {};
-    /// The error is an authentication or permission error.
-    bool refused = false;
+    core::ReplyCode error_code = core::ReplyCode::failed;
   };
 
   LockKey key;

@@ -180,6 +180,25 @@ TEST_CASE("an out-of-range database number exits 78") {
   CHECK(contains(refused.result.err, "database number"));
 }
 
+TEST_CASE("inspection reports a missing password and a wrong database like a run") {
+  const RedisServer server({.password = "s3cret"});
+  const std::vector<std::vector<std::string>> actions{{"--status", "job"},
+                                                      {"--history", "job"},
+                                                      {"--history"},
+                                                      {"--list"},
+                                                      {"--break", "job", "--yes"},
+                                                      {"--forget", "job", "--yes"},
+                                                      {"--pause", "1h", "job"},
+                                                      {"--resume", "job"}};
+  for (const std::vector<std::string>& action : actions) {
+    CAPTURE(action);
+    const ProcessResult denied = redlock({"-r", server.url()}).args(action).run();
+    CHECK_EXIT(denied, exit_with(77));
+    CHECK(contains(denied.out + denied.err, "the server requires a password"));
+    CHECK_EXIT(redlock({"-r", server.url(":s3cret", "/99")}).args(action).run(), exit_with(78));
+  }
+}
+
 TEST_CASE("an out-of-memory error exits 69 and is reported") {
   RedisServer server({{"--maxmemory", "1"}, "", 0});
   const Refused refused(redlock(server, {}), 69);
