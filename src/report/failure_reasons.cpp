@@ -93,8 +93,7 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
     }
     all.push_back(servers_[i] + ": " + reason);
   }
-  return all.empty() ? "redlock-run was suspended or this host is overloaded"
-                     : fmt::format("{}", fmt::join(all, "; "));
+  return fmt::format("{}", fmt::join(all, "; "));
 }
 
 std::string FailureReasons::of_release() const {

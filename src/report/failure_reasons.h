@@ -27,7 +27,7 @@ class FailureReasons {
   std::string of_servers(bool include_held, TimePoint now) const;
   /// As of_servers(); never empty.
   std::string of_refusal(bool include_held, TimePoint now) const;
-  /// The servers that have not confirmed the renewal or no longer have our key.
+  /// The servers that have not confirmed the renewal or no longer have our key. May be empty.
   std::string of_renewal(TimePoint now) const;
   /// The servers that have not confirmed the release.
   std::string of_release() const;

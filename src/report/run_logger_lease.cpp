@@ -38,16 +38,19 @@ void RunLogger::log_lost(core::Loss why, TimePoint now) {
 }
 
 std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {
+  const std::string reasons = reasons_.of_renewal(now);
+  const std::string details = reasons.empty() ? "" : " (" + reasons + ")";
   switch (why) {
     case core::Loss::expired:
       if (suspended_) return "it expired while COMMAND was suspended";
-      return fmt::format("it could not be renewed in time ({})", reasons_.of_renewal(now));
+      return fmt::format(
+          "it could not be renewed in time ({})",
+          reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
     case core::Loss::foreign:
-      return fmt::format("another client holds the key '{}' now ({})", key_.get(),
-                         reasons_.of_renewal(now));
+      return fmt::format("another client holds the key '{}' now{}", key_.get(), details);
     case core::Loss::gone:
-      return fmt::format("the key '{}' was deleted, or the server restarted without it ({})",
-                         key_.get(), reasons_.of_renewal(now));
+      return fmt::format("the key '{}' was deleted, or the server restarted without it{}",
+                         key_.get(), details);
   }
   RR_UNREACHABLE();
 }

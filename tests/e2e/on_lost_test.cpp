@@ -79,6 +79,7 @@ TEST_CASE("retake: COMMAND is stopped if another run held the lock in the meanti
   server.del(kJobKey);
   CHECK_EXIT(probe_job(server, {}, {}).run(), exit_with(0));
   CHECK_EXIT(run.wait(), exit_with(122));
+  CHECK_MESSAGE(!contains(run.err(), "overloaded"), run.err());
   CHECK(only_records_left(server));
 }
 
