@@ -215,7 +215,7 @@ class ServerChecks {
       add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).outcome.reason);
     } else if (!facts_.history_error.empty()) {
       add(report::Severity::warning, "history",
-          fmt::format("runs are not recorded: {}; see RIGHTS in redlock-run-servers(7)",
+          fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
                       redis::server_error_text(facts_.history_error)));
     }
     if (!facts_.keys_error.empty()) return;

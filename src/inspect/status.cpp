@@ -15,7 +15,7 @@ namespace redlock::inspect {
 namespace {
 
 constexpr const char* kPauseDenied =
-    "the ACL denies the pause key; see RIGHTS in redlock-run-servers(7)";
+    "the ACL denies the pause key; see PERMISSIONS in redlock-run-servers(7)";
 
 void print_status_json(const std::string& name, const LockSnapshot& snapshot) {
   JsonObject object = status_json(name, snapshot.slots);

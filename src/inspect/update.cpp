@@ -14,7 +14,7 @@ void Update::update(redis::Command script, OnCode on_code) {
     if (reply.elements.size() != 1 || reply.elements[0].kind != redis::Reply::Kind::integer) {
       failure = redis::classify_unexpected(reply);
       if (redis::is_key_denied(reply.text))
-        failure->reason += "; see RIGHTS in redlock-run-servers(7)";
+        failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
       return;
     }
     needs_wait_ = config_.servers.wait_replicas > 0;

@@ -173,7 +173,7 @@ TEST_CASE("an ACL without the record matters only if an occurrence is requested"
                   "~" + kJobFence, "~{lock:redlock-run?--check}:fence", "~*:history{}:fence"});
   const OnceInspector client{{"-r", server.url("old:pw")}};
   CHECK(client.run({"--status", "job"}).out ==
-        "job: free\njob: pause unknown: the ACL denies the pause key; see RIGHTS in "
+        "job: free\njob: pause unknown: the ACL denies the pause key; see PERMISSIONS in "
         "redlock-run-servers(7)\n");
   CHECK(client.json({"--status", "job"})["occurrence_state"] == "unknown");
   CHECK(contains(client.run({"--status", "job", "--once-for", "v1"}).out,
