@@ -178,6 +178,31 @@ TEST_CASE("the README mentions only existing options") {
   }
 }
 
+TEST_CASE("the man pages and the changelog have the program's version") {
+  const std::string version = words_of(redlock({"--version"}).run().out).at(1);
+  const std::string release = version.substr(0, version.find('-'));
+  for (const char* page : {"man/redlock-run.1", "man/redlock-run-limits.7",
+                           "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
+    CHECK_MESSAGE(contains(document(page), "\n.Os redlock-run " + release + "\n"),
+                  std::string(page));
+  }
+  CHECK(contains(document("CHANGELOG.md"), "\n## " + release + " "));
+}
+
+TEST_CASE("the targets of the README's links are installed with it") {
+  const TempDir prefix;
+  CHECK_EXIT(cmake_install(prefix.path()).run(), exit_with(0));
+  const std::string directory = prefix.file("share/doc/redlock-run/");
+  const std::string readme = read_file(directory + "README.md");
+  int links = 0;
+  for (std::size_t at = 0; (at = readme.find("](", at)) != std::string::npos; ++links) {
+    at += 2;
+    const std::string target = readme.substr(at, readme.find(')', at) - at);
+    CHECK_MESSAGE(exists(directory + target), target);
+  }
+  CHECK(links > 0);
+}
+
 TEST_CASE("the man page lists the exit statuses that --help lists") {
   const ProcessResult result = redlock({"--help"}).run();
   const std::size_t begin = result.out.find("Exit status: ");
