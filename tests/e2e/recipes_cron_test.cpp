@@ -19,14 +19,15 @@ namespace {
 
 constexpr long kHalfPastTwo = 1'797'474'600;  // 2026-12-17 02:30 UTC
 
-/// $1 is the crontab, $2 the start time, $3 the path of the next_minute library.
+/// $1 is the crontab, $2 the start time, $3 the path of the next_minute library, $4 the crontab's
+/// owner.
 constexpr const char* kCron = R"(
 set -e
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /var/spool/cron
 mkdir -m 1730 /var/spool/cron/crontabs
 chgrp crontab /var/spool/cron/crontabs
-printf %s "$1" | crontab -
+printf %s "$1" | crontab -u "$4" -
 exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
 )";
 
@@ -36,7 +37,7 @@ Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::st
   const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
   if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
   return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", "TZ=" + zone + "\n" + crontab,
-                 std::to_string(kHalfPastTwo - 30), library})
+                 std::to_string(kHalfPastTwo - 30), library, sandbox.user()})
       .under(sandbox.command_prefix())
       .start();
 }
@@ -51,10 +52,10 @@ void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
 }
 
 TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent") {
-  Sandbox sandbox;
+  Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/fetch-orders");
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
-  const std::string crontab = recipe("A crontab").at(0);
+  const std::string crontab = recipe("Cron jobs").at(0);
   const std::string zone = NightlyZones().first_night();
 
   sandbox.server().reset_counters();
@@ -75,8 +76,23 @@ TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent"
   CHECK(sandbox.mail() == "");
 }
 
+TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of two hosts") {
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
+  const std::string zone = NightlyZones().first_night();
+  const auto [path, content] = files_in(recipe("Cron jobs").at(1)).at(0);
+  sandbox.write(path, "TZ=" + zone + "\n" + content);
+  for (const long long requests : {2, 1}) {
+    sandbox.server().reset_counters();
+    Run cron = start_cron(sandbox, "", zone);
+    wait_for_jobs(sandbox, cron, requests);
+    CHECK(sandbox.ran() == kGroupMember + "\n");
+  }
+  CHECK(sandbox.mail() == "");
+}
+
 TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
-  Sandbox sandbox;
+  Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/report");
   const std::vector<std::string> examples = man_examples();
   const auto crontab = std::find_if(examples.begin(), examples.end(), [](const std::string& text) {
@@ -93,14 +109,9 @@ TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
   CHECK(sandbox.mail() == "");
 }
 
-TEST_CASE("the README's setup with a password runs the job once on each of two days") {
-  Sandbox sandbox;
+TEST_CASE("the README's crontab runs the job once on each of two days") {
+  Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/srv/report");
-  const std::string line = readme_block("requirepass ");
-  const std::string password = line.substr(line.find("requirepass ") + 12);
-  sandbox.server().command(
-      {"CONFIG", "SET", "requirepass", password.substr(0, password.find('\n'))});
-  sandbox.write("/etc/redlock-run.conf", readme_block("redis = "), 0600);
   const std::string crontab = readme_block(" * * * ");
   const NightlyZones zones;
   std::string expected;
@@ -119,7 +130,7 @@ TEST_CASE("the README's setup with a password runs the job once on each of two d
 }
 
 TEST_CASE("crontab with retries: a failing job is attempted on three of four waiting hosts") {
-  Sandbox sandbox;
+  Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/backup",
                 "#!/bin/sh\necho failed >> /srv/ran\n"
                 "until [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",

@@ -19,14 +19,14 @@ const std::string kDumpAlert = R"(alertname="JobWithoutSuccess",name="dump")";
 const std::string kExportAlert = R"(alertname="HistoryExportStale")";
 
 struct MonitoringHost {
+  explicit MonitoringHost(const std::string& user = kGroupMember) : sandbox(user) {}
+
   Sandbox sandbox;
 
-  Launch shell(const std::string& script) const {
-    return sandbox.shell(script).env("REDLOCK_RUN_REDIS", "redis://lock-server");
-  }
+  Launch shell(const std::string& script) const { return sandbox.shell(script); }
   Launch exporter() const {
     const std::string directory = "/var/lib/prometheus/node-exporter";
-    std::string script = recipe("A warning").at(1);
+    std::string script = recipe("Monitoring").at(1);
     return shell(script.replace(script.find(directory), directory.size(), "/srv"));
   }
   std::string metrics() const { return sandbox.read("/srv/jobs.prom"); }
@@ -53,15 +53,17 @@ struct MonitoringHost {
       test << "    - {value: 1, labels: 'ALERTS{alertstate=\"firing\"," << alert << "}'}\n";
     }
     sandbox.write("/srv/test.yml", test.str());
-    const ProcessResult result = shell("promtool test rules test.yml").run();
+    // As root, because the source directory may be inaccessible to other users.
+    const ProcessResult result =
+        Launch({"promtool", "test", "rules", "test.yml"}).under(sandbox.command_prefix()).run();
     INFO(test.str(), result.out);
     CHECK_EXIT(result, exit_with(0));
   }
 };
 
 TEST_CASE("monitoring: cron and Prometheus report a job until it succeeds") {
-  const MonitoringHost host;
-  const std::string crontab = recipe("A warning").at(0);
+  const MonitoringHost host(root_and_group_member());
+  const std::string crontab = recipe("Monitoring").at(0);
   const Launch check = host.shell(crontab.substr(crontab.find("redlock-run ")));
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
   CHECK(contains(check.run().out, "dump: no success recorded; last run 20"));
@@ -108,7 +110,9 @@ TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears 
   // The only reachable server has no record of the job.
   const RedisServer empty(host.sandbox.server_at("127.0.0.2"));
   const Launch minority =
-      host.exporter().env("REDLOCK_RUN_REDIS", "redis://lock-1 redis://lock-2 redis://lock-3");
+      host.exporter()
+          .env("REDLOCK_RUN_REDIS", "redis://lock-1 redis://lock-2 redis://lock-3")
+          .env("REDLOCK_RUN_PASSWORD", host.sandbox.password());
   CHECK_EXIT(minority.run(), exit_with(69));
   CHECK(host.metrics() == complete);
   host.check_alerts({kDumpAlert, kExportAlert}, 11);

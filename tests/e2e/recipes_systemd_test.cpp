@@ -2,7 +2,9 @@
 #include <doctest/doctest.h>
 
 #include <ctime>
+#include <filesystem>
 #include <string>
+#include <vector>
 
 #include "e2e/recipes_prefork.h"
 #include "e2e/recipes_zone.h"
@@ -34,6 +36,29 @@ std::string drop_in_path(const std::string& unit, const std::string& name) {
   return "/etc/systemd/system/" + unit + ".d/" + name + ".conf";
 }
 
+/// The code blocks of the timer recipe.
+struct TimerRecipe {
+  std::vector<std::string> blocks = recipe("systemd timer");
+  std::string install = blocks.at(0);
+  std::string drop_ins = blocks.at(1);
+  std::string user_drop_in = blocks.at(2);
+  std::string enable = blocks.at(3);
+  std::string retry = blocks.at(4);
+};
+
+/// Follows the timer recipe up to the systemctl commands, with `script` as the job.
+void install_report(const Sandbox& sandbox, const std::string& script) {
+  const TimerRecipe timer;
+  sandbox.write("/srv/report", script);
+  CHECK_EXIT(Launch({"sh", "-ec", timer.install}).under(sandbox.command_prefix()).run(),
+             exit_with(0));
+  for (const auto& [path, content] : files_in(timer.drop_ins + timer.user_drop_in)) {
+    CHECK_MESSAGE(sandbox.exists(std::filesystem::path(path).parent_path()), path);
+  }
+  write_files(sandbox, timer.drop_ins);
+  if (sandbox.user() != "root") write_files(sandbox, timer.user_drop_in);
+}
+
 void set_report_zone(const Sandbox& sandbox, const std::string& zone) {
   sandbox.write(drop_in_path(kReportService, "zone"),
                 "[Service]\nEnvironment=CRON_TZ=" + zone + "\n");
@@ -59,11 +84,10 @@ void wait_for_report_results(const Sandbox& sandbox, int count) {
 }
 
 TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-up and delays") {
-  Sandbox sandbox;
-  sandbox.install_stub("/etc/redlock-run/report");
-  const auto blocks = recipe("A systemd timer");
-  REQUIRE(blocks.size() == 2);
-  write_files(sandbox, blocks[0]);
+  Sandbox sandbox(root_and_group_member());
+  install_report(sandbox, "#!/bin/sh\necho \"$REDLOCK_NAME: $(id -un)\" >> /srv/ran\n");
+  const std::string one_run = "report: " + sandbox.user() + "\n";
+  const std::string enable = TimerRecipe().enable;
   sandbox.write(drop_in_path(kReportTimer, "z-delay"),
                 "[Timer]\nRandomizedDelaySec=500ms\nAccuracySec=1ms\n");
   sandbox.write(drop_in_path(kReportService, "results"),
@@ -79,16 +103,16 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
 
   // All hosts have missed the trigger. Two catch up together.
   for (const SystemdHost* host : {&first, &second}) {
-    CHECK_EXIT(host->shell(blocks[1]).run(), exit_with(0));
+    CHECK_EXIT(host->shell(enable).run(), exit_with(0));
   }
   wait_for_report_results(sandbox, 2);
-  CHECK(sandbox.ran() == "report: report\n");
+  CHECK(sandbox.ran() == one_run);
 
   // The lock is free when the third catches up, so only the record prevents a repeat.
   CHECK(!sandbox.server().exists("lock:report"));
-  CHECK_EXIT(late.shell(blocks[1]).run(), exit_with(0));
+  CHECK_EXIT(late.shell(enable).run(), exit_with(0));
   wait_for_report_results(sandbox, 3);
-  CHECK(sandbox.ran() == "report: report\n");
+  CHECK(sandbox.ran() == one_run);
   CHECK(wait_until([&] {
     return contains(late.property(kReportTimer, "NextElapseUSecRealtime"), " 02:30:00 ");
   }));
@@ -99,13 +123,26 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
                 "[Timer]\nOnCalendar=@" + std::to_string(std::time(nullptr) + 2) + "\n");
   for (const SystemdHost* host : {&first, &second, &late}) host->systemctl("daemon-reload");
   wait_for_report_results(sandbox, 6);
-  CHECK(sandbox.ran() == "report: report\nreport: report\n");
+  CHECK(sandbox.ran() == one_run + one_run);
+}
+
+TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but the retry does") {
+  Sandbox sandbox(root_and_group_member());
+  install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/ran\n[ -e /srv/repaired ]\n");
+  const std::string zone = NightlyZones().first_night();
+  set_report_zone(sandbox, zone);
+  const SystemdHost host(sandbox);
+  CHECK_EXIT(host.shell("systemctl start " + kReportService).run(), exit_with(1));
+  sandbox.write("/srv/repaired", "");
+  host.systemctl("start " + kReportService);
+  CHECK(sandbox.ran() == "attempt\n");
+  CHECK_EXIT(sandbox.shell(TimerRecipe().retry).env("CRON_TZ", zone).run(), exit_with(0));
+  CHECK(sandbox.ran() == "attempt\nattempt\n");
 }
 
 TEST_CASE("systemd service: without a drop-in, a second host skips the job during --min-hold") {
-  Sandbox sandbox;
+  Sandbox sandbox("root");
   sandbox.install_stub("/etc/redlock-run/report");
-  sandbox.write("/etc/redlock-run.conf", "redis = redis://lock-server\n");
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   first.systemctl("start " + kReportService);
@@ -117,8 +154,8 @@ TEST_CASE("systemd service: without a drop-in, a second host skips the job durin
 }
 
 TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting host takes over") {
-  Sandbox sandbox;
-  std::string files = recipe("A systemd timer")[0];
+  Sandbox sandbox("root");
+  std::string files = TimerRecipe().drop_ins;
   files.insert(files.rfind('"'), " --attempts 3 -w 2h");
   write_files(sandbox, files);
   set_report_zone(sandbox, NightlyZones().first_night());
@@ -139,9 +176,8 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
 }
 
 TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails if exhausted") {
-  Sandbox sandbox;
+  Sandbox sandbox("root");
   sandbox.install_stub("/srv/migrate");
-  sandbox.write("/etc/redlock-run.conf", "redis = redis://lock-server\n");
   sandbox.write("/etc/systemd/system/migrate@.service",
                 "[Service]\nType=notify\nRemainAfterExit=yes\n"
                 "ExecStart=redlock-run --once-for %i --attempts 1 migrate /srv/migrate\n");
@@ -157,9 +193,8 @@ TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails i
 }
 
 TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is down") {
-  Sandbox sandbox;
-  write_files(sandbox, recipe("A systemd timer")[0]);
-  sandbox.write("/etc/redlock-run/report", "#!/bin/sh\nexit 75\n", 0755);
+  Sandbox sandbox("root");
+  install_report(sandbox, "#!/bin/sh\nexit 75\n");
   const SystemdHost host(sandbox);
   CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
   CHECK(host.property(kReportService, "ExecMainStatus") == "75");
@@ -182,13 +217,12 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
   CHECK(sandbox.ran() == "");
 }
 
-TEST_CASE("ExecCondition: a third-party unit runs on one host and is skipped on the other") {
-  Sandbox sandbox;
+TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one of two hosts") {
+  Sandbox sandbox("root");
   sandbox.install_stub("/usr/local/bin/cleanup");
   sandbox.write("/usr/local/lib/systemd/system/app-cleanup.service",
-                "[Service]\nType=oneshot\nExecStart=/usr/local/bin/cleanup\n");
-  write_files(sandbox, recipe("A systemd timer")[0]);
-  write_files(sandbox, recipe("A unit that came with a package")[0]);
+                "[Service]\nType=oneshot\nUser=daemon\nExecStart=/usr/local/bin/cleanup\n");
+  write_files(sandbox, recipe("Existing systemd unit")[0]);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   CHECK(unit_diagnostics(first, "app-cleanup.service") == "");
@@ -204,15 +238,19 @@ TEST_CASE("ExecCondition: a third-party unit runs on one host and is skipped on 
 }
 
 TEST_CASE("leader election: the standby takes over, and the former leader becomes the standby") {
-  Sandbox sandbox;
-  write_files(sandbox, recipe("A systemd timer")[0]);
-  write_files(sandbox, recipe("One leader")[0]);
+  Sandbox sandbox(root_and_group_member());
+  const std::vector<std::string> blocks = recipe("Leader election");
+  std::string unit = blocks.at(0);
+  const std::string user_line = "User=" + kGroupMember + "\n";
+  REQUIRE(contains(unit, user_line));
+  if (sandbox.user() == "root") unit.erase(unit.find(user_line), user_line.size());
+  write_files(sandbox, unit);
   sandbox.write("/usr/local/bin/scheduler", prefork_script("$REDLOCK_NAME"), 0755);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   CHECK(unit_diagnostics(first, "scheduler.service") == "");
   // Neither call waits for the lock.
-  first.systemctl("enable --now scheduler");
+  CHECK_EXIT(first.shell(blocks.at(1)).run(), exit_with(0));
   first.wait_for("scheduler", "StatusText", "holding the lock scheduler");
   second.systemctl("start scheduler");
   second.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");

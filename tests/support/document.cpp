@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <sstream>
 
@@ -77,7 +78,20 @@ bool is_subsection_heading(const std::string& line) {
   return line.size() > 3 && line.starts_with("   ") && line[3] != ' ';
 }
 
+std::string without_indent(const std::string& line) {
+  return line.substr(std::min(line.find_first_not_of(' '), line.size()));
+}
+
+bool is_variable_name(const std::string& word) {
+  return !word.empty() &&
+         word.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == std::string::npos;
+}
+
 }  // namespace
+
+std::string recipe_config() {
+  return indented_blocks(section_of("redlock-run-recipes.7", "DESCRIPTION"), kCodeIndent).at(0);
+}
 
 std::vector<std::string> recipe_titles() {
   std::vector<std::string> titles;
@@ -100,7 +114,7 @@ std::vector<std::string> recipe(const std::string& title) {
 
 std::vector<std::pair<std::string, std::string>> replacements() {
   std::vector<std::pair<std::string, std::string>> pairs;
-  for (const std::string& line : lines_of(recipe("Instead of another wrapper").at(0))) {
+  for (const std::string& line : lines_of(recipe("Replacing other lock wrappers").at(0))) {
     if (line.starts_with("    ")) {
       REQUIRE(!pairs.empty());
       pairs.back().second = line.substr(4);
@@ -137,6 +151,42 @@ std::vector<std::pair<std::string, std::string>> files_in(const std::string& blo
     files.back().second += line + '\n';
   }
   return files;
+}
+
+std::vector<std::string> values_in(const std::string& block, const std::string& key) {
+  std::vector<std::string> values;
+  for (const std::string& line : lines_of(block)) {
+    const std::string text = without_indent(line);
+    if (text.starts_with(key)) values.push_back(text.substr(key.size()));
+  }
+  REQUIRE_MESSAGE(!values.empty(), "no '" << key << "' in: " << block);
+  return values;
+}
+
+std::vector<std::string> array_in(const std::string& block, const std::string& key) {
+  std::vector<std::string> strings;
+  std::istringstream pieces(values_in(block, key).front());
+  std::string piece;
+  for (bool quoted = false; std::getline(pieces, piece, '"'); quoted = !quoted) {
+    if (quoted) strings.push_back(piece);
+  }
+  return strings;
+}
+
+std::map<std::string, std::string> variables_in(const std::string& block) {
+  std::map<std::string, std::string> variables;
+  std::string name;
+  for (const std::string& line : lines_of(block)) {
+    const std::size_t colon = line.find(": ");
+    if (colon == std::string::npos) continue;
+    const std::string key = without_indent(line.substr(0, colon));
+    std::string value = line.substr(colon + 2);
+    if (value.starts_with('"')) value = value.substr(1, value.size() - 2);
+    if (key == "- name") name = value;
+    if (key == "value") variables[name] = value;
+    if (is_variable_name(key)) variables[key] = value;
+  }
+  return variables;
 }
 
 }  // namespace redlock::test

@@ -1,12 +1,15 @@
 // Extracts recipes and examples from the README and the man pages.
 #pragma once
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace redlock::test {
 
+/// The configuration file that redlock-run-recipes(7) assumes.
+std::string recipe_config();
 /// The headings of the recipes in redlock-run-recipes(7).
 std::vector<std::string> recipe_titles();
 /// Code blocks of the recipe whose heading starts with `title`; fails the test if there are none.
@@ -20,5 +23,13 @@ std::vector<std::string> man_examples();
 
 /// Splits `block` into (path, content) pairs. Each file starts with a "# /path" comment.
 std::vector<std::pair<std::string, std::string>> files_in(const std::string& block);
+
+/// The rest of each line of `block` that starts with `key`, ignoring indentation. Fails the test if
+/// there is none.
+std::vector<std::string> values_in(const std::string& block, const std::string& key);
+/// The elements of the JSON array of strings that follows `key`. Escapes are not supported.
+std::vector<std::string> array_in(const std::string& block, const std::string& key);
+/// The upper-case variables of a YAML block, written as "NAME: VALUE" or as a name and value pair.
+std::map<std::string, std::string> variables_in(const std::string& block);
 
 }  // namespace redlock::test

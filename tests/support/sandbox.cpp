@@ -1,37 +1,48 @@
 #include "support/sandbox.h"
 
 #include <doctest/doctest.h>
+#include <unistd.h>
 
 #include <filesystem>
 
+#include "support/document.h"
 #include "support/lock_run.h"
 
 namespace redlock::test {
 namespace {
 
 /// $1 is the sandbox directory. overlay() mounts a sandbox directory over a host directory, with
-/// symlinks to all host entries that the sandbox does not override.
+/// symlinks to all host entries that the sandbox does not override. The links do not pass through
+/// $1, which only root can access.
 constexpr const char* kSetUp = R"(
 set -e
 overlay() {
-  mkdir -p "$1/machine$2"
-  mount --bind "$2" "$1/machine$2"
+  host=/usr/local/host$2
+  mkdir -p "$host"
+  mount --bind "$2" "$host"
   # Copy symlinks, which may be relative. Neither command overwrites the sandbox's files.
-  find "$1/machine$2" -maxdepth 1 -type l -exec cp -Pn -t "$1$2" {} + || :
-  ln -s -t "$1$2" "$1/machine$2"/* 2> /dev/null || :
-  mount -o remount,bind,ro "$1/machine$2"
+  find "$host" -maxdepth 1 -type l -exec cp -Pn -t "$1$2" {} + || :
+  ln -s -t "$1$2" "$host"/* 2> /dev/null || :
+  # Hide the host's own redlock-run configuration.
+  find "$1$2" -maxdepth 1 -type l -name 'redlock-run*' -delete
+  mount -o remount,bind,ro "$host"
   mount --bind "$1$2" "$2"
 }
 ip link set lo up
+find "$1" -mindepth 1 -type d -exec chmod 755 {} +
+mount --bind "$1/usr/local" /usr/local
 overlay "$1" /etc
 overlay "$1" /usr/sbin
-mount --bind "$1/usr/local" /usr/local
 mount --bind "$1/srv" /srv
 mount -t tmpfs tmpfs /run
 mkdir /run/lock
+chmod 777 /run/lock /srv
 touch /srv/ready
 exec sleep infinity
 )";
+
+constexpr uid_t kMemberId = 60901;
+constexpr gid_t kConfigGroup = 60902;
 
 constexpr const char* kHosts =
     "127.0.0.1 localhost lock-server\n127.0.0.2 lock-1\n127.0.0.3 lock-2\n127.0.0.4 lock-3\n";
@@ -44,9 +55,41 @@ echo "$line" >> /srv/ran
 
 }  // namespace
 
+std::string root_and_group_member() {
+  std::string user;
+  SUBCASE("as root") {
+    user = "root";
+  }
+  SUBCASE("as a member of the group") {
+    user = kGroupMember;
+  }
+  return user;
+}
+
 Sandbox::Sandbox() {
-  for (const char* directory : {"/etc/default", "/etc/cron.d", "/etc/redlock-run",
-                                "/etc/systemd/system", "/srv", "/usr/sbin"}) {
+  start();
+}
+
+Sandbox::Sandbox(const std::string& user)
+    : user_(user), password_(values_in(readme_block("requirepass "), "requirepass ").front()) {
+  write("/etc/redlock-run.conf", readme_block("redis = "), 0640);
+  REQUIRE(::chown(dir_.file("etc/redlock-run.conf").c_str(), 0, kConfigGroup) == 0);
+  add_accounts();
+  start();
+}
+
+/// The new entries come first, so that they override host accounts with the same names.
+void Sandbox::add_accounts() const {
+  const std::string id = std::to_string(kMemberId);
+  write("/etc/passwd",
+        kGroupMember + ":*:" + id + ":" + id + "::/srv:/bin/sh\n" + read_file("/etc/passwd"));
+  write("/etc/group", "redlock:*:" + std::to_string(kConfigGroup) + ":" + kGroupMember + "\n" +
+                          kGroupMember + ":*:" + id + ":\n" + read_file("/etc/group"));
+}
+
+void Sandbox::start() {
+  for (const char* directory :
+       {"/etc/default", "/etc/cron.d", "/etc/systemd/system", "/srv", "/usr/sbin"}) {
     std::filesystem::create_directories(dir_.path() + directory);
   }
   install();
@@ -74,6 +117,7 @@ void Sandbox::install() const {
 RedisServer::Options Sandbox::server_at(const std::string& address) const {
   RedisServer::Options options;
   options.port = 6379;
+  options.password = password_;
   options.addresses = {address};
   options.under = {"nsenter", "-t", std::to_string(namespace_->pid()), "--net"};
   return options;
@@ -84,13 +128,22 @@ std::vector<std::string> Sandbox::command_prefix() const {
           "--root",  "--wdns=/srv"};
 }
 
+std::vector<std::string> Sandbox::user_prefix() const {
+  if (user_ == "root") return {};
+  return {"setpriv", "--reuid", user_, "--regid", user_, "--init-groups"};
+}
+
 Launch Sandbox::launch(const std::vector<std::string>& argv) const {
-  return Launch(argv).under(command_prefix());
+  return Launch(argv).under(user_prefix()).under(command_prefix());
 }
 
 void Sandbox::write(const std::string& path, const std::string& content, int mode) const {
   std::filesystem::create_directories(std::filesystem::path(dir_.path() + path).parent_path());
   dir_.write(path.substr(1), content, mode);
+}
+
+void Sandbox::remove(const std::string& path) const {
+  REQUIRE(std::filesystem::remove(dir_.path() + path));
 }
 
 void Sandbox::install_stub(const std::string& path) const {

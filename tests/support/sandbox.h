@@ -12,28 +12,42 @@
 
 namespace redlock::test {
 
+/// An unprivileged user in the group that may read the configuration file.
+inline const std::string kGroupMember = "app";
+
+/// Runs the calling test case twice, and returns "root" and kGroupMember in turn.
+std::string root_and_group_member();
+
 /// Has a private network, /etc, /srv, /usr/local and sendmail; the rest is shared with the host.
-/// Requires root, cmake, ip (iproute2), nsenter and unshare (util-linux).
+/// Requires root, cmake, ip (iproute2), nsenter, setpriv and unshare (util-linux).
 class Sandbox {
  public:
+  /// Without a configuration file, and with a server that has no password.
   Sandbox();
+  /// With the server password and the configuration file of the README. launch() runs as `user`.
+  explicit Sandbox(const std::string& user);
   Sandbox(const Sandbox&) = delete;
   Sandbox& operator=(const Sandbox&) = delete;
   ~Sandbox();
 
   /// lock-server, at 127.0.0.1:6379 in the sandbox.
   RedisServer& server() { return *server_; }
+  const std::string& password() const { return password_; }
+  const std::string& user() const { return user_; }
   /// Options for an additional server at `address`.
   RedisServer::Options server_at(const std::string& address) const;
 
-  /// Command prefix that runs a program in the sandbox.
+  /// Command prefix that runs a program in the sandbox as root.
   std::vector<std::string> command_prefix() const;
-  /// Prepares a program or a shell script to run in the sandbox, in /srv.
+  /// Command prefix, for use inside the sandbox, that changes from root to user().
+  std::vector<std::string> user_prefix() const;
+  /// Prepares a program or a shell script to run as user() in /srv, which all users can write.
   Launch launch(const std::vector<std::string>& argv) const;
   Launch shell(const std::string& script) const { return launch({"sh", "-c", script}); }
 
   /// Writes a file in /etc, /srv or /usr/local.
   void write(const std::string& path, const std::string& content, int mode = 0644) const;
+  void remove(const std::string& path) const;
   std::string read(const std::string& path) const { return read_file(dir_.path() + path); }
   bool exists(const std::string& path) const { return test::exists(dir_.path() + path); }
   /// Installs a stub program that only logs its invocation; see ran().
@@ -44,8 +58,12 @@ class Sandbox {
   std::string mail() const { return read("/srv/mail"); }
 
  private:
+  void start();
   void install() const;
+  void add_accounts() const;
 
+  std::string user_ = "root";
+  std::string password_;
   TempDir dir_;
   std::unique_ptr<Run> namespace_;
   std::unique_ptr<RedisServer> server_;

@@ -1,0 +1,139 @@
+// Runs the commands of the GitHub Actions and GitLab recipes on a simulated runner.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <string>
+#include <vector>
+
+#include "support/document.h"
+#include "support/lock_run.h"
+#include "support/sandbox.h"
+
+TEST_SUITE_BEGIN("recipes");
+
+namespace redlock::test {
+namespace {
+
+/// A host without redlock-run or its configuration file. /srv is the checkout, with the tarball.
+class CiRunner {
+ public:
+  explicit CiRunner(const std::string& user) : sandbox(user), secret(sandbox.password()) {
+    const char* const pack =
+        "name=redlock-run-1.0.0-20260101.000000-linux-x86_64; mkdir vendor temp && "
+        "tar -C /usr/local --transform \"s,^,$name/,\" -c bin | gzip -1 > vendor/$name.tar.gz";
+    CHECK_EXIT(sandbox.shell(pack).run(), exit_with(0));
+    sandbox.remove("/usr/local/bin/redlock-run");
+    sandbox.remove("/etc/redlock-run.conf");
+    sandbox.write("/srv/deploy.sh",
+                  "#!/bin/sh\necho \"begin $1\" >> /srv/ran\n"
+                  "until [ -e go ]; do sleep 0.02; done\necho end >> /srv/ran\n",
+                  0755);
+  }
+
+  /// Runs the workflow's steps, each in its own shell, except the last, which is returned.
+  Launch github_step() const {
+    const std::string workflow = recipe("GitHub Actions").at(0);
+    const std::vector<std::string> steps = values_in(workflow, "- run: ");
+    const auto step = [&](const std::string& command) {
+      std::string path = sandbox.read("/srv/path");
+      if (!path.empty()) path.back() = ':';
+      return script(command, workflow, "${{ secrets.LOCK_PASSWORD }}")
+          .env("RUNNER_TEMP", "/srv/temp")
+          .env("GITHUB_PATH", "/srv/path")
+          .env("PATH", path + "/usr/bin:/bin");
+    };
+    for (std::size_t i = 0; i + 1 < steps.size(); ++i)
+      CHECK_EXIT(step(steps[i]).run(), exit_with(0));
+    return step(steps.back());
+  }
+
+  /// before_script and the script of `job`, which share one shell.
+  Launch gitlab_job(const std::string& job) const {
+    std::string file;
+    for (const std::string& block : recipe("GitLab")) file += block;
+    std::string commands;
+    for (const std::string& key : {std::string("default"), job}) {
+      for (const std::string& line : values_in(entry(file, key), "- ")) commands += line + '\n';
+    }
+    return script(commands, entry(file, "variables"), "$LOCK_PASSWORD").env("TMPDIR", "/srv/temp");
+  }
+
+  Sandbox sandbox;
+  /// The stored value of LOCK_PASSWORD.
+  std::string secret;
+
+ private:
+  /// The top-level entry `key` of a YAML file.
+  static std::string entry(const std::string& file, const std::string& key) {
+    const std::size_t begin = file.find('\n' + key + ":\n");
+    REQUIRE_MESSAGE(begin != std::string::npos, key);
+    std::size_t end = file.find('\n', begin + 1);
+    while (file[end + 1] == ' ') end = file.find('\n', end + 1);
+    return file.substr(begin, end - begin);
+  }
+
+  /// Runs from a file, as runners do: `bash -c` would execute the last command without forking.
+  Launch script(const std::string& commands, const std::string& yaml,
+                const std::string& secret_reference) const {
+    sandbox.write("/srv/step.sh", commands + '\n');
+    Launch launch = sandbox.launch({"bash", "-e", "step.sh"}).env("CI", "true");
+    for (const auto& [name, value] : variables_in(yaml)) {
+      launch.env(name, value == secret_reference ? secret : value);
+    }
+    return launch;
+  }
+};
+
+TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") {
+  for (const bool github : {true, false}) {
+    CAPTURE(github);
+    CiRunner runner(github ? kGroupMember : "root");
+    const Launch job = github ? runner.github_step() : runner.gitlab_job("deploy");
+    Run first = job.start();
+    first.run_until([&] { return !runner.sandbox.ran().empty(); });
+    Run second = job.start();
+    second.run_until(
+        [&] { return runner.sandbox.server().exists("{lock:deploy-production}:waiters"); });
+    runner.sandbox.write("/srv/go", "");
+    CHECK_EXIT(first.wait(), exit_with(0));
+    CHECK_EXIT(second.wait(), exit_with(0));
+    CHECK(runner.sandbox.ran() == "begin production\nend\nbegin production\nend\n");
+  }
+}
+
+TEST_CASE("CI: without the secret, the job fails and does not deploy") {
+  CiRunner runner(kGroupMember);
+  runner.secret.clear();
+  CHECK_EXIT(runner.github_step().run(), exit_with(77));
+  CHECK_EXIT(runner.gitlab_job("deploy").run(), exit_with(77));
+  CHECK(runner.sandbox.ran() == "");
+}
+
+TEST_CASE("GitHub Actions: cancelling the step stops the deployment and releases the lock") {
+  CiRunner runner(root_and_group_member());
+  Run step = runner.github_step().start();
+  step.run_until([&] { return !runner.sandbox.ran().empty(); });
+  step.signal(SIGINT);
+  CHECK_EXIT(step.wait(), killed_by(SIGINT));
+  CHECK(!runner.sandbox.server().exists("lock:deploy-production"));
+}
+
+TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline runs it again") {
+  CiRunner runner(root_and_group_member());
+  Sandbox& sandbox = runner.sandbox;
+  Launch job = runner.gitlab_job("release");
+  const auto run = [&job](const char* pipeline) {
+    return job.env("CI_PIPELINE_ID", pipeline).run();
+  };
+  sandbox.write("/srv/smoke-test.sh", "#!/bin/sh\necho test >> /srv/ran\n", 0755);
+  sandbox.write("/srv/publish.sh", "#!/bin/sh\nexit 3\n", 0755);
+  CHECK_EXIT(run("41"), exit_with(3));
+  sandbox.write("/srv/publish.sh", "#!/bin/sh\necho $CI_PIPELINE_ID >> /srv/ran\n", 0755);
+  for (const char* pipeline : {"41", "41", "42", "41"}) CHECK_EXIT(run(pipeline), exit_with(0));
+  CHECK(sandbox.ran() == "41\ntest\ntest\n42\ntest\ntest\n");
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();

@@ -1,0 +1,178 @@
+// Runs the commands of the container, migration and Kubernetes recipes, without a container engine.
+// scripts/try-release checks the Dockerfile lines that install the tarball.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <array>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "e2e/recipes_prefork.h"
+#include "e2e/recipes_zone.h"
+#include "support/document.h"
+#include "support/lock_run.h"
+#include "support/process.h"
+#include "support/sandbox.h"
+
+TEST_SUITE_BEGIN("recipes");
+
+namespace redlock::test {
+namespace {
+
+/// Runs `launch` as PID 1 of a new PID namespace.
+Launch as_container(Launch launch) {
+  return launch.under({"unshare", "--pid", "--fork", "--kill-child", "--mount-proc"});
+}
+
+/// Sends TERM to PID 1, as a container engine does.
+void stop_container(const Run& container) {
+  const std::vector<pid_t> init = children_of(container.pid());
+  REQUIRE(init.size() == 1);
+  ::kill(init[0], SIGTERM);
+}
+
+/// The first container of `manifest`, with the variables of the documented Secret. Expands $(NAME)
+/// as Kubernetes does.
+Launch pod_container(const Sandbox& sandbox, const std::string& manifest) {
+  const std::string secret = recipe("Kubernetes init container").at(0);
+  REQUIRE(values_in(manifest, "- secretRef: ").front() ==
+          "{name: " + values_in(secret, "name: ").front() + "}");
+  std::vector<std::string> argv = array_in(manifest, "command: ");
+  if (contains(manifest, " args: ")) {
+    for (const std::string& argument : array_in(manifest, "args: ")) argv.push_back(argument);
+  }
+  const std::map<std::string, std::string> variables = variables_in(secret + manifest);
+  for (const auto& [name, value] : variables) {
+    const std::string reference = "$(" + name + ")";
+    for (std::string& argument : argv) {
+      if (argument == reference) argument = value;
+    }
+  }
+  Launch launch(argv);
+  for (const auto& [name, value] : variables) launch.env(name, value);
+  launch.env("TZDIR", "/srv/no-tzdata").under(sandbox.user_prefix());
+  return as_container(launch).under(sandbox.command_prefix());
+}
+
+TEST_CASE("container: one of two replicas runs, and the other takes over when it is stopped") {
+  Sandbox sandbox("root");
+  sandbox.write("/usr/local/bin/consume", prefork_script("$REDLOCK_NAME: $#: $2"), 0755);
+  const std::vector<std::string> blocks = recipe("Container image");
+  sandbox.install_stub("/usr/local/bin/docker");
+  CHECK_EXIT(sandbox.shell(blocks.at(2)).run(), exit_with(0));
+  const std::string group = values_in(sandbox.ran(),
+                                      "no lock: docker [run] [-v] "
+                                      "[/etc/redlock-run.conf:/etc/redlock-run.conf:ro] "
+                                      "[--group-add] [")
+                                .front();
+  sandbox.remove("/srv/ran");
+
+  // The image's user can read the configuration file only through the added group.
+  const Launch container = as_container(Launch(array_in(blocks.at(1), "ENTRYPOINT "))
+                                            .args(array_in(blocks.at(1), "CMD "))
+                                            .under({"setpriv", "--reuid=65534", "--regid=65534",
+                                                    "--groups", group.substr(0, group.find(']'))}))
+                               .under(sandbox.command_prefix());
+  const std::string one_run = "consumer: 2: new orders\n";
+  Run first = container.start();
+  first.run_until([&] { return sandbox.ran() == one_run; });
+  Run second = container.start();
+  second.run_until([&] { return sandbox.server().exists("{lock:consumer}:waiters"); });
+  stop_container(first);
+  CHECK_EXIT(first.wait(), exit_with(143));
+  CHECK(sandbox.read("/srv/tasks") == "finished\n");
+  second.run_until([&] { return sandbox.ran() == one_run + one_run; });
+}
+
+/// Checks that `replica` fails if the migration does. Then runs three replicas concurrently.
+void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
+  sandbox.write("/srv/migrate", "#!/bin/sh\nexit 3\n", 0755);
+  CHECK_EXIT(replica.run(), exit_with(3));
+
+  sandbox.write("/srv/migrate",
+                "#!/bin/sh\nuntil [ -e go ]; do sleep 0.02; done\n"
+                "echo migrate $REDLOCK_OCCURRENCE >> /srv/ran\n",
+                0755);
+  std::array replicas{replica.start(), replica.start(), replica.start()};
+  REQUIRE(wait_until(
+      [&] { return sandbox.server().command({"ZCARD", "{lock:migrate}:waiters"}).integer == 2; }));
+  sandbox.write("/srv/go", "");
+  for (Run& run : replicas) CHECK_EXIT(run.wait(), exit_with(0));
+}
+
+TEST_CASE("migration: replicas start only after one of them has migrated successfully") {
+  Sandbox sandbox(root_and_group_member());
+  sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
+  migrate_with_replicas(sandbox,
+                        sandbox.shell(recipe("Database migration").at(0)).env("VERSION", "1.4"));
+  CHECK(sandbox.ran() == "migrate 1.4\nserve\nserve\nserve\n");
+}
+
+TEST_CASE("Kubernetes: all init containers succeed after one has migrated the image's version") {
+  Sandbox sandbox(root_and_group_member());
+  sandbox.remove("/etc/redlock-run.conf");
+  const std::string manifest = recipe("Kubernetes init container").at(1);
+  migrate_with_replicas(sandbox, pod_container(sandbox, manifest));
+  const std::string image = values_in(manifest, "image: ").front();
+  CHECK(sandbox.ran() == "migrate " + image.substr(image.rfind(':') + 1) + "\n");
+}
+
+TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs no tzdata") {
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.install_stub("/srv/report");
+  const std::string manifest = recipe("Kubernetes CronJob").at(0);
+  CHECK(contains(manifest, "\"--schedule\", " + values_in(manifest, "schedule: ").front()));
+  CHECK(variables_in(manifest)["CRON_TZ"] == values_in(manifest, "timeZone: ").front());
+  Launch pod = pod_container(sandbox, manifest);
+  CHECK_EXIT(pod.run(), exit_with(0));
+  CHECK(sandbox.ran() == "report: report\n");
+  CHECK_EXIT(pod.env("CRON_TZ", "Europe/Berlin").run(), exit_with(64));
+  CHECK_EXIT(pod.env("CRON_TZ", "CET-1CEST,M3.5.0,M10.5.0/3").run(), exit_with(0));
+}
+
+TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one fails") {
+  Sandbox sandbox(root_and_group_member());
+  sandbox.remove("/etc/redlock-run.conf");
+  sandbox.write("/srv/report",
+                "#!/bin/sh\necho $CLUSTER >> /srv/ran\n"
+                "until [ -e go ]; do sleep 0.02; done\nexit $(cat status)\n",
+                0755);
+  const Launch pod = pod_container(sandbox, recipe("Kubernetes CronJob").at(0));
+  const auto start = [&pod](const char* cluster, const std::string& zone) {
+    return Launch(pod).env("CLUSTER", cluster).env("CRON_TZ", zone).start();
+  };
+  const auto is_waiting = [&] { return sandbox.server().exists("{lock:report}:waiters"); };
+  const NightlyZones zones;
+
+  Run succeeding = start("east", zones.first_night());
+  succeeding.run_until([&] { return sandbox.ran() == "east\n"; });
+  Run skipping = start("west", zones.first_night());
+  skipping.run_until(is_waiting);
+  sandbox.write("/srv/status", "0");
+  sandbox.write("/srv/go", "");
+  CHECK_EXIT(succeeding.wait(), exit_with(0));
+  CHECK_EXIT(skipping.wait(), exit_with(0));
+  CHECK(sandbox.ran() == "east\n");
+
+  // The next night, the first Pod is deleted and the second attempt fails.
+  sandbox.remove("/srv/go");
+  sandbox.remove("/srv/ran");
+  Run deleted = start("east", zones.second_night());
+  deleted.run_until([&] { return sandbox.ran() == "east\n"; });
+  Run failing = start("west", zones.second_night());
+  failing.run_until(is_waiting);
+  stop_container(deleted);
+  CHECK_EXIT(deleted.wait(), exit_with(143));
+  sandbox.write("/srv/status", "3");
+  sandbox.write("/srv/go", "");
+  CHECK_EXIT(failing.wait(), exit_with(3));
+  CHECK_EXIT(start("east", zones.second_night()).wait(), exit_with(75));
+  CHECK(sandbox.ran() == "east\nwest\n");
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
