@@ -107,10 +107,7 @@ void Sandbox::start() {
 Sandbox::~Sandbox() = default;
 
 void Sandbox::install() const {
-  const std::string build = std::filesystem::path(binary()).parent_path();
-  const ProcessResult result = Launch({"cmake", "--install", build, "--prefix", "/usr/local"})
-                                   .env("DESTDIR", dir_.path())
-                                   .run();
+  const ProcessResult result = cmake_install("/usr/local").env("DESTDIR", dir_.path()).run();
   REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
 }
 
@@ -124,8 +121,13 @@ RedisServer::Options Sandbox::server_at(const std::string& address) const {
 }
 
 std::vector<std::string> Sandbox::command_prefix() const {
-  return {"nsenter", "-t",         std::to_string(namespace_->pid()), "--net", "--mount",
-          "--root",  "--wdns=/srv"};
+  const std::string pid = std::to_string(namespace_->pid());
+  // Launch sets this variable to hide the host's configuration. The sandbox has its own.
+  return {"env",        "--unset=REDLOCK_RUN_CONFIG",
+          "nsenter",    "-t",
+          pid,          "--net",
+          "--mount",    "--root",
+          "--wdns=/srv"};
 }
 
 std::vector<std::string> Sandbox::user_prefix() const {
