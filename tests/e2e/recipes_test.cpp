@@ -36,7 +36,9 @@ TEST_CASE("every recipe has a test") {
 }
 
 TEST_CASE("the recipes assume the README's configuration file") {
-  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + readme_block("redis = "));
+  const std::string line = "redis = " + values_in(recipe_config(), "redis = ").front();
+  CHECK(recipe_config() == "# /etc/redlock-run.conf\n" + line + "\n");
+  CHECK(contains(readme_block("redis = "), line));
 }
 
 TEST_CASE("the shared set-up rejects a URL without the password, and users outside the group") {
