@@ -7,6 +7,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -85,6 +86,7 @@ class CiRunner {
 };
 
 TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") {
+  SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
     CAPTURE(github);
     CiRunner runner(github ? kGroupMember : "root");
@@ -102,6 +104,7 @@ TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") 
 }
 
 TEST_CASE("CI: without the secret, the job fails and does not deploy") {
+  SKIP_UNLESS(is_privileged());
   CiRunner runner(kGroupMember);
   runner.secret.clear();
   CHECK_EXIT(runner.github_step().run(), exit_with(77));
@@ -110,6 +113,7 @@ TEST_CASE("CI: without the secret, the job fails and does not deploy") {
 }
 
 TEST_CASE("GitHub Actions: cancelling the step stops the deployment and releases the lock") {
+  SKIP_UNLESS(is_privileged());
   CiRunner runner(root_and_group_member());
   Run step = runner.github_step().start();
   step.run_until([&] { return !runner.sandbox.ran().empty(); });
@@ -119,6 +123,7 @@ TEST_CASE("GitHub Actions: cancelling the step stops the deployment and releases
 }
 
 TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline runs it again") {
+  SKIP_UNLESS(is_privileged());
   CiRunner runner(root_and_group_member());
   Sandbox& sandbox = runner.sandbox;
   Launch job = runner.gitlab_job("release");

@@ -13,6 +13,7 @@
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -56,6 +57,7 @@ Launch pod_container(const Sandbox& sandbox, const std::string& manifest) {
 }
 
 TEST_CASE("container: one of two replicas runs, and the other takes over when it is stopped") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox("root");
   sandbox.write("/usr/local/bin/consume", prefork_script("$REDLOCK_NAME: $#: $2"), 0755);
   const std::vector<std::string> blocks = recipe("Container image");
@@ -102,6 +104,7 @@ void migrate_with_replicas(Sandbox& sandbox, const Launch& replica) {
 }
 
 TEST_CASE("migration: replicas start only after one of them has migrated successfully") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/serve", "#!/bin/sh\necho serve >> /srv/ran\n", 0755);
   migrate_with_replicas(sandbox,
@@ -110,6 +113,7 @@ TEST_CASE("migration: replicas start only after one of them has migrated success
 }
 
 TEST_CASE("Kubernetes: all init containers succeed after one has migrated the image's version") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.remove("/etc/redlock-run.conf");
   const std::string manifest = recipe("Kubernetes init container").at(1);
@@ -119,6 +123,7 @@ TEST_CASE("Kubernetes: all init containers succeed after one has migrated the im
 }
 
 TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs no tzdata") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.install_stub("/srv/report");
@@ -133,6 +138,7 @@ TEST_CASE("Kubernetes: the CronJob's schedule and zone match, and the zone needs
 }
 
 TEST_CASE("Kubernetes: the second cluster runs the CronJob only if the first one fails") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.remove("/etc/redlock-run.conf");
   sandbox.write("/srv/report",

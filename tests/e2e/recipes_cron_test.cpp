@@ -10,6 +10,7 @@
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/process.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -52,6 +53,8 @@ void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
 }
 
 TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/fetch-orders");
   sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
@@ -77,6 +80,8 @@ TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent"
 }
 
 TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of two hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(kGroupMember);
   sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
   const std::string zone = NightlyZones().first_night();
@@ -92,6 +97,8 @@ TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of 
 }
 
 TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/report");
   const std::vector<std::string> examples = man_examples();
@@ -110,6 +117,8 @@ TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
 }
 
 TEST_CASE("the README's crontab runs the job once on each of two days") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/srv/report");
   const std::string crontab = readme_block(" * * * ");
@@ -130,6 +139,8 @@ TEST_CASE("the README's crontab runs the job once on each of two days") {
 }
 
 TEST_CASE("crontab with retries: a failing job is attempted on three of four waiting hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/backup",
                 "#!/bin/sh\necho failed >> /srv/ran\n"

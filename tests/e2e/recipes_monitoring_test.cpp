@@ -8,6 +8,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -62,6 +63,8 @@ struct MonitoringHost {
 };
 
 TEST_CASE("monitoring: cron and Prometheus report a job until it succeeds") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host(root_and_group_member());
   const std::string crontab = recipe("Monitoring").at(0);
   const Launch check = host.shell(crontab.substr(crontab.find("redlock-run ")));
@@ -86,6 +89,8 @@ TEST_CASE("monitoring: cron and Prometheus report a job until it succeeds") {
 }
 
 TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   MonitoringHost host;
   RedisServer& server = host.sandbox.server();
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
@@ -100,6 +105,8 @@ TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
 }
 
 TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears none") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host;
   const Launch unreachable = host.exporter().env("REDLOCK_RUN_REDIS", "redis://lock-1");
   CHECK_EXIT(unreachable.run(), exit_with(69));
@@ -119,6 +126,7 @@ TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears 
 }
 
 TEST_CASE("monitoring: a first run is omitted until it has lasted a day") {
+  SKIP_UNLESS(is_privileged());
   MonitoringHost host;
   const auto export_after_hours = [&host](std::time_t hours) {
     const std::string since = std::to_string(std::time(nullptr) - hours * 3600);
@@ -132,6 +140,8 @@ TEST_CASE("monitoring: a first run is omitted until it has lasted a day") {
 }
 
 TEST_CASE("monitoring: --pause neither adds nor removes a job, and --forget removes it") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host;
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
   CHECK_EXIT(host.shell("redlock-run --pause 1h dump && redlock-run --pause 1h new").run(),

@@ -6,6 +6,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -14,6 +15,7 @@ namespace redlock::test {
 namespace {
 
 TEST_CASE("a script with redlock-run in its first line is locked only if executed directly") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/import-orders");
   sandbox.write("/srv/nightly-import", recipe("Locking a whole script").at(0), 0755);
@@ -23,6 +25,7 @@ TEST_CASE("a script with redlock-run in its first line is locked only if execute
 }
 
 TEST_CASE("a self-locking script locks and keeps its arguments when run by path, PATH or sh") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/import-orders");
   sandbox.write("/srv/nightly-import", recipe("Locking a whole script").at(1), 0755);
@@ -37,6 +40,7 @@ TEST_CASE("a self-locking script locks and keeps its arguments when run by path,
 }
 
 TEST_CASE("only the exported function runs under the lock, and its first error ends the script") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   for (const char* program : {"fetch-orders", "import-orders", "send-summary"}) {
     sandbox.install_stub(std::string("/usr/local/bin/") + program);
@@ -85,6 +89,7 @@ void check_same_status_and_output(const ProcessResult& before, const ProcessResu
 }
 
 TEST_CASE("flock equivalents match its status and output for a free, held and released lock") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
   sandbox.write("/usr/local/bin/report", "#!/bin/sh\necho \"in $PWD\"\nexit 3\n", 0755);
   int compared = 0;
@@ -117,6 +122,7 @@ TEST_CASE("flock equivalents match its status and output for a free, held and re
 }
 
 TEST_CASE("cronlock and consul equivalents run, and keep the lock for the documented time") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.install_stub("/usr/local/bin/report");
   std::string expected;

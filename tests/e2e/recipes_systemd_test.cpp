@@ -10,6 +10,7 @@
 #include "e2e/recipes_zone.h"
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 #include "support/systemd_host.h"
 
@@ -84,6 +85,8 @@ void wait_for_report_results(const Sandbox& sandbox, int count) {
 }
 
 TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-up and delays") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
   install_report(sandbox, "#!/bin/sh\necho \"$REDLOCK_NAME: $(id -un)\" >> /srv/ran\n");
   const std::string one_run = "report: " + sandbox.user() + "\n";
@@ -127,6 +130,8 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
 }
 
 TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but the retry does") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
   install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/ran\n[ -e /srv/repaired ]\n");
   const std::string zone = NightlyZones().first_night();
@@ -141,6 +146,8 @@ TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but t
 }
 
 TEST_CASE("systemd service: without a drop-in, a second host skips the job during --min-hold") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost first(sandbox);
@@ -154,6 +161,8 @@ TEST_CASE("systemd service: without a drop-in, a second host skips the job durin
 }
 
 TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting host takes over") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   std::string files = TimerRecipe().drop_ins;
   files.insert(files.rfind('"'), " --attempts 3 -w 2h");
@@ -176,6 +185,8 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
 }
 
 TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails if exhausted") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   sandbox.install_stub("/srv/migrate");
   sandbox.write("/etc/systemd/system/migrate@.service",
@@ -193,6 +204,8 @@ TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails i
 }
 
 TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is down") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   install_report(sandbox, "#!/bin/sh\nexit 75\n");
   const SystemdHost host(sandbox);
@@ -204,6 +217,8 @@ TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is do
 }
 
 TEST_CASE("systemd timer: the job does not run if the server setting is malformed or missing") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox;
   sandbox.install_stub("/etc/redlock-run/report");
   const SystemdHost host(sandbox);
@@ -218,6 +233,8 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
 }
 
 TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one of two hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   sandbox.install_stub("/usr/local/bin/cleanup");
   sandbox.write("/usr/local/lib/systemd/system/app-cleanup.service",
@@ -238,6 +255,8 @@ TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one 
 }
 
 TEST_CASE("leader election: the standby takes over, and the former leader becomes the standby") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
   const std::vector<std::string> blocks = recipe("Leader election");
   std::string unit = blocks.at(0);

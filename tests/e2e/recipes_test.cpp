@@ -6,6 +6,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/requirements.h"
 #include "support/sandbox.h"
 
 TEST_SUITE_BEGIN("recipes");
@@ -42,6 +43,7 @@ TEST_CASE("the recipes assume the README's configuration file") {
 }
 
 TEST_CASE("the shared set-up rejects a URL without the password, and users outside the group") {
+  SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   const Launch job = sandbox.shell("redlock-run job id -un");
   CHECK(job.run().out == kGroupMember + "\n");
@@ -54,6 +56,7 @@ TEST_CASE("the shared set-up rejects a URL without the password, and users outsi
 }
 
 TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 after a success") {
+  SKIP_UNLESS(is_privileged());
   Sandbox sandbox(root_and_group_member());
   sandbox.write("/srv/refresh", "#!/bin/sh\necho attempt >> /srv/ran\n[ -e repaired ]\n", 0755);
   const Launch job = sandbox.shell(recipe("Jobs without a fixed schedule").at(0));
@@ -72,6 +75,7 @@ TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 a
 }
 
 TEST_CASE("the man page's examples work as documented") {
+  SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(root_and_group_member());
   for (const char* program : {"/usr/local/bin/report", "/srv/deploy.sh", "/srv/migrate",
                               "/srv/backup.sh", "/srv/import.sh"}) {
@@ -91,6 +95,7 @@ TEST_CASE("the man page's examples work as documented") {
 }
 
 TEST_CASE("a configuration file with three servers tolerates one that is down") {
+  SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   const RedisServer one(sandbox.server_at("127.0.0.2"));
   const RedisServer two(sandbox.server_at("127.0.0.3"));

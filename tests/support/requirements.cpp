@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include "support/launch.h"
-#include "support/temp_dir.h"
 
 namespace redlock::test {
 namespace {
@@ -32,10 +31,6 @@ Requirement can_inspect_runner() {
 Requirement can_unshare() {
   static const bool met = command_succeeds(unshare_command({"--net", "true"}));
   return {met, "root or user namespaces"};
-}
-
-Requirement has_file(const std::string& path, const std::string& package) {
-  return {exists(path), "the package " + package};
 }
 
 Requirement has_program(const std::string& name, const std::string& package) {

@@ -18,9 +18,7 @@ Requirement is_privileged();
 Requirement can_inspect_runner();
 /// unshare_command() works.
 Requirement can_unshare();
-/// `path` exists. The Debian package `package` provides it.
-Requirement has_file(const std::string& path, const std::string& package);
-/// The program `name` is in PATH.
+/// The program `name` is in PATH. The Debian package `package` provides it.
 Requirement has_program(const std::string& name, const std::string& package);
 /// /usr/bin/python3 can import `module`.
 Requirement has_python_module(const std::string& module);
