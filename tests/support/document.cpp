@@ -87,6 +87,19 @@ bool is_variable_name(const std::string& word) {
          word.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == std::string::npos;
 }
 
+/// The code blocks of the subsection whose heading starts with `title`.
+std::vector<std::string> blocks_under(const std::vector<std::string>& section,
+                                      const std::string& title) {
+  std::vector<std::string> subsection;
+  for (const std::string& line : section) {
+    if (!subsection.empty() && is_subsection_heading(line)) break;
+    if (!subsection.empty() || line.starts_with("   " + title)) subsection.push_back(line);
+  }
+  std::vector<std::string> blocks = indented_blocks(subsection, kCodeIndent);
+  REQUIRE_MESSAGE(!blocks.empty(), title);
+  return blocks;
+}
+
 }  // namespace
 
 std::string recipe_config() {
@@ -102,14 +115,11 @@ std::vector<std::string> recipe_titles() {
 }
 
 std::vector<std::string> recipe(const std::string& title) {
-  std::vector<std::string> subsection;
-  for (const std::string& line : section_of("redlock-run-recipes.7", "RECIPES")) {
-    if (!subsection.empty() && is_subsection_heading(line)) break;
-    if (!subsection.empty() || line.starts_with("   " + title)) subsection.push_back(line);
-  }
-  std::vector<std::string> blocks = indented_blocks(subsection, kCodeIndent);
-  REQUIRE_MESSAGE(!blocks.empty(), title);
-  return blocks;
+  return blocks_under(section_of("redlock-run-recipes.7", "RECIPES"), title);
+}
+
+std::vector<std::string> procedure(const std::string& title) {
+  return blocks_under(section_of("redlock-run.1", "OPERATIONS"), title);
 }
 
 std::vector<std::pair<std::string, std::string>> replacements() {

@@ -14,6 +14,8 @@ std::string recipe_config();
 std::vector<std::string> recipe_titles();
 /// Code blocks of the recipe whose heading starts with `title`; fails the test if there are none.
 std::vector<std::string> recipe(const std::string& title);
+/// The same for a subsection of OPERATIONS in redlock-run(1).
+std::vector<std::string> procedure(const std::string& title);
 /// Pairs of another wrapper's command line and its documented redlock-run equivalent.
 std::vector<std::pair<std::string, std::string>> replacements();
 /// The first block of code in the README that contains `text`.
