@@ -49,11 +49,12 @@ enum class ForkWorkload {
   bouncers,  ///< each process leaves the session, forks its successor and exits
 };
 
-/// Tests this workload and user, or all combinations with RR_WHOLE. Only root can switch users.
+/// Tests this workload and user, or all combinations with RR_WHOLE. Tracking the processes of
+/// another user requires privileges; without them, the current user runs the workload.
 void check_workload_killed(KillCause cause, const std::string& result, ForkWorkload workload,
                            User user) {
   const bool all = full_or_quick(true, false);
-  const bool root = is_root().met;
+  const bool root = is_privileged().met;
   std::vector<std::vector<SpawnSpec>> workloads;
   if (all || workload == ForkWorkload::shapes) {
     workloads.push_back({{kCommonProcessKinds, kCommonProcessKinds.size() + 1}, {{"storm"}, 64}});

@@ -92,7 +92,7 @@ void check_fenced_in_time(const std::vector<std::string>& options,
 }
 
 TEST_CASE("with 64 busy loops, root and unprivileged jobs are killed before the lease expires") {
-  SKIP_UNLESS(is_root());
+  SKIP_UNLESS(is_privileged());
   check_fenced_in_time({"--ttl", "7s", "-k", "500ms", "--kill-margin", "2s"}, {});
 }
 
@@ -151,7 +151,7 @@ TEST_CASE("there is no CPU quota warning with a sufficient quota or kill margin,
 const std::vector<std::string> kNoLockedMemory{"sh", "-c", "ulimit -l 0 && exec \"$@\"", "sh"};
 
 TEST_CASE("without privileges or lockable memory, the job runs and is killed in time") {
-  SKIP_UNLESS(is_root());
+  SKIP_UNLESS(is_privileged());
   const Unprivileged user;
   RedisServer server;
   const std::string go = user.file("go");

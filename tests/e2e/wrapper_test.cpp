@@ -71,7 +71,7 @@ TEST_CASE("without subreaper support, as under qemu-user, COMMAND runs with a wa
 }
 
 TEST_CASE("a setuid COMMAND is terminated when the runner is killed") {
-  SKIP_UNLESS(is_root());
+  SKIP_UNLESS(is_privileged());
   const Unprivileged user;
   RedisServer server;
   const std::string log = user.file("log");

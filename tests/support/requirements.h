@@ -11,7 +11,8 @@ namespace redlock::test {
 
 /// The test can switch to another user.
 Requirement is_root();
-/// The test can create namespaces and mount file systems. Root cannot in a default container.
+/// The test can create namespaces, mount file systems and inspect any process. Root cannot in a
+/// default container.
 Requirement is_privileged();
 /// The test can read the memory, environment and /proc links of the runner and the guard. They are
 /// not dumpable, so even their own user sees nothing, and a check for absence would always pass.
