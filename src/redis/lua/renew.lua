@@ -5,4 +5,4 @@
 local JOINED = ARGV[4]
 
 if not JOINED then return renew(TTL_MS) end
-return renew(('%.0f'):format(math.max(TTL_MS, redis.call('PTTL', LOCK_KEY))))
+return renew(('%.0f'):format(math.max(tonumber(TTL_MS), redis.call('PTTL', LOCK_KEY))))

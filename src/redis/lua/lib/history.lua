@@ -42,8 +42,8 @@ end
 local function estimate_clock(text, result)
   local at, took, since = text:match('\n%S+ (%d+) (%d*)[^\n]*:(%d+)\n')
   if not at then return 0 end
-  local seconds = (TOKEN:match(':(%d+)$') or 0) - since
-  return at + seconds * 1000 + (result:match('^%d+') or 0) - (tonumber(took) or 0)
+  local seconds = tonumber(TOKEN:match(':(%d+)$') or 0) - tonumber(since)
+  return tonumber(at) + seconds * 1000 + tonumber(result:match('^%d+') or 0) - (tonumber(took) or 0)
 end
 
 -- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
@@ -59,12 +59,13 @@ local function record_run(result, slot, fence)
   if clock and #text <= MAX_HISTORY_BYTES then
     local ttl = redis.pcall('PTTL', HISTORY_KEY)
     if is_error(ttl) then return end
+    clock, max_fence = tonumber(clock), tonumber(max_fence)
+    success, count = tonumber(success), tonumber(count)
     if ttl < 0 or ttl > HISTORY_TTL_MS then
       clock = math.max(clock, estimate_clock(text, result))
     else
       clock = clock + HISTORY_TTL_MS - ttl
     end
-    count = tonumber(count)
     found = text:find('\n' .. id .. '.', 1, true)
   else
     -- The history is missing or corrupt.
@@ -82,7 +83,7 @@ local function record_run(result, slot, fence)
     end
     slot, count = slot or old_slot, count - 1
     -- Acquiring the key again in the same attempt keeps the start time.
-    if fence and old_attempt == attempt then at = old_at end
+    if fence and old_attempt == attempt then at = tonumber(old_at) end
     if found >= offset then entries = text:sub(offset, found) end
     offset = text:find('\n', found + 1, true) + 1
   end
@@ -100,7 +101,7 @@ local function record_run(result, slot, fence)
   while entries ~= '' and (count > MAX_ENTRIES or #entries > MAX_ENTRIES_BYTES) do
     entries, count = evict(entries), count - 1
   end
-  max_fence = math.max(fence or 0, max_fence)
-  text = ('%.0f %.0f %.0f %d\n'):format(clock, max_fence, success, count) .. entries
+  max_fence = math.max(tonumber(fence or 0), max_fence)
+  text = ('%.0f %.0f %.0f %.0f\n'):format(clock, max_fence, success, count) .. entries
   redis.pcall('SET', HISTORY_KEY, text, 'PX', HISTORY_TTL_MS)
 end

@@ -42,7 +42,7 @@ end
 -- Returns the state, the run ID and a rank. Of two starts of one run, the higher rank is kept.
 local function parse_start(start)
   local state, run, attempt = start:match('^(%S+) (%x+)%.(%d+)')
-  return state, run, attempt * 2 + (state == 'running' and 0 or 1)
+  return state, run, tonumber(attempt) * 2 + (state == 'running' and 0 or 1)
 end
 
 -- Returns `starts` with START merged in. The limits apply to the starts of other runs.

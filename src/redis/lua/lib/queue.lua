@@ -23,7 +23,7 @@ local function enqueue(ttl, holder)
   if score == 0 then
     score = tonumber(try('GET', FENCE_KEY)) or 0
     local last = try('ZRANGE', QUEUE_KEY, -1, -1, 'WITHSCORES')[2]
-    if last then score = math.max(score, last + 1) end
+    if last then score = math.max(score, tonumber(last) + 1) end
     if not (score >= 1 and score < 2^53) then score = 1 end
   end
   score = ('%.0f'):format(score)
