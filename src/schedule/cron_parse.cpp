@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,24 +16,6 @@
 
 namespace redlock::schedule {
 namespace {
-
-struct FieldSyntax {
-  std::string_view label;
-  unsigned min;
-  unsigned max;
-  /// Space-separated names of the values, starting at `min`.
-  std::string_view names = {};
-  /// `max` is an alias of `min`, as for Sunday.
-  bool cyclic = false;
-};
-
-constexpr std::array<FieldSyntax, 5> kFields = {{
-    {"minute", 0, 59},
-    {"hour", 0, 23},
-    {"day of month", 1, 31},
-    {"month", 1, 12, "jan feb mar apr may jun jul aug sep oct nov dec"},
-    {"day of week", 0, 7, "sun mon tue wed thu fri sat", true},
-}};
 
 constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kNicknames = {{
     {"hourly", "0 * * * *"},
@@ -49,23 +32,18 @@ constexpr std::string_view kUseFiveFields =
     "*'";
 
 using Words = std::vector<std::string_view>;
+using Form = CronElement::Form;
 
-/// Both ends are inclusive.
-struct Range {
-  unsigned first;
-  unsigned last;
-};
+/// The white space that cron(8) and Kubernetes share.
+constexpr std::string_view kBlanks = " \t\r\n";
+/// The rest of Unicode's white space, which also separates fields in Kubernetes.
+constexpr std::array<std::string_view, 21> kOtherBlanks = {
+    "\v",     "\f",     "\u0085", "\u00a0", "\u1680", "\u2000", "\u2001",
+    "\u2002", "\u2003", "\u2004", "\u2005", "\u2006", "\u2007", "\u2008",
+    "\u2009", "\u200a", "\u2028", "\u2029", "\u202f", "\u205f", "\u3000"};
 
 std::string quote(std::string_view text) {
   return "'" + printable(text, 60) + "'";
-}
-
-std::string lowercase(std::string_view text) {
-  std::string result(text);
-  for (char& c : result) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return result;
 }
 
 bool contains_any(std::string_view text, std::string_view characters) {
@@ -79,15 +57,31 @@ bool consists_of(std::string_view text, std::string_view characters) {
 Words split_words(std::string_view text) {
   Words words;
   while (!text.empty()) {
-    const std::string_view word = take_field(text, " \t\r\n");
+    const std::string_view word = take_field(text, kBlanks);
     if (!word.empty()) words.push_back(word);
   }
   return words;
 }
 
+std::string normalize_blanks(std::string_view text) {
+  std::string result(text);
+  for (const std::string_view blank : kOtherBlanks) {
+    for (std::size_t at = 0; (at = result.find(blank, at)) != std::string::npos;)
+      result.replace(at, blank.size(), " ");
+  }
+  return result;
+}
+
+/// Like Kubernetes, accepts a plus sign and 63 bits.
+std::optional<std::uint64_t> parse_number(std::string_view text) {
+  if (text.starts_with('+')) text.remove_prefix(1);
+  const auto number = parse_integer<std::uint64_t>(text);
+  return number && *number <= INT64_MAX ? number : std::nullopt;
+}
+
 /// Explains why `text` is not a value, and recognizes the extensions of other schedulers.
 Error value_error(std::string_view text, const FieldSyntax& syntax) {
-  std::string remedy = fmt::format("use {}-{}", syntax.min, syntax.max);
+  std::string remedy = fmt::format("use {}-{}", syntax.min, syntax.max_with_alias());
   if (const Words names = split_words(syntax.names); !names.empty())
     remedy += fmt::format(" or {}-{}", names.front(), names.back());
   if (text.empty()) return Error{"a value is missing; " + remedy};
@@ -95,7 +89,6 @@ Error value_error(std::string_view text, const FieldSyntax& syntax) {
   if (contains_any(text, "~"))
     return Error{
         "'~' selects a different random value on each host; use the first value of its range"};
-  if (text == "?") return Error{"'?' is Quartz syntax; use '*'"};
   if (text == "H" || text.starts_with("H(")) return Error{"'H' is Jenkins syntax; " + remedy};
   if (contains_any(text, "#") || consists_of(text, "0123456789LW"))
     return Error{"'L', 'W' and '#' are Quartz syntax; list every day on which the job can start"};
@@ -103,9 +96,10 @@ Error value_error(std::string_view text, const FieldSyntax& syntax) {
 }
 
 Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
-  const auto number = parse_integer<unsigned>(text);
-  if (number && *number >= syntax.min && *number <= syntax.max) return *number;
-  const std::string name = lowercase(text);
+  const auto number = parse_number(text);
+  if (number && *number >= syntax.min && *number <= syntax.max_with_alias())
+    return static_cast<unsigned>(*number);
+  const std::string name = ascii_lower(text);
   std::string_view names = syntax.names;
   for (unsigned value = syntax.min; !names.empty(); ++value) {
     if (take_field(names, " ") == name) return value;
@@ -113,48 +107,74 @@ Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
   return value_error(text, syntax);
 }
 
-/// Parses `*`, `VALUE` or `VALUE-VALUE`.
-Result<Range> parse_range(std::string_view text, const FieldSyntax& syntax) {
-  if (text == "*") return Range{syntax.min, syntax.max};
+/// Parses `*`, `?`, `VALUE` or `VALUE-VALUE`.
+Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax) {
+  if (text == "*") return CronElement{Form::asterisk, syntax.min, syntax.max};
+  if (text == "?") return CronElement{Form::question_mark, syntax.min, syntax.max};
   const std::size_t dash = text.find('-');
   const Result<unsigned> first = parse_value(text.substr(0, dash), syntax);
   if (!first) return first.error();
-  if (dash == std::string_view::npos) return Range{first.value(), first.value()};
+  if (dash == std::string_view::npos) return CronElement{Form::value, first.value(), first.value()};
   const Result<unsigned> last = parse_value(text.substr(dash + 1), syntax);
   if (!last) return last.error();
-  if (first.value() <= last.value()) return Range{first.value(), last.value()};
-  if (syntax.cyclic && last.value() == syntax.min) return Range{first.value(), syntax.max};
+  if (first.value() <= last.value()) return CronElement{Form::range, first.value(), last.value()};
+  if (syntax.cyclic && last.value() == syntax.min)
+    return CronElement{Form::range, first.value(), syntax.max_with_alias(), /*wraps=*/true};
   return Error{fmt::format("the range is reversed; to wrap around, use '{}-{},{}-{}'",
-                           first.value(), syntax.max, syntax.min, last.value())};
+                           first.value(), syntax.max_with_alias(), syntax.min, last.value())};
 }
 
-/// Parses `RANGE` or `RANGE/STEP` and adds the values to `field`.
-std::optional<Error> add_element(std::string_view text, const FieldSyntax& syntax,
-                                 CronField& field) {
+/// Parses `RANGE` or `RANGE/STEP`.
+Result<CronElement> parse_element(std::string_view text, const FieldSyntax& syntax) {
   const bool has_step = contains_any(text, "/");
-  const std::string_view range_text = take_field(text, "/");
-  const Result<Range> range = parse_range(range_text, syntax);
-  if (!range) return range.error();
-  const auto [first, last] = range.value();
-  const unsigned step = has_step ? parse_integer<unsigned>(text).value_or(0) : 1;
-  if (step == 0) return Error{fmt::format("invalid step {}; use 1-{}", quote(text), syntax.max)};
-  if (has_step && !contains_any(range_text, "*-"))
-    return Error{fmt::format("a step requires a range; use '{}-{}/{}'", first, syntax.max, step)};
-  for (unsigned value = first; value <= last; ++value) {
-    if ((value - first) % step == 0) field.values.set(syntax.cyclic ? value % syntax.max : value);
-  }
-  return std::nullopt;
+  Result<CronElement> range = parse_range(take_field(text, "/"), syntax);
+  if (!range || !has_step) return range;
+  CronElement element = range.value();
+  element.has_step = true;
+  element.step = parse_number(text).value_or(0);
+  if (element.step == 0)
+    return Error{fmt::format("invalid step {}; use 1-{}", quote(text), syntax.max_with_alias())};
+  if (element.is_open_range()) element.last = syntax.max;
+  if (element.first > element.last)
+    return Error{fmt::format("a step cannot start at {}; use '{}/{}'", element.first, syntax.min,
+                             element.step)};
+  return element;
 }
 
-Result<CronField> parse_field(std::string_view text, const FieldSyntax& syntax) {
-  CronField field;
-  field.starts_with_asterisk = text.starts_with('*');
-  std::string_view rest = text;
-  for (auto elements = std::ranges::count(text, ',') + 1; elements > 0; --elements) {
-    if (const auto error = add_element(take_field(rest, ","), syntax, field))
-      return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error->message)};
+/// Like Kubernetes, ignores empty elements, but requires one that is not.
+Result<FieldSource> parse_field(std::string_view text, const FieldSyntax& syntax) {
+  const auto in_field = [&](const Error& error) {
+    return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error.message)};
+  };
+  FieldSource field{std::string(text), {}};
+  for (std::string_view rest = text; !rest.empty();) {
+    const std::string_view item = take_field(rest, ",");
+    if (item.empty()) continue;
+    const Result<CronElement> element = parse_element(item, syntax);
+    if (!element) return in_field(element.error());
+    field.elements.push_back(element.value());
   }
+  if (field.elements.empty()) return in_field(value_error("", syntax));
   return field;
+}
+
+/// True if the field has a form that only Kubernetes defines. No text that version 1.0.0 accepts
+/// may qualify, because its meaning would change.
+bool has_kubernetes_syntax(const FieldSource& field) {
+  const auto commas = static_cast<std::size_t>(std::ranges::count(field.text, ','));
+  return contains_any(field.text, "?+") || field.elements.size() <= commas ||
+         std::ranges::any_of(field.elements, &CronElement::is_open_range);
+}
+
+/// cron(8) tests only the first character: `*/2` is a wildcard, and `1-31` is not. In a day field,
+/// Kubernetes instead looks for any `*` or `?` that omits no value.
+bool is_wildcard(const FieldSource& field, std::size_t index, bool is_kubernetes) {
+  if (is_kubernetes && (index == kDayField || index == kWeekdayField)) {
+    return std::ranges::any_of(field.elements, [](const CronElement& element) {
+      return element.is_star() && element.step == 1;
+    });
+  }
+  return field.elements.front().is_star() || field.elements.front().is_open_range();
 }
 
 std::optional<std::string_view> find_nickname(std::string_view name) {
@@ -165,7 +185,7 @@ std::optional<std::string_view> find_nickname(std::string_view name) {
 }
 
 Result<Words> expand_nickname(const Words& words) {
-  const std::string name = lowercase(words[0].substr(1));
+  const std::string name = ascii_lower(words[0].substr(1));
   if (name == "reboot")
     return Error{"@reboot has no scheduled time that hosts share; use --once-for ID instead"};
   const auto fields = find_nickname(name);
@@ -185,8 +205,8 @@ Result<Words> split_fields(std::string_view text) {
   if (words[0].starts_with('@')) return expand_nickname(words);
   if (words[0].starts_with("CRON_TZ=") || words[0].starts_with("TZ="))
     return Error{"the schedule cannot contain a time zone; set CRON_TZ in the environment"};
-  if (words.size() == kFields.size()) return words;
-  if (words.size() > kFields.size())
+  if (words.size() == kFieldCount) return words;
+  if (words.size() > kFieldCount)
     return Error{
         fmt::format("{} has {} fields instead of 5; remove the seconds, year, user or command",
                     quote(text), words.size())};
@@ -194,27 +214,36 @@ Result<Words> split_fields(std::string_view text) {
       find_nickname(words[0]))
     return Error{
         fmt::format("{} looks like systemd OnCalendar syntax; {}", quote(text), kUseFiveFields)};
-  return Error{fmt::format("{} has no {} field; {}", quote(text), kFields[words.size()].label,
+  return Error{fmt::format("{} has no {} field; {}", quote(text), kFieldSyntax[words.size()].label,
                            kUseFiveFields)};
 }
 
 }  // namespace
 
 Result<Cron> parse_cron(std::string_view text) {
-  const Result<Words> words = split_fields(text);
+  const std::string normalized = normalize_blanks(text);
+  const Result<Words> words = split_fields(normalized);
   if (!words) return words.error();
-  Cron cron;
-  const std::array fields = {&cron.minute_, &cron.hour_, &cron.day_, &cron.month_, &cron.weekday_};
-  for (std::size_t i = 0; i < fields.size(); ++i) {
-    const Result<CronField> field = parse_field(words.value()[i], kFields[i]);
+  CronSource source;
+  for (std::size_t i = 0; i < kFieldCount; ++i) {
+    Result<FieldSource> field = parse_field(words.value()[i], kFieldSyntax[i]);
     if (!field) return field.error();
-    *fields[i] = field.value();
+    source[i] = std::move(field).value();
   }
-  if (!cron.matches_any_date())
+  const bool is_kubernetes =
+      normalized != text || std::ranges::any_of(source, has_kubernetes_syntax);
+  CronFields fields;
+  for (std::size_t i = 0; i < kFieldCount; ++i) {
+    for (const CronElement& element : source[i].elements)
+      fields[i].values |= element.values(kFieldSyntax[i]);
+    fields[i].is_wildcard = is_wildcard(source[i], i, is_kubernetes);
+  }
+  std::optional<Cron> cron = Cron::from_fields(fields, std::move(source));
+  if (!cron)
     return Error{
         fmt::format("day of month {} never occurs in month {}; use an earlier day or another month",
-                    quote(words.value()[2]), quote(words.value()[3]))};
-  return cron;
+                    quote(words.value()[kDayField]), quote(words.value()[kMonthField]))};
+  return std::move(*cron);
 }
 
 }  // namespace redlock::schedule

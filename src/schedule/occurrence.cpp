@@ -140,8 +140,10 @@ std::string format_id(const Cron& cron, const Match& match) {
 Occurrence current_occurrence(const Cron& cron, const UtcOffset& utc_offset, std::int64_t now) {
   const UtcTime time(seconds(now + kLookAheadSeconds));
   const Transition nearby = transition_near(utc_offset, time);
-  return {format_id(cron, find_latest(cron, utc_offset, nearby, time)),
-          find_next(cron, utc_offset, nearby, time).time_since_epoch().count()};
+  const Match match = find_latest(cron, utc_offset, nearby, time);
+  return {.id = format_id(cron, match),
+          .due = match.due.time_since_epoch().count(),
+          .next_due = find_next(cron, utc_offset, nearby, time).time_since_epoch().count()};
 }
 
 }  // namespace redlock::schedule

@@ -19,6 +19,8 @@ struct Occurrence {
   ///   2026-12-25T02:30        otherwise, local time
   ///   2026-10-25T02:30+01:00  the second pass through a repeated local time
   std::string id;
+  /// When this occurrence is due, in Unix seconds. At most `now + kLookAheadSeconds`.
+  std::int64_t due = 0;
   /// When the following occurrence is due, in Unix seconds. Exceeds `now + kLookAheadSeconds`.
   std::int64_t next_due = 0;
 };

@@ -69,6 +69,35 @@ TEST_CASE("both day fields must match only if one starts with an asterisk") {
   check_matches("0 0 30 2 mon", {"2027-02-01T00:00", "2027-02-08T00:00"});
 }
 
+TEST_CASE("N/STEP runs to the end of the field, which is Saturday for a weekday") {
+  check_matches("0 0/3 * * *", {"2026-12-25T15:00", "2026-12-25T18:00"});
+  check_matches("5/25 * * * *", {"2026-12-25T12:05", "2026-12-25T12:30", "2026-12-25T12:55"});
+  check_matches("0 0 1 feb/6 *", {"2027-02-01T00:00", "2027-08-01T00:00", "2028-02-01T00:00"});
+  check_matches("0 0 * * 1/3", {"2026-12-28T00:00", "2026-12-31T00:00", "2027-01-04T00:00"});
+}
+
+TEST_CASE("a question mark matches every value") {
+  check_matches("0 6 ? * MON", {"2026-12-28T06:00", "2027-01-04T06:00"});
+  check_matches("0 6 1 ? ?", {"2027-01-01T06:00", "2027-02-01T06:00"});
+  check_matches("?/20 ? * * *", {"2026-12-25T12:20", "2026-12-25T12:40", "2026-12-25T13:00"});
+}
+
+TEST_CASE("empty elements, plus signs and Unicode spaces are accepted, as in Kubernetes") {
+  for (const char* text : {",1,,2, * * * *", "+1-+2/+1 * * * *", "1,2\u00a0*\v*\u3000* *",
+                           "1,2/9223372036854775807 * * * *"})
+    check_matches(text, {"2026-12-25T12:01", "2026-12-25T12:02", "2026-12-25T13:01"});
+}
+
+TEST_CASE("syntax that only Kubernetes defines selects its rule for the day fields") {
+  for (const char* text : {"0 0 ?/2 * mon", "0 0 1/2 * mon", "0 0 */2 ? mon", "0 0/24 */2 * mon",
+                           "0 0 */2 * mon,", "+0 0 */2 * mon", "0\u00a00 */2 * mon"})
+    check_matches(text, {"2026-12-27T00:00", "2026-12-28T00:00", "2026-12-29T00:00"});
+  for (const char* text : {"0 0 ?/1 * mon", "0 0 5,? * mon", "0 0 5,* ? mon", "0 0 */1 ? mon"})
+    check_matches(text, {"2026-12-28T00:00", "2027-01-04T00:00"});
+  for (const char* text : {"0 0 1/1 * mon", "0 0 5 * 0/1"})
+    check_matches(text, {"2026-12-26T00:00", "2026-12-27T00:00"});
+}
+
 TEST_CASE("a schedule skips the dates that a month lacks") {
   check_matches("0 0 31 * *", {"2026-12-31T00:00", "2027-01-31T00:00", "2027-03-31T00:00"});
   check_matches("0 0 1,30 2,3 *", {"2027-02-01T00:00", "2027-03-01T00:00", "2027-03-30T00:00"});
@@ -97,17 +126,18 @@ TEST_CASE("a cron error names the field, the cause and the remedy") {
   check_cron_error("0 0 * * monday", "'monday' is not a valid value");
   check_cron_error("\x1b * * * *", "minute field '\\x1");
   check_cron_error("0 22-2 * * *", "reversed; to wrap around, use '22-23,0-2'");
-  check_cron_error("5/15 * * * *", "a step requires a range; use '5-59/15'");
+  check_cron_error("0 0 * * 7/2", "a step cannot start at 7; use '0/2'");
+  check_cron_error("*-5 * * * *", "'*' is not a valid value");
   for (const std::string step : {"0", "", "-1", "2/2"})
     check_cron_error("*/" + step + " * * * *", "invalid step '" + step + "'; use 1-59");
-  for (const std::string minute : {"1,", ",1", "1,,2", "1-", "-1", "/5"})
+  for (const std::string minute : {",", "1-", "-1", "/5"})
     check_cron_error(minute + " * * * *", "a value is missing");
   check_cron_error("0 0 30 2 *", "day of month '30' never occurs in month '2'");
   check_cron_error("0 0 31 apr,jun */2", "never occurs");
 }
 
 TEST_CASE("the syntax of other schedulers is identified") {
-  for (const std::string days : {"? * 1", "L * *", "L-2 * *", "15W * *", "* * 5L", "* * fri#2"})
+  for (const std::string days : {"L * *", "L-2 * *", "15W * *", "* * 5L", "* * fri#2"})
     check_cron_error("0 0 " + days, "Quartz syntax");
   for (const std::string minute : {"H", "H/15", "H(0-29)"})
     check_cron_error(minute + " * * * *", "Jenkins syntax");

@@ -82,6 +82,14 @@ TEST_CASE("a repeated local time is due again only if cron starts the job again"
         "2024-11-03T01:05-03:30 until 2024-11-03T04:40");
 }
 
+TEST_CASE("a question mark or N/STEP in the time repeats with the clock, as an asterisk does") {
+  for (const char* text : {"0 0/2 * * *", "0 ?/2 * * *", "0 2/2 * * *"})
+    CHECK(occurrence_at(text, "2024-10-27T01:00") ==
+          "2024-10-27T02:00+01:00 until 2024-10-27T03:00");
+  CHECK(occurrence_at("0 2 ? * *", "2024-10-27T01:00") ==
+        "2024-10-27T02:00 until 2024-10-28T01:00");
+}
+
 /// An expression and an independent statement of its meaning.
 struct OracleSchedule {
   enum Kind { fixed, wildcard, hourly };
@@ -181,6 +189,7 @@ void compare_with_oracle(const OracleLog& log, const UtcOffset& zone) {
       CAPTURE(time);
       const Occurrence found = current_occurrence(cron, zone, time - kLookAheadSeconds);
       REQUIRE(found.id == log.ids[i]);
+      REQUIRE(found.due == log.due[i]);
       REQUIRE(found.next_due == log.due[i + 1]);
     }
   }
