@@ -3,11 +3,7 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
-#include <climits>
-#include <cstddef>
-#include <cstdlib>
 #include <ctime>
 #include <string>
 #include <string_view>
@@ -15,14 +11,14 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
-#include "base/small_file.h"
 #include "schedule/posix_tz.h"
+#include "schedule/zone_file.h"
 
 namespace redlock::schedule {
 namespace {
 
 constexpr const char* kSystemZoneFile = "/etc/localtime";
-constexpr std::size_t kMaxZoneFileBytes = std::size_t{1} << 20U;
+constexpr const char* kSystemZoneNameFile = "/etc/timezone";
 
 UtcOffset utc_zone() {
   return [](std::int64_t) { return std::int64_t{0}; };
@@ -45,55 +41,68 @@ UtcOffset libc_zone(std::string_view tz) {
   };
 }
 
-Result<UtcOffset> file_zone(const std::string& path) {
-  if (is_pipe(path)) return Error{"not a time zone file"};
-  const Result<std::string> content = read_small_file(path, kMaxZoneFileBytes);
+/// A validated zone: a file, a POSIX TZ string, or UTC.
+struct Zone {
+  enum class Kind { utc, file, posix };
+  Kind kind = Kind::utc;
+  /// The absolute path or the POSIX TZ string.
+  std::string tz = {};
+};
+
+Result<Zone> file_zone(const std::string& path) {
+  const Result<std::string> content = read_zone_file(path);
   if (!content) return content.error();
-  if (!content.value().starts_with("TZif")) return Error{"not a time zone file"};
-  return libc_zone(path);
+  return Zone{Zone::Kind::file, path};
 }
 
-Result<UtcOffset> system_zone() {
-  Result<UtcOffset> zone = file_zone(kSystemZoneFile);
+Result<Zone> system_zone() {
+  Result<Zone> zone = file_zone(kSystemZoneFile);
   if (zone) return zone;
   // Without tzdata, a system that uses UTC has either no file or a dangling link to UTC.
-  std::array<char, PATH_MAX> target{};
-  const bool is_link = ::readlink(kSystemZoneFile, target.data(), target.size() - 1) > 0;
-  if (is_link ? std::string_view(target.data()).ends_with("/UTC")
-              : ::access(kSystemZoneFile, F_OK) != 0)
-    return utc_zone();
+  const std::string target = link_target(kSystemZoneFile);
+  if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
+    return Zone{};
   return Error{
       fmt::format("cannot read the system time zone ({}: {}); install tzdata or set CRON_TZ",
                   kSystemZoneFile, zone.error().message)};
 }
 
-std::string zone_path(std::string_view name) {
-  if (name.starts_with('/')) return std::string(name);
-  const char* const directory = std::getenv("TZDIR");
-  const bool is_absolute = directory != nullptr && *directory == '/';
-  return fmt::format("{}/{}", is_absolute ? directory : "/usr/share/zoneinfo", name);
-}
-
-Result<UtcOffset> named_zone(std::string_view variable, std::string_view name) {
-  constexpr std::array<std::string_view, 5> kUtcNames = {"", "UTC", "Etc/UTC", "GMT", "Etc/GMT"};
+Result<Zone> named_zone(std::string_view variable, std::string_view name) {
   if (name.starts_with(':')) name.remove_prefix(1);
-  if (std::ranges::find(kUtcNames, name) != kUtcNames.end()) return utc_zone();
+  if (name.empty() || is_utc_name(name)) return Zone{};
   if (name == kSystemZoneFile) return system_zone();
   const std::string path = zone_path(name);
-  Result<UtcOffset> zone = file_zone(path);
+  Result<Zone> zone = file_zone(path);
   if (zone) return zone;
-  if (is_posix_tz(name)) return libc_zone(name);
+  if (is_posix_tz(name)) return Zone{Zone::Kind::posix, std::string(name)};
   return Error{
       fmt::format("unknown time zone '{}' in {} ({}: {}); use a name such as Europe/Berlin, which "
                   "requires tzdata, or a POSIX TZ string",
                   printable(name), variable, printable(path), zone.error().message)};
 }
 
+Result<Zone> select_zone(const char* cron_tz, const char* tz) {
+  if (cron_tz != nullptr && *cron_tz != '\0') return named_zone("CRON_TZ", cron_tz);
+  return tz != nullptr ? named_zone("TZ", tz) : system_zone();
+}
+
 }  // namespace
 
 Result<UtcOffset> time_zone(const char* cron_tz, const char* tz) {
-  if (cron_tz != nullptr && *cron_tz != '\0') return named_zone("CRON_TZ", cron_tz);
-  return tz != nullptr ? named_zone("TZ", tz) : system_zone();
+  const Result<Zone> zone = select_zone(cron_tz, tz);
+  if (!zone) return zone.error();
+  return zone.value().kind == Zone::Kind::utc ? utc_zone() : libc_zone(zone.value().tz);
+}
+
+std::string zone_name(const char* cron_tz, const char* tz) {
+  const Result<Zone> selected = select_zone(cron_tz, tz);
+  if (!selected) return "";
+  const Zone& zone = selected.value();
+  if (zone.kind == Zone::Kind::utc) return "UTC";
+  const std::string name =
+      zone.kind == Zone::Kind::file ? name_zone_file(zone.tz, kSystemZoneNameFile) : zone.tz;
+  if (name == kUtcRule) return "UTC";
+  return name.size() <= kMaxZoneNameBytes ? name : "";
 }
 
 }  // namespace redlock::schedule

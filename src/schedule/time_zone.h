@@ -1,8 +1,10 @@
 // Selects and validates the time zone of a schedule.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <string>
 
 #include "base/result.h"
 
@@ -18,5 +20,13 @@ using UtcOffset = std::function<std::int64_t(std::int64_t unix_seconds)>;
 /// The returned function is not thread-safe: each call replaces the environment and the C library's
 /// zone, and restores both before it returns.
 Result<UtcOffset> time_zone(const char* cron_tz, const char* tz);
+
+inline constexpr std::size_t kMaxZoneNameBytes = 128;
+
+/// A value of CRON_TZ that selects, on another host, the zone that time_zone() selects here: `UTC`,
+/// a tzdata name, or a POSIX TZ string. Printable ASCII without spaces, of at most
+/// kMaxZoneNameBytes. Empty if time_zone() fails or the zone has no such name. One zone can have
+/// several names.
+std::string zone_name(const char* cron_tz, const char* tz);
 
 }  // namespace redlock::schedule

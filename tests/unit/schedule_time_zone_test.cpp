@@ -5,10 +5,12 @@
 #include <array>
 #include <cstdint>
 #include <ctime>
+#include <filesystem>
 #include <string>
 #include <utility>
 
 #include "schedule/time_zone.h"
+#include "schedule/zone_file.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "unit/civil_time.h"
@@ -95,6 +97,59 @@ TEST_CASE("a zone lookup preserves the environment and the C library's zone") {
     CHECK(std::string(captured[0]) == variable);
     CHECK((captured[1] == nullptr));
   }
+}
+
+constexpr const char* kBerlinFile = "/usr/share/zoneinfo/Europe/Berlin";
+constexpr const char* kBerlinRule = "CET-1CEST,M3.5.0,M10.5.0/3";
+
+TEST_CASE("the zone name is that of the selected zone") {
+  CHECK(zone_name("Europe/Berlin", "Asia/Tokyo") == "Europe/Berlin");
+  CHECK(zone_name("", ":Asia/Tokyo") == "Asia/Tokyo");
+  CHECK(zone_name(nullptr, kBerlinFile) == "Europe/Berlin");
+  CHECK(zone_name("./Europe/../Europe/Berlin", nullptr) == "Europe/Berlin");
+  CHECK(zone_name(kBerlinRule, nullptr) == kBerlinRule);
+  for (const char* utc : {"", "GMT", "Etc/UTC", "Etc/Zulu", "UTC0", "/usr/share/zoneinfo/Etc/UTC"})
+    CHECK(zone_name(nullptr, utc) == "UTC");
+  const std::string system = zone_name(nullptr, nullptr);
+  REQUIRE_FALSE(system.empty());
+  CHECK(july_offset(system.c_str()) == july_offset(nullptr));
+  CHECK(zone_name("/etc/localtime", "Asia/Tokyo") == system);
+}
+
+TEST_CASE("an unknown zone and an overlong rule have no name") {
+  CHECK(zone_name("Europe/Berlim", "UTC").empty());
+  const std::string longest = std::string(kMaxZoneNameBytes - 1, 'A') + "1";
+  CHECK(zone_name(longest.c_str(), nullptr) == longest);
+  CHECK(zone_name(("A" + longest).c_str(), nullptr).empty());
+}
+
+TEST_CASE("a link has the name of its first target in tzdata") {
+  const test::TempDir dir;
+  std::filesystem::create_symlink("/usr/share/zoneinfo/Arctic/Longyearbyen", dir.file("alias"));
+  CHECK(zone_name(dir.file("alias").c_str(), nullptr) == "Arctic/Longyearbyen");
+  std::filesystem::create_symlink(kBerlinFile, dir.file("inner"));
+  std::filesystem::create_symlink("inner", dir.file("outer"));
+  CHECK(zone_name(dir.file("outer").c_str(), nullptr) == "Europe/Berlin");
+}
+
+TEST_CASE("a copied zone file takes a name only from a file with the same content") {
+  const test::TempDir dir;
+  const std::string berlin = test::read_file(kBerlinFile);
+  const std::string copy = dir.write("localtime", berlin);
+  CHECK(name_zone_file(copy, dir.write("right", "Europe/Berlin\n")) == "Europe/Berlin");
+  CHECK(name_zone_file(copy, dir.write("stale", "Europe/Paris\n")) == kBerlinRule);
+  CHECK(name_zone_file(copy, dir.write("absolute", copy)) == kBerlinRule);
+  CHECK(name_zone_file(copy, dir.file("missing")) == kBerlinRule);
+  std::filesystem::create_directory(dir.file("zoneinfo"));
+  CHECK(name_zone_file(dir.write("zoneinfo/Japan", berlin), "") == kBerlinRule);
+  CHECK(name_zone_file(dir.write("truncated", berlin.substr(0, 100)), "").empty());
+}
+
+TEST_CASE("a name whose meaning depends on the host is not used") {
+  const test::TempDir dir;
+  const ZoneEnvironment environment("TZDIR=" + dir.path());
+  for (const char* name : {"UTC", "localtime", "posixrules"})
+    CHECK(name_zone_file(dir.write(name, test::read_file(kBerlinFile)), "") == kBerlinRule);
 }
 
 }  // namespace
