@@ -16,6 +16,7 @@
 #include "redis/reply.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
+#include "schedule/dialects.h"
 #include "schedule/occurrence.h"
 #include "schedule/posix_tz.h"
 
@@ -98,10 +99,21 @@ void fuzz_schedule(std::string_view text) {
     return schedule::current_occurrence(cron.value(), zone, time - schedule::kLookAheadSeconds);
   };
   const schedule::Occurrence current = at(now);
-  require(current.next_due > now);
+  require(current.due <= now && current.next_due > now);
   const schedule::Occurrence last_second = at(current.next_due - 1);
   require(last_second.id == current.id && last_second.next_due == current.next_due);
   require(at(current.next_due).id != current.id);
+
+  const std::string canonical = cron.value().text();
+  const Result<schedule::Cron> copy = schedule::parse_cron(canonical);
+  require(copy.ok() && canonical.size() <= schedule::kMaxCronTextBytes);
+  require(schedule::same_times(copy.value(), cron.value()) && copy.value().text() == canonical);
+  const schedule::Occurrence same =
+      schedule::current_occurrence(copy.value(), zone, now - schedule::kLookAheadSeconds);
+  require(same.id == current.id && same.next_due == current.next_due);
+
+  const schedule::DialectCheck check = schedule::check_dialects(cron.value(), zone, now);
+  if (check.start) require(!check.is_unexplained && is_printable(check.start->explanation));
 }
 
 void fuzz_posix_tz(std::string_view text) {
