@@ -108,7 +108,7 @@ int report_break_errors(const config::Config& config, const std::list<BreakQuery
       return config::kExitHeld;
     }
     if (query.history_error.empty()) continue;
-    log.warning(query.server + ": cannot record the break in the history: " + query.history_error);
+    log.error(query.server + ": cannot record the break in the history: " + query.history_error);
   }
   const int code = report_failures(config, {removals.begin(), removals.end()}, log);
   if (code != 0) log.error("the lock may still be held; check it with --status");

@@ -122,7 +122,7 @@ int resume_job(const config::Config& config, redis::QueryClient& client, Log& lo
     return code;
   }
   if (std::ranges::any_of(updates, [](const Update& update) { return update.failure.has_value(); }))
-    log.warning(
+    log.error(
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
   const bool was_paused = std::ranges::any_of(updates, &ResumeUpdate::was_paused);
