@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
 #include <climits>
@@ -28,22 +29,26 @@ std::string read_symlink(const std::string& path) {
   return {target.data(), length > 0 ? static_cast<std::size_t>(length) : 0};
 }
 
-bool is_program(const std::string& name, const char* search_path) {
-  const auto is_executable = [](const std::string& path) {
-    // An old seccomp profile may reject faccessat2 with EPERM.
-    return is_regular_file(path) &&
-           (::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0 || errno == EPERM);
-  };
-  if (name.find('/') != std::string::npos) return is_executable(name);
-  // As in execvp(3), an empty element, even the last, is the working directory.
+std::vector<std::string> program_paths(const std::string& name, const char* search_path) {
+  if (name.find('/') != std::string::npos) return {name};
+  // An empty element, even the last, is the working directory.
   const std::string directories =
       std::string(search_path == nullptr ? "/bin:/usr/bin" : search_path) + ':';
+  std::vector<std::string> paths;
   for (std::string_view rest = directories; !rest.empty();) {
     std::string path(take_field(rest, ":"));
     if (!path.empty()) path += '/';
-    if (is_executable(path + name)) return true;
+    paths.push_back(path + name);
   }
-  return false;
+  return paths;
+}
+
+bool is_program(const std::string& name, const char* search_path) {
+  return std::ranges::any_of(program_paths(name, search_path), [](const std::string& path) {
+    // An old seccomp profile may reject faccessat2 with EPERM.
+    return is_regular_file(path) &&
+           (::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0 || errno == EPERM);
+  });
 }
 
 }  // namespace redlock

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace redlock {
 
@@ -14,8 +15,11 @@ std::string absolute_path(const std::string& path);
 /// The target of the symbolic link `path`; empty on failure.
 std::string read_symlink(const std::string& path);
 
-/// Whether `name` is an executable file. Unless it contains a slash, it is looked up in
-/// `search_path`, the value of PATH, which may be nullptr.
+/// The paths that execvp(3) tries for `name`, in order: `name` itself if it contains a slash,
+/// otherwise one for each element of `search_path`, the value of PATH, which may be nullptr.
+std::vector<std::string> program_paths(const std::string& name, const char* search_path);
+
+/// Whether one of program_paths() is an executable file.
 bool is_program(const std::string& name, const char* search_path);
 
 }  // namespace redlock
