@@ -1,5 +1,4 @@
 // Entry point: parses the options, then runs COMMAND or inspects locks. See README.md here.
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <signal.h>
 #include <sys/prctl.h>
@@ -31,20 +30,18 @@
 #include "inspect/forget.h"
 #include "inspect/history.h"
 #include "inspect/list.h"
+#include "inspect/occurrence_success.h"
 #include "inspect/pause.h"
 #include "inspect/status.h"
 #include "job/environment.h"
 #include "job/job_cgroup.h"
 #include "job/nesting.h"
 #include "os/descriptors.h"
-#include "os/procfs.h"
 #include "os/signals.h"
 #include "redis/query_client.h"
-#include "report/command_text.h"
-#include "report/metrics.h"
-#include "report/report_writer.h"
-#include "report/result_file.h"
+#include "report/run_result.h"
 #include "report/server_warnings.h"
+#include "run/preflight.h"
 #include "run/runtime.h"
 
 namespace redlock {
@@ -68,14 +65,6 @@ std::span<char> argument_area(int argc, char** argv) {
   return {argv[0], argv[argc - 1] + std::strlen(argv[argc - 1]) + 1};
 }
 
-/// Returns the errno with which exec would fail, or 0 if none is known. PATH is not searched.
-int check_executable(const std::string& command) {
-  if (command.find('/') == std::string::npos) return 0;
-  if (::faccessat(AT_FDCWD, command.c_str(), X_OK, AT_EACCESS) == 0) return 0;
-  // An old seccomp profile may reject faccessat2 with EPERM.
-  return errno == EPERM ? 0 : errno;
-}
-
 using Parsed = std::variant<config::Config, cli::Information, cli::UsageError>;
 
 std::string text_of(cli::Information what) {
@@ -97,86 +86,93 @@ Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& config) {
   return redis::make_tls(config.servers.tls);
 }
 
-/// Returns 0 if a run can start; otherwise logs the error and returns the exit status.
-int check_preconditions(const config::Config& config, char* const* environment, Log& log) {
-  for (const std::string& warning : cli::unknown_variables(environment)) log.warning(warning);
-  for (const std::string& warning : config.warnings) log.warning(warning);
-  if (const std::string advice = report::lock_name_warning(config.lock.name); !advice.empty())
-    log.warning(advice);
-  if (!os::prepare_procfs()) {
-    log.error(
-        "/proc does not show this pid namespace, so the processes of COMMAND cannot be tracked; "
-        "mount a new /proc, for example with unshare --mount-proc");
+/// Logs `error` and returns the exit status.
+int report_exception(const std::exception& error, Log& log) {
+  if (dynamic_cast<const std::system_error*>(&error) != nullptr) {
+    log.error(fmt::format("cannot allocate system resources: {}; see ulimit -n", error.what()));
     return config::kExitOsError;
   }
-  if (config.lock.occurrence.exists() &&
-      !job::find_outer_leases(config.lock, get_environment).empty()) {
-    log.error(
-        "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
-        "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
-    return config::kExitUsage;
-  }
-  // Check that COMMAND is executable before waiting for the lock.
-  const std::string& command = config.job.command.front();
-  const int error = config.lock.wait > Duration() ? check_executable(command) : 0;
-  if (error == 0) return 0;
-  log.error(report::exec_error_text(command, error, config.lock.name));
-  return config::exec_failure_code(error);
+  log.error(std::string("internal error: ") + error.what());
+  return config::kExitInternal;
 }
 
-/// Limits the delay that a hung file system can cause.
-constexpr Duration kReportTimeout = Duration::seconds(2);
-
-/// Runs after the release. A failure is only a warning and does not change the exit status.
-void write_reports(const config::Config& config, const std::optional<report::RunRecord>& record,
-                   const core::Verdict& verdict, const config::ProcessExit& end, Log& log) {
-  if (!record) return;
-  const auto write = [&log](const std::string& path, report::WriteMode mode,
-                            const report::ContentBuilder& build_content) {
-    if (path.empty()) return;
-    const auto failure = report::write_report(path, mode, build_content, kReportTimeout);
-    if (failure) log.warning(failure->message);
-  };
-  write(config.output.result_file, report::WriteMode::exclusive, [&](const std::string&) {
-    return report::result_text(config.lock, *record, verdict, end);
-  });
-  write(config.output.metrics_file, report::WriteMode::shared, [&](const std::string& before) {
-    return report::metrics_text(config.lock.name, *record, verdict, end, before);
-  });
-}
-
-config::ProcessExit run_command(const config::Config& config, const run::ProcessContext& context,
-                                Log& log) {
-  const bool skips = config.lock.on_error == config::OnError::skip;
-  const auto finish = [&](const config::Config& what, const run::Runtime& runtime,
-                          const core::Verdict& verdict) {
-    const config::ProcessExit end = config::process_exit(verdict, config.output.held_code, skips);
-    write_reports(what, runtime.record(), verdict, end, log);
-    return end;
-  };
-  for (const config::LeaseDetails& outer : job::find_outer_leases(config.lock, get_environment)) {
-    const config::Config joined = job::joined_config(config, outer);
-    ::prctl(PR_SET_NAME, job::kJoinedName);
-    run::Runtime runtime(joined, context, log);
+report::RunResult run_runtime(const config::Config& config, const run::ProcessContext& context,
+                              Log& log) {
+  run::Runtime runtime(config, context, log);
+  try {
     const core::Verdict verdict = runtime.run();
+    const bool skips = config.lock.on_error == config::OnError::skip;
+    return {verdict, config::process_exit(verdict, config.output.held_code, skips),
+            runtime.record()};
+  } catch (const std::exception& error) {
+    // Destroying the runtime closes the guard's socket, so the guard stops COMMAND.
+    const std::optional<report::RunRecord> record = runtime.record();
+    const bool started = record && record->recorded.has_value();
+    return {{started ? core::Ending::lost : core::Ending::not_started},
+            {report_exception(error, log)},
+            record};
+  }
+}
+
+report::RunResult run_command(const config::Config& config, const run::ProcessContext& context,
+                              Log& log) {
+  for (const config::LeaseDetails& outer : job::find_outer_leases(config.lock, get_environment)) {
+    ::prctl(PR_SET_NAME, job::kJoinedName);
+    report::RunResult result = run_runtime(job::joined_config(config, outer), context, log);
     // `misconfigured` means that the outer lease has ended, so the lock must be acquired normally.
-    if (verdict.ending != core::Ending::misconfigured) return finish(joined, runtime, verdict);
+    if (result.verdict.ending != core::Ending::misconfigured) return result;
     ::prctl(PR_SET_NAME, "redlock-run");
   }
-  run::Runtime runtime(config, context, log);
-  const core::Verdict verdict = runtime.run();
-  return finish(config, runtime, verdict);
+  return run_runtime(config, context, log);
 }
 
-int run_inspection(const config::Config& config, const os::InheritedSignals& signals,
-                   redis::Tls* tls, Log& log) {
+/// Adds TLS and the cgroup to `context`, and runs COMMAND. Every failure is logged and returned.
+report::RunResult prepare_and_run(const config::Config& config, run::ProcessContext context,
+                                  Log& log) {
+  const auto misconfigured = [&log](const Error& error) {
+    log.error(error.message);
+    return report::RunResult{{core::Ending::misconfigured}, {config::kExitConfig}};
+  };
+  try {
+    const auto tls = make_tls(config);
+    if (!tls.ok()) return misconfigured(tls.error());
+    context.tls = tls.value().get();
+    const auto find_success = [&] {
+      redis::QueryClient client(config.servers, config.lock.timing, context.tls, context.signals);
+      return inspect::query_success(config, client);
+    };
+    if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
+    const auto cgroup = job::make_job_cgroup(config.job.cgroup, log);
+    if (!cgroup.ok()) return misconfigured(cgroup.error());
+    context.cgroup = cgroup.value().get();
+    return run_command(config, context, log);
+  } catch (const std::exception& error) {
+    return {{core::Ending::not_started}, {report_exception(error, log)}};
+  }
+}
+
+config::ProcessExit run_job(const config::Config& config, const run::ProcessContext& context,
+                            Log& log) {
+  const report::RunResult result = prepare_and_run(config, context, log);
+  report::write_report_files(config, result, log);
+  return result.exit;
+}
+
+int run_inspection(const config::Config& config, const os::InheritedSignals& signals, Log& log) {
+  const auto tls = make_tls(config);
+  if (!tls.ok()) {
+    log.error(tls.error().message);
+    return config::kExitConfig;
+  }
   // Let ^C interrupt the inspection.
   os::restore_signals(signals);
   ::signal(SIGPIPE, SIG_IGN);
-  // --check reports this itself.
-  if (config.servers.is_default && config.action != config::Action::check)
-    log.warning(report::kDefaultServerWarning);
-  redis::QueryClient client(config.servers, config.lock.timing, tls, signals);
+  // --check reports this itself. As in a run, it is an error only if unattended.
+  if (config.servers.is_default && config.action != config::Action::check) {
+    log.write(::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
+              report::kDefaultServerWarning);
+  }
+  redis::QueryClient client(config.servers, config.lock.timing, tls.value().get(), signals);
   int code = 0;
   switch (config.action) {
     case config::Action::status:
@@ -228,47 +224,30 @@ config::ProcessExit dispatch(int argc, char** argv, char** environment) {
     Log log("redlock-run", LogLevel::error);
     if (error->json) log.enable_json("");
     log.error(error->message);
+    if (error->run)
+      report::write_report_files(*error->run, {{core::Ending::misconfigured}, {error->code}}, log);
     return {.code = error->code};
   }
   const config::Config& config = std::get<config::Config>(parsed);
   const std::string name = printable(config.lock.name.get());
   Log log(name.empty() ? "redlock-run" : "redlock-run: " + name, config.output.log_level);
   if (config.output.json) log.enable_json(config.lock.name.get(), config.lock.occurrence.id);
-  const auto tls = make_tls(config);
-  if (!tls.ok()) {
-    log.error(tls.error().message);
-    return {.code = config::kExitConfig};
-  }
-  if (config.action != config::Action::run) {
-    return {.code = run_inspection(config, signals, tls.value().get(), log)};
-  }
-  if (const int code = check_preconditions(config, environment, log); code != 0)
-    return {.code = code};
-  const auto cgroup = job::make_job_cgroup(config.job.cgroup, log);
-  if (!cgroup.ok()) {
-    log.error(cgroup.error().message);
-    return {.code = config::kExitConfig};
-  }
-  return run_command(config,
-                     {.signals = signals,
-                      .environment = for_command.entries.data(),
-                      .cgroup = cgroup.value().get(),
-                      .tls = tls.value().get(),
-                      .arguments = argument_area(argc, argv)},
-                     log);
+  for (const auto& [level, text] : cli::unknown_variables(environment)) log.write(level, text);
+  for (const auto& [level, text] : config.warnings) log.write(level, text);
+  if (config.action != config::Action::run) return {.code = run_inspection(config, signals, log)};
+  return run_job(config,
+                 {.signals = signals,
+                  .environment = for_command.entries.data(),
+                  .arguments = argument_area(argc, argv)},
+                 log);
 }
 
 config::ProcessExit run_or_fail(int argc, char** argv, char** environment) {
   try {
     return dispatch(argc, argv, environment);
-  } catch (const std::system_error& error) {
-    Log("redlock-run", LogLevel::error)
-        .error(fmt::format("cannot allocate system resources: {}; see ulimit -n", error.what()));
-    return {.code = config::kExitOsError};
   } catch (const std::exception& error) {
-    // Unwinding has closed the guard's socket, so the guard stops COMMAND.
-    Log("redlock-run", LogLevel::error).error(std::string("internal error: ") + error.what());
-    return {.code = config::kExitInternal};
+    Log log("redlock-run", LogLevel::error);
+    return {.code = report_exception(error, log)};
   }
 }
 

@@ -120,7 +120,10 @@ CommandLine parse_command_line(const std::vector<std::string>& args) {
         line.errors.push_back(unknown_option(pending.back()));
         continue;
       }
-      if (!at_end() && pending.back() == "--") pending.pop_back();
+      if (!at_end() && pending.back() == "--") {
+        pending.pop_back();
+        if (!line.name) line.name_follows_separator = true;
+      }
       if (at_end()) break;
     }
     if (line.name) {

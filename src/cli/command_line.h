@@ -12,6 +12,8 @@ namespace redlock::cli {
 struct CommandLine {
   OptionValues values;
   std::optional<std::string> name;
+  /// NAME came directly after `--`.
+  bool name_follows_separator = false;
   /// The operands after NAME, unmodified.
   std::vector<std::string> rest;
   bool has_action = false;

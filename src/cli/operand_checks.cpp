@@ -67,7 +67,7 @@ void check_subcommand(Settings& settings, const CommandLine& line, const char* s
   const std::string& command = line.rest.front();
   if (is_program(command, search_path)) {
     if (command.find('/') == std::string::npos)
-      settings.warnings.push_back(hint + " If not, put -- before COMMAND");
+      settings.warnings.push_back({LogLevel::warning, hint + " If not, put -- before COMMAND"});
   } else if (command.starts_with('-')) {
     fail("COMMAND is missing: " + hint);
   } else {
@@ -110,9 +110,10 @@ void check_operands(Settings& settings, const CommandLine& line, config::GetEnv 
     check_misplaced_option(line, get_env("PATH"));
   }
   if (is_relative_path(*line.name, line.rest)) {
-    settings.warnings.emplace_back(
-        "NAME is a relative path, and another path to the same file is a different lock; use a "
-        "fixed NAME on all hosts");
+    settings.warnings.push_back(
+        {LogLevel::warning,
+         "NAME is a relative path, and another path to the same file is a different lock; use a "
+         "fixed NAME on all hosts"});
   }
 }
 

@@ -176,9 +176,9 @@ constexpr Option kOptions[] = {
      }},
 
     {kOnce, "--schedule", "CRON", "run once per scheduled time, across all hosts",
-     [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kNoVariable},
+     [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kNoVariable | kSelectsWork},
     {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
-     kCommon | kNoVariable},
+     kCommon | kNoVariable | kSelectsWork},
     {kOnce, "--attempts", "N",
      "start COMMAND at most N times per scheduled time\nor ID [1 with --schedule, inf with "
      "--once-for]",

@@ -13,16 +13,17 @@
 namespace redlock::cli {
 
 enum OptionTrait : unsigned {
-  kCommon = 1U << 0U,       ///< listed by -h
-  kRepeatable = 1U << 1U,   ///< every value is stored, not just the last
-  kAction = 1U << 2U,       ///< replaces COMMAND, so options may follow NAME
-  kInformation = 1U << 3U,  ///< prints a text; other options and errors are ignored
-  kNoPreset = 1U << 4U,     ///< not a configuration key or a documented variable
-  kNotInFile = 1U << 5U,    ///< a variable, but not a configuration key
-  kEarly = 1U << 6U,        ///< needed to find the file or to report errors; may be stored twice
-  kVerbatim = 1U << 7U,     ///< quotes and `#` in a preset are part of the value
-  kAllowEmpty = 1U << 8U,   ///< an empty variable is a value, rather than unset
-  kNoVariable = 1U << 9U,   ///< like kNoPreset, and its variable is an error unless overridden
+  kCommon = 1U << 0U,        ///< listed by -h
+  kRepeatable = 1U << 1U,    ///< every value is stored, not just the last
+  kAction = 1U << 2U,        ///< replaces COMMAND, so options may follow NAME
+  kInformation = 1U << 3U,   ///< prints a text; other options and errors are ignored
+  kNoPreset = 1U << 4U,      ///< not a configuration key or a documented variable
+  kNotInFile = 1U << 5U,     ///< a variable, but not a configuration key
+  kEarly = 1U << 6U,         ///< needed to find the file or to report errors; may be stored twice
+  kVerbatim = 1U << 7U,      ///< quotes and `#` in a preset are part of the value
+  kAllowEmpty = 1U << 8U,    ///< an empty variable is a value, rather than unset
+  kNoVariable = 1U << 9U,    ///< like kNoPreset, and its variable is an error unless overridden
+  kSelectsWork = 1U << 10U,  ///< overriding a different value drops work, so that is reported
 };
 
 struct Option {

@@ -7,8 +7,10 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/printable.h"
 #include "cli/command_line.h"
 #include "cli/config_file.h"
+#include "cli/name_checks.h"
 #include "cli/occurrence_options.h"
 #include "cli/operand_checks.h"
 #include "cli/presets.h"
@@ -22,6 +24,21 @@
 namespace redlock::cli {
 namespace {
 
+void report_overridden(Settings& settings, const Option& option,
+                       const std::vector<OptionValue>& values) {
+  const std::string& last = values.back().text;
+  const auto lost = std::ranges::find_if(
+      values, [&last](const OptionValue& value) { return value.text != last; });
+  if (lost == values.end()) return;
+  settings.warnings.push_back(
+      {LogLevel::error,
+       fmt::format(
+           "{0} '{1}' is ignored, because only the last {0} ('{2}') applies; use a separate "
+           "command line for each",
+           option.name(), printable(redis::redact_url_passwords(lost->text)),
+           printable(redis::redact_url_passwords(last)))});
+}
+
 void store_values(Settings& settings, const OptionValues& given, bool early) {
   for (const auto& [option, values] : given) {
     if (option->has(kEarly) != early) continue;
@@ -33,6 +50,7 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
       }
       if (option->has(kRepeatable) || &value == &values.back()) option->store(settings, value);
     }
+    if (option->has(kSelectsWork)) report_overridden(settings, *option, values);
   }
 }
 
@@ -183,12 +201,14 @@ std::variant<config::Config, Information, UsageError> parse_options(
     const std::vector<std::string>& args, config::GetEnv get_env) {
   CommandLine line = parse_command_line(args);
   Settings settings;
+  bool identifies_run = false;
   try {
     if (line.information != nullptr) return requested_information(settings, line);
     if (!line.errors.empty()) fail(line.errors.front());
     store_with_presets(settings, line.values, get_env);
     check_action(settings, line);
     resolve_name(settings, line.name);
+    identifies_run = settings.action == config::Action::run && !line.rest.empty();
     resolve_servers(settings, get_env);
     resolve_slots(settings);
     resolve_opposing_options(settings);
@@ -196,11 +216,15 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_timing(settings);
     // Last: if an option consumed NAME as its value, the invalid value is the error to report.
     if (settings.action == config::Action::run) {
+      // These errors indicate that the first operand was not meant as NAME.
+      identifies_run = false;
       check_operands(settings, line, get_env);
+      check_name(settings, line);
       settings.job.command = extract_command(line, get_env);
     }
   } catch (const UsageError& error) {
-    return UsageError{error.code, redact_input(error.message, args), settings.output.json};
+    return UsageError{error.code, redact_input(error.message, args), settings.output.json,
+                      identifies_run ? std::make_shared<config::Config>(settings) : nullptr};
   }
   return config::Config(std::move(settings));
 }

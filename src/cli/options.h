@@ -2,6 +2,7 @@
 // is validated before a server is contacted.
 #pragma once
 
+#include <memory>
 #include <string>
 #include <variant>
 #include <vector>
@@ -19,6 +20,9 @@ struct UsageError {
   std::string message;
   /// Report the error as JSON.
   bool json = false;
+  /// Set if the options and the NAME of a run were accepted before the error. Only the name, the
+  /// key and `output` are valid, which is enough to update the report files.
+  std::shared_ptr<const config::Config> run = {};
 };
 
 /// Options end at NAME; the rest, after one optional `--`, is COMMAND, unmodified. The command line

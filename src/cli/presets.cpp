@@ -58,6 +58,21 @@ bool is_read_variable(std::string_view name) {
          });
 }
 
+/// Whether Kubernetes has set this variable for a service whose name begins with redlock-run.
+bool is_service_link(std::string_view name, std::string_view value) {
+  if (name.ends_with("_SERVICE_HOST") || name.find("_SERVICE_PORT") != std::string_view::npos)
+    return true;
+  // Without a protocol, REDLOCK_RUN_PORT is an attempt to configure the server.
+  if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;
+  // As in REDLOCK_RUN_PORT_6379_TCP_ADDR.
+  for (std::string_view previous; !name.empty();) {
+    const std::string_view word = take_field(name, "_");
+    if (previous == "PORT" && parse_integer<unsigned>(word)) return true;
+    previous = word;
+  }
+  return false;
+}
+
 const Option& option_for(const ConfigLine& line) {
   for (const Option& option : all_options()) {
     if (option.is_presettable() && !option.has(kNotInFile) && option.key() == line.key)
@@ -95,16 +110,19 @@ OptionValues file_values(const std::string& path) {
   return values;
 }
 
-std::vector<std::string> unknown_variables(char* const* environment) {
-  std::vector<std::string> warnings;
+std::vector<config::Config::Warning> unknown_variables(char* const* environment) {
+  std::vector<config::Config::Warning> warnings;
   for (; *environment != nullptr; ++environment) {
-    const std::string_view entry = *environment;
-    if (!entry.starts_with(kVariablePrefix)) continue;
-    const std::string_view name = entry.substr(0, entry.find('='));
-    if (is_read_variable(name)) continue;
+    std::string_view value = *environment;
+    if (!value.starts_with(kVariablePrefix)) continue;
+    const std::string_view name = take_field(value, "=");
+    if (is_read_variable(name) || is_service_link(name, value)) continue;
+    // No setting is lost if the value is empty. Container images often record what they install.
+    const bool is_harmless = value.empty() || name == "REDLOCK_RUN_VERSION";
     const std::string key = normalize_key(name);
-    warnings.push_back(fmt::format("{}: unknown variable, ignored{}", printable(name),
-                                   suggest(name, "--" + key, Origin::environment)));
+    warnings.push_back({is_harmless ? LogLevel::warning : LogLevel::error,
+                        fmt::format("{}: unknown variable, ignored{}", printable(name),
+                                    suggest(name, "--" + key, Origin::environment))});
   }
   return warnings;
 }

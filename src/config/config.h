@@ -144,8 +144,13 @@ struct Config {
   JobConfig job;
   OutputConfig output;
   InspectConfig inspect;
-  /// About valid but suspicious operands; to be logged before a run.
-  std::vector<std::string> warnings;
+  /// About input that is accepted but suspicious; to be logged before the action.
+  struct Warning {
+    /// `error` if the input is evidently a mistake; `warning` if it may be intended.
+    LogLevel level = LogLevel::warning;
+    std::string text;
+  };
+  std::vector<Warning> warnings;
   Sources sources;
 };
 

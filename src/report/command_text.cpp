@@ -3,17 +3,18 @@
 #include <fmt/format.h>
 #include <signal.h>
 #include <string.h>
-#include <unistd.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cerrno>
 #include <cstdlib>
 #include <string_view>
 
 #include "base/assert.h"
 #include "base/path.h"
+#include "base/small_file.h"
+#include "base/text.h"
 #include "os/procfs.h"
-#include "redis/url.h"
 #include "redis/url_password.h"
 
 namespace redlock::report {
@@ -27,21 +28,38 @@ bool lacks_kill_permission(pid_t pid) {
   return pid > 1 && ::kill(pid, 0) != 0 && errno == EPERM;
 }
 
+/// The builtins and keywords of sh and bash that can begin a command and are not usually programs.
+constexpr std::string_view kShellWords =
+    ".,:,!,[[,alias,builtin,case,cd,command,declare,eval,exec,exit,export,for,function,hash,if,let,"
+    "local,popd,pushd,read,readonly,set,shopt,source,time,trap,type,typeset,ulimit,umask,unset,"
+    "until,wait,while";
+
+bool is_assignment(std::string_view word) {
+  const auto end = std::ranges::find_if_not(
+      word, [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
+  return end != word.begin() && end != word.end() && *end == '=';
+}
+
+/// The remedy if `command` would mean something else to a shell; otherwise empty.
+const char* shell_hint(const std::string& command) {
+  if (is_assignment(command)) return "; to set a variable, put env before it or use -c";
+  const bool is_shell_syntax = in_comma_list(command, kShellWords) || command.starts_with('~') ||
+                               command.find_first_of(" \t\n|&;<>(){$`*") != std::string::npos;
+  return is_shell_syntax ? "; for a shell command use -c" : "";
+}
+
 std::string exec_reason(int error, const std::string& command) {
-  if (error == ENOENT && command.find('/') == std::string::npos) {
-    if (command.front() == '-') {
-      return "not found in PATH; options go before NAME";
-    }
-    const char* const path = std::getenv("PATH");
-    const std::string where = fmt::format("not found in PATH ({})", path == nullptr ? "" : path);
-    return command.find(' ') == std::string::npos ? where : where + "; for a shell command use -c";
+  const char* const path = std::getenv("PATH");
+  if (is_program(command, path)) {
+    if (error == ENOENT)
+      return "interpreter not found; check the #! line, also for Windows line endings";
+    return ::strerror(error) + std::string(error == EACCES ? "; check the #! line" : "");
   }
-  if (error == ENOENT && command.find('/') != std::string::npos &&
-      ::access(command.c_str(), F_OK) == 0) {
-    return "interpreter not found; check the #! line, also for Windows line endings";
+  if (error != ENOENT || command.find('/') != std::string::npos) {
+    return ::strerror(error) + std::string(is_regular_file(command) ? "" : shell_hint(command));
   }
-  const bool line = error == ENOENT && command.find(' ') != std::string::npos;
-  return std::string(::strerror(error)) + (line ? "; for a shell command use -c" : "");
+  if (command.front() == '-') return "not found in PATH; options go before NAME";
+  return fmt::format("not found in PATH ({}){}", path == nullptr ? "" : path, shell_hint(command));
 }
 
 }  // namespace
@@ -82,23 +100,11 @@ std::string unkillable_hint(const std::vector<pid_t>& pids) {
 }
 
 std::string exec_error_text(const std::string& command, int error, const LockName& name) {
-  const std::string text = fmt::format("cannot run '{}': {}", redis::redact_url_passwords(command),
-                                       exec_reason(error, command));
+  // The value could be a password.
+  const std::string shown = is_assignment(command) ? command.substr(0, command.find('=')) + "=..."
+                                                   : redis::redact_url_passwords(command);
+  const std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));
   return is_program(name.get(), std::getenv("PATH")) ? text + "; is NAME missing?" : text;
-}
-
-std::string lock_name_warning(const LockName& name) {
-  if (redis::is_url(name.get())) {
-    return fmt::format("the lock is named '{}': is -r missing before it?", name.get());
-  }
-  const std::string program = name.get().substr(name.get().rfind('/') + 1);
-  for (const char* const launcher :
-       {"sh", "bash", "dash", "zsh", "ksh", "ash", "fish", "env", "sudo", "nice", "timeout",
-        "python", "python3", "perl", "ruby", "php", "node"}) {
-    if (program != launcher) continue;
-    return fmt::format("the lock is named '{}': is NAME missing before the command?", name.get());
-  }
-  return {};
 }
 
 }  // namespace redlock::report

@@ -21,11 +21,8 @@ const char* leftover_action_text(core::Leftover policy);
 std::string unkillable_hint(const std::vector<pid_t>& pids);
 
 /// The message for an exec that failed with the errno `error`. If `name` is itself a program, it
-/// suggests that NAME was omitted.
+/// suggests that NAME was omitted. The value in a `command` of the form VARIABLE=VALUE is not
+/// shown.
 std::string exec_error_text(const std::string& command, int error, const LockName& name);
-
-/// A warning if `name` is an interpreter or wrapper (NAME was probably omitted) or a URL (-r was);
-/// otherwise empty.
-std::string lock_name_warning(const LockName& name);
 
 }  // namespace redlock::report

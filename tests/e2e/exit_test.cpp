@@ -96,35 +96,22 @@ void check_not_started(const std::string& command, int code) {
   CHECK(only_records_left(server));
 }
 
-TEST_CASE("a missing command exits 127 and releases the lock immediately") {
+TEST_CASE("a missing command exits 127 and leaves no lock") {
   check_not_started("no-such-command-anywhere", 127);
   check_not_started("/no/such/path", 127);
 }
 
-TEST_CASE("a non-executable command exits 126 and releases the lock immediately") {
+TEST_CASE("a non-executable command exits 126 and leaves no lock") {
   const TempDir dir;
   check_not_started(dir.write("script", "#!/bin/sh\n", 0644), 126);
   check_not_started(dir.path(), 126);
   check_not_started(dir.write("file", "", 0644) + "/below", 126);
 }
 
-TEST_CASE("with -w, a non-executable path is reported before any server request") {
+TEST_CASE("a failure that only exec detects exits 126 and releases the lock immediately") {
   const TempDir dir;
-  RedisServer server;
-  server.reset_counters();
-  const auto check_rejected = [&](const std::string& command, int code) {
-    CAPTURE(command);
-    const ProcessResult result = redlock(server, {"-w", "inf", "job", command}).run();
-    CHECK(result.termination == exit_with(code));
-    CHECK(contains(result.err, "cannot run '" + command + "'"));
-    CHECK(server.script_calls() == 0);
-  };
-  check_rejected("/no/such/path", 127);
-  check_rejected("./no-such-file", 127);
-  check_rejected(dir.write("script", "#!/bin/sh\n", 0644), 126);
-  // The PATH search is left to exec, after the lock is acquired.
-  CHECK_EXIT(redlock(server, {"-w", "inf", "job", "no-such-command"}).run(), exit_with(127));
-  CHECK(server.script_calls() > 0);
+  // A script that is its own interpreter.
+  check_not_started(dir.write("script", "#!" + dir.file("script") + "\n", 0755), 126);
 }
 
 TEST_CASE("a script with a missing interpreter exits 127, and the error names that cause") {

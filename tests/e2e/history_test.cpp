@@ -56,7 +56,9 @@ TEST_CASE("the history records every kind of outcome") {
   redlock(server, {"job", "true"}).run();
   redlock(server, {"job", "sh", "-c", "exit 3"}).run();
   redlock(server, {"job", "sh", "-c", "kill -9 $$"}).run();
-  redlock(server, {"job", "/no/such/command"}).run();
+  // Only exec, after the lock is acquired, detects a script that is its own interpreter.
+  const TempDir dir;
+  redlock(server, {"job", dir.write("script", "#!" + dir.file("script") + "\n", 0755)}).run();
   redlock(server, {"--max-run", "50ms", "job", "sleep", "100"}).run();
   Run lost = redlock(server, {"--ttl", "1s", "job", "sleep", "100"}).start();
   REQUIRE(wait_until([&] { return server.exists(kJobKey); }));

@@ -72,10 +72,12 @@ TEST_CASE("--once-per retains the lock if the server is briefly unresponsive whe
 
 TEST_CASE("a job that fails to start or is terminated by a signal does not retain the lock") {
   RedisServer server;
-  CHECK_EXIT(redlock(server, {"--once-per", "1h", "--min-hold", "1h", "job", "/no/such"}).run(),
-             exit_with(127));
-  CHECK(only_records_left(server));
   const TempDir dir;
+  // Only exec, after the lock is acquired, detects a script that is its own interpreter.
+  const std::string script = dir.write("script", "#!" + dir.file("script") + "\n", 0755);
+  CHECK_EXIT(redlock(server, {"--once-per", "1h", "--min-hold", "1h", "job", script}).run(),
+             exit_with(126));
+  CHECK(only_records_left(server));
   const std::string ready = dir.file("ready");
   Run run = probe_job(server, {"--once-per", "1h"}, {"touch", ready, "await", "/never"}).start();
   REQUIRE(wait_until([&] { return exists(ready); }));

@@ -1,4 +1,6 @@
 #include <doctest/doctest.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 
 #include <string>
@@ -43,7 +45,7 @@ TEST_CASE("every action without its dashes gets a hint and remains a valid NAME"
     const config::Config run = accepted_config({name, "true"});
     CHECK(run.lock.key.get() == "lock:" + name);
     REQUIRE(run.warnings.size() == 1);
-    CHECK(test::contains(run.warnings[0], hint));
+    CHECK(test::contains(run.warnings[0].text, hint));
   }
   check_error_hint({"pause", "2h", "job"}, "--pause DURATION NAME");
   check_error_hint({"help"}, "--help");
@@ -55,6 +57,73 @@ TEST_CASE("an evident run causes no warning, even if NAME is that of an action")
         Words{"check", "/missing"}, Words{"list", "ls", "/srv"}, Words{"list", "ls", "-l"},
         Words{"-n", "status", "true"}}) {
     CHECK(accepted_config(args).warnings.empty());
+  }
+}
+
+/// Checks that `args` cause exactly one message, with this level and text.
+void check_input_warning(const Words& args, LogLevel level, const std::string& text) {
+  CAPTURE(fmt::format("{}", fmt::join(args, " ")));
+  const config::Config run = accepted_config(args);
+  REQUIRE(run.warnings.size() == 1);
+  CHECK(run.warnings[0].level == level);
+  CHECK(test::contains(run.warnings[0].text, text));
+}
+
+TEST_CASE("a NAME that starts other programs, or is a URL, is reported as an error") {
+  for (const char* const name :
+       {"sh", "/bin/sh", "nice", "/usr/bin/ionice", "nohup", "chronic", "flock", "setsid",
+        "runuser", "python3", "/srv/venv/bin/python3.13", "php8.2", "node"}) {
+    check_input_warning({"--", name, "/srv/a"}, LogLevel::error, "is NAME missing");
+    check_input_warning({name, "/srv/a"}, LogLevel::error, "is NAME missing");
+  }
+  for (const Words& args : {Words{"bash", "-c", "a"}, Words{"--", "python3", "-c", "a"},
+                            Words{"--", "php", "a.php"}, Words{"nice", "true"}}) {
+    check_input_warning(args, LogLevel::error, "is NAME missing");
+  }
+  check_input_warning({"redis://prod", "true"}, LogLevel::error, "is -r missing");
+}
+
+TEST_CASE("such a NAME is only a warning if the other operands indicate that it is intended") {
+  for (const Words& args : {Words{"php", "--", "/srv/x.php"},
+                            Words{"--", "php", "--", "/srv/x.php"}, Words{"php", "-c", "a"},
+                            Words{"php", "/usr/bin/php", "x.php"}, Words{"node", "npm", "test"},
+                            Words{"sh", "--command", "a"}, Words{"redis://prod", "--", "true"}}) {
+    check_input_warning(args, LogLevel::warning, "the lock is named");
+  }
+  for (const char* const name : {"nightly", "shell", "node2", "3.1", "team/php", "/var/lock/php"}) {
+    CHECK(accepted_config({"--", name, "/srv/a"}).warnings.empty());
+  }
+}
+
+TEST_CASE("an overridden schedule or ID is reported as an error, unless it is the same") {
+  const Words ids = {"--once-for", "a", "--once-for", "b", "--once-for=b", "job", "true"};
+  check_input_warning(ids, LogLevel::error, "--once-for 'a' is ignored");
+  CHECK(accepted_config(ids).lock.occurrence.id == "b");
+  check_input_warning({"--schedule", "0 12 * * *", "--schedule", "30 17 * * *", "job", "true"},
+                      LogLevel::error, "--schedule '0 12 * * *' is ignored");
+  for (const char* const option : {"--schedule", "--once-for"}) {
+    CHECK(accepted_config({option, "@daily", option, "@daily", "job", "true"}).warnings.empty());
+  }
+}
+
+TEST_CASE("an unknown variable is an error, unless a container platform or image may have set it") {
+  const auto messages_for = [](const char* rest) {
+    std::string entry = std::string(kVariablePrefix) + rest;
+    char* const environment[] = {entry.data(), nullptr};
+    return unknown_variables(environment);
+  };
+  for (const char* const rest : {"PREFX=a", "PORT=6379", "HOST=db", "REDIS_PORT=6379"}) {
+    CHECK_MESSAGE(messages_for(rest).at(0).level == LogLevel::error, rest);
+  }
+  for (const char* const rest : {"PREFX=", "VERSION=1.0.0"}) {
+    CHECK_MESSAGE(messages_for(rest).at(0).level == LogLevel::warning, rest);
+  }
+  for (const char* const rest :
+       {"SERVICE_HOST=10.0.0.1", "SERVICE_PORT=80", "SERVICE_PORT_HTTP=80",
+        "PORT=tcp://10.0.0.1:80", "PORT_80_TCP=tcp://10.0.0.1:80", "PORT_80_TCP_PORT=80",
+        "PORT_80_TCP_ADDR=10.0.0.1", "PORT_53_UDP_PROTO=udp", "REDIS_SERVICE_HOST=10.0.0.1",
+        "REDIS_PORT=tcp://10.0.0.1:6379"}) {
+    CHECK_MESSAGE(messages_for(rest).empty(), rest);
   }
 }
 

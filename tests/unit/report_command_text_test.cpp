@@ -13,13 +13,21 @@ namespace {
 
 using test::contains;
 
-TEST_CASE("only a NAME that is an interpreter, a wrapper or a URL causes a warning") {
-  for (const char* const name : {"sh", "/bin/sh", "python3", "sudo"}) {
-    CHECK(contains(lock_name_warning(LockName(name)), "is NAME missing"));
+TEST_CASE("an exec error suggests -c for shell syntax, and env for an assignment") {
+  const auto text = [](const char* command) {
+    return exec_error_text(command, ENOENT, LockName("nightly"));
+  };
+  for (const char* const command : {"cd", "source", "export", "if", "for", "ulimit", "(", "(cd",
+                                    "{", "!", "a|b", "a b", "./a&&./b", "~/job", "$HOME/job"}) {
+    CHECK_MESSAGE(contains(text(command), "use -c"), command);
   }
-  CHECK(contains(lock_name_warning(LockName("redis://prod")), "is -r missing"));
-  for (const char* const name : {"nightly", "shell", "/srv/report", ""}) {
-    CHECK(lock_name_warning(LockName(name)).empty());
+  CHECK(contains(exec_error_text(".", EACCES, LockName("nightly")), "use -c"));
+  for (const char* const command : {"LANG=C", "PATH=/opt/bin", "PGPASSWORD=hunter2 psql"}) {
+    CHECK_MESSAGE(contains(text(command), "put env before it or use -c"), command);
+    CHECK(!contains(text(command), "hunter2"));
+  }
+  for (const char* const command : {"missing", "./missing", "/srv/a=b", "cdx"}) {
+    CHECK_MESSAGE(!contains(text(command), "use -c"), command);
   }
 }
 
