@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/validity.h"
+#include "inspect/lock_view.h"
 #include "os/clock.h"
 
 namespace redlock::inspect {
@@ -25,15 +26,14 @@ bool is_complete(const JobCopies& copies) {
 
 std::optional<redis::Pause> pause_of(const JobCopies& copies) {
   std::vector<redis::Pause> pauses;
-  std::size_t not_paused = 0;
   for (const JobData& copy : copies) {
     if (copy.pause) pauses.push_back(*copy.pause);
-    if (!copy.pause && !copy.lock_error) ++not_paused;
   }
-  const std::size_t quorum = core::quorum_of(copies.size());
-  if (pauses.empty() || not_paused >= quorum) return std::nullopt;
+  // A server that could not be read is no evidence of a pause.
+  const std::size_t needed = servers_to_pause(copies.size());
+  if (pauses.size() < needed) return std::nullopt;
   std::ranges::sort(pauses, std::less(), &redis::Pause::remaining);
-  return pauses[std::min(quorum - not_paused, pauses.size()) - 1];
+  return pauses[pauses.size() - needed];
 }
 
 NamedHistory history_of(const std::string& name, const JobCopies& copies) {

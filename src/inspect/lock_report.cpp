@@ -150,6 +150,13 @@ std::string slots_text(const std::vector<NamedView>& slots, bool is_all, TimePoi
 
 }  // namespace
 
+std::string partial_pause_text(const PauseSpread& spread) {
+  return fmt::format(
+      "a pause is stored on {} but not on {}; repeat --resume or --pause when all servers are "
+      "available",
+      report::comma_separated(spread.with), report::comma_separated(spread.without));
+}
+
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,
                         TimePoint now) {
   const std::string label = printable(name) + ": ";
@@ -189,6 +196,8 @@ JsonObject status_json(const std::string& name, const std::vector<NamedView>& sl
   for (const NamedView& slot : shown) all.push_back(json_of(slot, true).done());
   if (!all.empty()) object.json("slots", json_array(all));
   add_pause(object, first.pause);
+  if (const PauseSpread spread = first.lock.pause_spread(); spread.is_partial())
+    object.text("partial_pause", partial_pause_text(spread));
   return object;
 }
 

@@ -24,6 +24,9 @@ struct NamedView {
   RecordProblem record_problem = {};
 };
 
+/// The servers of a partial pause, and the remedy.
+std::string partial_pause_text(const PauseSpread& spread);
+
 /// The state, the pause, details and, with several servers, the state on each. For several slots, a
 /// summary and one line per slot.
 std::string status_text(const std::string& name, const std::vector<NamedView>& slots,

@@ -8,12 +8,40 @@
 
 namespace redlock::inspect {
 
+std::size_t servers_to_pause(std::size_t total) {
+  return total - core::quorum_of(total) + 1;
+}
+
+bool is_pause_undecided(std::size_t paused, std::size_t failed, std::size_t total) {
+  return paused < servers_to_pause(total) && paused + failed >= servers_to_pause(total);
+}
+
 std::optional<std::int64_t> LockView::waiting() const {
   std::optional<std::int64_t> count;
   for (const Server& server : servers) {
     if (server.status) count = std::max(count, server.status->waiting);
   }
   return count;
+}
+
+PauseSpread LockView::pause_spread() const {
+  PauseSpread spread;
+  for (const Server& server : servers) {
+    if (server.status) spread.add(server.name, server.status->pause.has_value());
+  }
+  return spread;
+}
+
+bool LockView::is_undecided() const {
+  std::size_t failed = 0;
+  std::size_t taken = 0;
+  for (const Server& server : servers) {
+    if (!server.status) ++failed;
+    if (server.status && server.status->exists) ++taken;
+  }
+  const std::size_t total = servers.size();
+  if (state == State::split) return total - taken >= core::quorum_of(total);
+  return state == State::free && is_pause_undecided(pause_spread().with.size(), failed, total);
 }
 
 LockView view_of(const LockKey& key, std::vector<LockView::Server> servers, std::size_t total) {

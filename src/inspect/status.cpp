@@ -1,5 +1,6 @@
 #include "inspect/status.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,8 @@ void print_status_text(const std::string& name, const LockSnapshot& snapshot) {
     if (!text.empty()) print(printable(name) + ": " + text + '\n');
   };
   print(status_text(name, snapshot.slots, os::boot_now()));
+  if (const PauseSpread spread = snapshot.slots.front().lock.pause_spread(); spread.is_partial())
+    print_line(partial_pause_text(spread));
   if (snapshot.pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
   if (snapshot.occurrence && snapshot.occurrence->is_relevant)
     print_line(occurrence_text(*snapshot.occurrence));
@@ -42,20 +45,32 @@ void print_status_text(const std::string& name, const LockSnapshot& snapshot) {
   if (!snapshot.complete) print_line("the result is incomplete");
 }
 
+/// Whether a run could start, if the undecided locks count as free or as taken.
+bool is_available(const config::Config& config, const LockSnapshot& snapshot,
+                  bool undecided_is_free) {
+  const auto is_free = [undecided_is_free](const NamedView& slot) {
+    return slot.lock.is_undecided() ? undecided_is_free : slot.lock.state == LockView::State::free;
+  };
+  if (snapshot.pause) return false;
+  // Without --slots their number is unknown, so no slot can be assumed to be available.
+  return config.lock.slot_keys.size() > 1 ? std::ranges::any_of(snapshot.slots, is_free)
+                                          : std::ranges::all_of(snapshot.slots, is_free);
+}
+
 }  // namespace
 
 int show_status(const config::Config& config, redis::QueryClient& client) {
-  const LockSnapshot snapshot = query_lock(config, client);
+  LockSnapshot snapshot = query_lock(config, client);
+  const bool available = is_available(config, snapshot, false);
+  // The answer depends on the servers that have failed.
+  if (available != is_available(config, snapshot, true)) {
+    for (NamedView& slot : snapshot.slots) slot.lock.state = LockView::State::unknown;
+  }
   (config.output.json ? print_status_json : print_status_text)(config.lock.name.get(), snapshot);
   const std::vector<NamedView>& slots = snapshot.slots;
   if (has_state(slots, LockView::State::unknown)) return unknown_code(slots);
   if (!snapshot.complete) return exit_status_of(snapshot.problems);
-  // Without --slots their number is unknown, so no slot can be assumed to be available.
-  const bool free =
-      config.lock.slot_keys.size() > 1
-          ? has_state(slots, LockView::State::free)
-          : !has_state(slots, LockView::State::held) && !has_state(slots, LockView::State::split);
-  return free && !snapshot.pause ? 0 : config::kExitHeld;
+  return available ? 0 : config::kExitHeld;
 }
 
 }  // namespace redlock::inspect

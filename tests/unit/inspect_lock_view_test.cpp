@@ -12,19 +12,33 @@ namespace {
 
 using State = LockView::State;
 
-/// One server per character: `-` has no key, `?` has failed, and a letter is the holder.
-State state_of(const std::string& servers) {
+/// One server per character: `-` has no key, `?` has failed, `|` has a pause, and a letter is the
+/// holder.
+LockView view_from(const std::string& servers) {
   std::vector<LockView::Server> all;
   for (const char c : servers) {
     LockView::Server server{.name = "s"};
     if (c != '?') {
       server.status = redis::LockStatus();
-      server.status->exists = c != '-';
-      server.status->holder = c == '-' ? "" : std::string(1, c);
+      server.status->exists = c != '-' && c != '|';
+      if (server.status->exists) server.status->holder = std::string(1, c);
+      if (c == '|') server.status->pause = redis::Pause();
     }
     all.push_back(server);
   }
-  return view_of(LockKey("lock:job"), all, servers.size()).state;
+  return view_of(LockKey("lock:job"), all, servers.size());
+}
+
+State state_of(const std::string& servers) {
+  return view_from(servers).state;
+}
+
+TEST_CASE("a holder or a pause on a minority is undecided if the failed servers could decide") {
+  for (const char* servers : {"a-?", "|-?", "a--??", "aa-??", "|--??", "||--?", "|--?"})
+    CHECK_MESSAGE(view_from(servers).is_undecided(), std::string(servers));
+  for (const char* servers :
+       {"|", "--?", "aa?", "ab?", "ab-", "||?", "|--", "|---?", "a---?", "aab-?", "||-?"})
+    CHECK_MESSAGE(!view_from(servers).is_undecided(), std::string(servers));
 }
 
 TEST_CASE("the state of a lock is determined by a quorum") {
