@@ -15,7 +15,9 @@
 #include "inspect/check_report.h"
 #include "inspect/failover.h"
 #include "inspect/findings.h"
+#include "inspect/pause_check.h"
 #include "inspect/pipeline.h"
+#include "inspect/trial_run.h"
 #include "os/clock.h"
 #include "redis/error_reply.h"
 #include "redis/lock_text.h"
@@ -34,8 +36,11 @@ constexpr int kMaxScratchKeys = 4;
 /// The offset of the server's clock from ours, assuming that it was read half a round trip ago.
 std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
   if (time.elements.size() != 2) return std::nullopt;
-  const std::int64_t ms = std::atoll(time.elements[0].text.c_str()) * 1000 +
-                          std::atoll(time.elements[1].text.c_str()) / 1000;
+  // Redis replies with strings, and Dragonfly with integers.
+  const auto number = [](const Reply& part) -> std::int64_t {
+    return part.kind == Reply::Kind::integer ? part.integer : std::atoll(part.text.c_str());
+  };
+  const std::int64_t ms = number(time.elements[0]) * 1000 + number(time.elements[1]) / 1000;
   return Duration::milliseconds(ms - os::wall_ms()) + took / 2;
 }
 
@@ -156,6 +161,15 @@ class MasterCheck : public redis::QueryHandler {
     return {};
   }
 
+  /// The fallbacks that a run would arrive at; see Node::simplify().
+  TrialOptions trial_options() const {
+    const bool skips_pause = redis::is_key_denied(facts.pause_error);
+    return {.key = key,
+            .history = facts.history_error.empty() ? history_ : redis::HistoryKey::none,
+            .pause = skips_pause ? redis::PauseCheck::skip : redis::PauseCheck::read,
+            .occurrences = facts.record_error.empty()};
+  }
+
   const LockKey key;
   /// The hash slot of `key` is being migrated, so the commands could not be tested.
   bool migrating = false;
@@ -221,7 +235,8 @@ class MasterCheck : public redis::QueryHandler {
     // Without a required password every command fails, so report only that.
     if (replies[3].text.starts_with("NOAUTH")) failure = redis::classify_unexpected(replies[3]);
     facts.keys_error = replies[4].text;
-    facts.history_error = replies[redis::is_cross_slot(replies[5].text) ? 6 : 5].text;
+    if (redis::is_cross_slot(replies[5].text)) history_ = redis::HistoryKey::tagged;
+    facts.history_error = replies[history_ == redis::HistoryKey::tagged ? 6 : 5].text;
     facts.record_error = replies[7].text;
     facts.pause_error = replies[8].text;
     if (in_cluster_) record_failure("cluster", replies[9]);
@@ -259,6 +274,7 @@ class MasterCheck : public redis::QueryHandler {
   const bool in_cluster_;
   const std::uint32_t db_;
   std::size_t step_ = 0;
+  redis::HistoryKey history_ = redis::HistoryKey::standard;
 };
 
 bool is_local(const redis::Url& url) {
@@ -270,7 +286,7 @@ bool is_local(const redis::Url& url) {
 
 /// A script cannot create several keys in a migrating hash slot, so another key is tried then.
 std::list<MasterCheck> check_masters(const config::Config& config, redis::QueryClient& client) {
-  std::string key = config.lock.prefix + "redlock-run --check";
+  std::string key = config.lock.prefix + std::string(kScratchName);
   for (int tries = 1;; ++tries) {
     auto masters = client.query<MasterCheck>(redis::Scope::masters, config, LockKey(key));
     const bool migrating = std::ranges::any_of(masters, &MasterCheck::migrating);
@@ -327,6 +343,16 @@ ServerReport evaluate_master(const config::Config& config, const MasterCheck& no
   return entry;
 }
 
+/// After another failure the scripts would only repeat it, and might leave their keys behind.
+void check_scripts(const config::Config& config, const MasterCheck& node,
+                   redis::QueryClient& client, std::vector<Finding>& findings) {
+  if (!node.facts.tried || std::ranges::count(findings, report::Severity::bad, &Finding::tone) > 0)
+    return;
+  findings.push_back(
+      run_trial(config, client, node, node.trial_options())
+          .value_or(Finding{report::Severity::good, "scripts", "trial runs succeeded"}));
+}
+
 ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
   ServerReport entry{.server = node.server, .summary = "Sentinel"};
   if (node.failure) {
@@ -375,6 +401,34 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   return findings;
 }
 
+/// One Sentinel is enough for an inspection, but a run needs a majority to acquire a lock.
+void check_sentinel_majority(const config::Config& config,
+                             const std::list<SentinelCheck>& sentinels,
+                             std::vector<Finding>& findings) {
+  std::map<std::size_t, std::size_t> replies;
+  for (const SentinelCheck& node : sentinels)
+    replies[node.deployment] += node.address.elements.size() == 2 ? 1U : 0U;
+  for (const auto& [deployment, count] : replies) {
+    const redis::Url& url = config.servers.urls[deployment];
+    if (count >= core::quorum_of(url.endpoints.size())) continue;
+    findings.push_back(
+        {report::Severity::bad, "servers",
+         fmt::format("{}: {} of {} Sentinels report a master, but a new lock requires "
+                     "a majority; repair the others, or remove them from the URL",
+                     url.display(), count, url.endpoints.size())});
+  }
+}
+
+/// For each URL.
+std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& config,
+                                                         const std::list<MasterCheck>& masters) {
+  std::vector<std::vector<redis::Endpoint>> usable(config.servers.urls.size());
+  for (const MasterCheck& node : masters) {
+    if (!node.failure && !node.facts.not_redis) usable[node.deployment].push_back(node.endpoint);
+  }
+  return usable;
+}
+
 /// A definite failure takes precedence over an incomplete check.
 int findings_status(const std::vector<ServerReport>& servers, std::vector<Finding> findings) {
   for (const ServerReport& entry : servers) {
@@ -397,9 +451,16 @@ int check_servers(const config::Config& config, redis::QueryClient& client, Log&
   std::vector<ServerReport> servers;
   servers.reserve(masters.size() + sentinels.size());
   for (MasterCheck& node : masters) check_replicas(config, node, client);
-  for (const MasterCheck& node : masters) servers.push_back(evaluate_master(config, node));
+  for (const MasterCheck& node : masters) {
+    servers.push_back(evaluate_master(config, node));
+    check_scripts(config, node, client, servers.back().findings);
+  }
   for (const SentinelCheck& node : sentinels) servers.push_back(evaluate_sentinel(config, node));
-  const std::vector<Finding> list = evaluate_list(config, masters);
+  std::vector<Finding> list = evaluate_list(config, masters);
+  check_sentinel_majority(config, sentinels, list);
+  const std::vector<Finding> pauses =
+      check_pauses(config, client, usable_masters(config, masters), log);
+  list.insert(list.end(), pauses.begin(), pauses.end());
   print_findings(config, servers, list);
   std::vector<bool> reached(config.servers.urls.size(), false);
   for (const MasterCheck& node : masters) {

@@ -419,12 +419,15 @@ class ServerChecks {
   }
 
   void check_clock() {
-    if (!facts_.ahead) return report_unchecked("clock", "time", "the clocks");
+    if (!facts_.ahead) {
+      return report_unchecked("clock", "time", "the clocks, here or in a run with --schedule");
+    }
     const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
       return add(report::Severity::good, "clock", "in sync with this host");
     add(report::Severity::warning, "clock",
-        fmt::format("{} {} this host: harmless for locks, but use NTP on both",
+        fmt::format("{} {} this host: harmless for locks, but a run with --schedule reports an "
+                    "offset above 60s; use NTP on both",
                     format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
   }
 

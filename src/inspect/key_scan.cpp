@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "inspect/trial_run.h"
 #include "redis/error_reply.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
@@ -141,13 +142,17 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
   }
   progress_.add_scanned(static_cast<std::size_t>(count_.get()));
   count_.on_scan(elapsed());
-  for (const redis::Reply& key : reply.elements[1].elements) keys_.push_back(key.text);
+  for (const redis::Reply& key : reply.elements[1].elements) {
+    if (key.text.find(kScratchName) == std::string::npos) keys_.push_back(key.text);
+  }
   cursor_ = reply.elements[0].text;
   finished_ = cursor_ == "0";
   if (finished_) {
     if (!slots_before_.elements.empty()) check_migrations();
   } else if (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans) {
     abort(redis::with_reason(core::ReplyCode::failed, "SCAN does not terminate"));
+  } else if (cursors_.size() == max_scans_) {
+    abort(redis::with_reason(core::ReplyCode::failed, "the server has too many keys"));
   }
 }
 

@@ -29,8 +29,11 @@ class KeyScan : public Pipeline {
   /// other masters of a cluster are scanned too.
   KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress);
 
-  /// May be called repeatedly for a key, and may send commands.
+  /// May be called repeatedly for a key, and may send commands. Not called for the scratch keys of
+  /// --check, which belong to no job.
   virtual void on_key(const std::string& key) = 0;
+  /// Makes the scan end with an error if it needs more than this many SCAN calls.
+  void limit_scans(std::size_t calls) { max_scans_ = calls; }
   /// Ends the scan with an error.
   void abort(core::Outcome outcome);
 
@@ -47,6 +50,7 @@ class KeyScan : public Pipeline {
   const char* const option_;
   Progress& progress_;
   ScanCount count_;
+  std::optional<std::size_t> max_scans_;
   bool finished_ = false;
   std::string cursor_ = "0";
   /// A repeated cursor means an endless scan.

@@ -1,12 +1,14 @@
 // --check reports server problems with their remedies and leaves no keys behind.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <atomic>
 
 #include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
+#include "redis/scripts.h"
 #include "support/certificates.h"
 #include "support/cluster.h"
 #include "support/fake_redis.h"
@@ -39,8 +41,76 @@ TEST_CASE("--check passes a correctly configured server and leaves no keys") {
   CHECK(result.out.find("WARN  address") == result.out.rfind("WARN"));
   CHECK(contains(result.out, "OK    rights"));
   CHECK(contains(result.out, "OK    distance"));
+  CHECK(contains(result.out, "OK    scripts"));
   CHECK(!contains(result.out, "\x1b"));
   CHECK(server.keys().empty());
+}
+
+TEST_CASE("--check fails if any script of a run fails or has a wrong result, and leaves no keys") {
+  namespace scripts = redis::scripts;
+  RedisServer server;
+  const auto check_with_broken = [&server](const std::string& script, const char* slots) {
+    for (const char* fault : {"return {} < 1", "return {'1 0 0 0\\n', 1}"}) {
+      const Gateway gateway(server.port(), [&](Gateway::Command command, bool) {
+        std::ranges::replace(command, script, fault);
+        return command;
+      });
+      const ProcessResult result = check(gateway.url(), {"--slots", slots});
+      CHECK_EXIT(result, exit_with(78));
+      CHECK_MESSAGE(contains(result.out, "FAIL  scripts"), script);
+      CHECK(server.keys().empty());
+    }
+  };
+  for (const char* script :
+       {scripts::kAcquire, scripts::kRenew, scripts::kQueue, scripts::kRelease,
+        scripts::kReleaseAndNotify, scripts::kAcquireOnce, scripts::kRenewOnce,
+        scripts::kReleaseOnce, scripts::kReleaseOnceAndNotify, scripts::kReadHistory})
+    check_with_broken(script, "1");
+  for (const char* script : {scripts::kAcquireSlot, scripts::kQueueForSlots})
+    check_with_broken(script, "2");
+}
+
+TEST_CASE("--check deletes its keys after it has lost the connection") {
+  RedisServer server;
+  const Gateway gateway(server.port(), [](const Gateway::Command& command, bool) {
+    const bool cuts = std::ranges::count(command, redis::scripts::kReadHistory) > 0;
+    return cuts ? std::nullopt : std::optional(command);
+  });
+  CHECK_EXIT(check(gateway.url()), exit_with(69));
+  CHECK(server.keys().empty());
+}
+
+TEST_CASE("concurrent --check commands pass, also below --min-uptime, and are not listed as jobs") {
+  RedisServer server;
+  std::vector<Run> checks;
+  for (int i = 0; i < 8; ++i)
+    checks.push_back(redlock(server, {"--check", "--min-uptime", "1h"}).start());
+  for (Run& run : checks) CHECK_EXIT(run.wait(), exit_with(0));
+  CHECK(server.keys().empty());
+  CHECK_EXIT(redlock(server, {"--min-hold", "1h", "redlock-run --check 1-2", "true"}).run(),
+             exit_with(0));
+  for (const char* option : {"--list", "--history"})
+    CHECK(redlock(server, {option, "--json"}).run().out == "[]\n");
+}
+
+TEST_CASE("--check tests the scripts without the optional keys that the ACL denies") {
+  RedisServer server;
+  server.command({"ACL", "SETUSER", "u", "on", ">pw", "+@all", "&*", "~lock:*", "~*}:waiters",
+                  "~{lock:*check}:fence", "~{lock:*[0-9]}:fence"});
+  const ProcessResult result = check(server.url("u:pw"));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(contains(result.out, "WARN  history"));
+  CHECK_MESSAGE(contains(result.out, "OK    scripts"), result.out);
+  CHECK(server.keys().empty());
+}
+
+TEST_CASE("--check reads a time that consists of integers") {
+  RedisServer server;
+  const Gateway gateway(server.port(), [](const Gateway::Command& command, bool) {
+    const char* const time = "local t = redis.call('TIME') return {t[1] + 3630, t[2] + 0}";
+    return command[0] == "TIME" ? Gateway::Command{"EVAL", time, "0"} : command;
+  });
+  CHECK(contains(check(gateway.url()).out, "1h00m ahead of this host"));
 }
 
 TEST_CASE("--check uses colour on a terminal unless TERM is dumb or NO_COLOR is set") {
@@ -148,6 +218,8 @@ TEST_CASE("--check lists missing permissions and fails only for required ones") 
   CHECK(contains(minimal.out, "without +role"));
   CHECK(contains(minimal.out, "+zadd"));
   CHECK(!contains(minimal.out, "FAIL"));
+  CHECK(contains(minimal.out, "OK    scripts"));
+  CHECK(server.keys().empty());
   const ProcessResult insufficient = with("+eval +get +pttl +pexpire +del");
   CHECK_EXIT(insufficient, exit_with(78));
   CHECK(contains(insufficient.out, "ACL SETUSER cron +set\n"));
@@ -185,6 +257,12 @@ TEST_CASE("--check inspects the master and each Sentinel, and counts the replica
   const ProcessResult replica = check(group.server(1).url());
   CHECK_EXIT(replica, exit_with(78));
   CHECK(contains(replica.out, "the server is a replica"));
+  group.sentinel(0).kill9();
+  CHECK_EXIT(check(group.url()), exit_with(0));
+  group.sentinel(1).kill9();
+  const ProcessResult minority = check(group.url(), {"--json"});
+  CHECK_EXIT(minority, exit_with(78));
+  CHECK(contains(minority.out, "1 of 3 Sentinels"));
 }
 
 TEST_CASE("--check reports a replica whose fast clock would expire locks early after a failover") {
@@ -206,9 +284,11 @@ TEST_CASE("--check distinguishes a denied, an unsupported and a failed command")
     int status;
     const char* text;
   };
-  for (const Row& row : {Row{"NOPERM no", 0, "TIME is denied: cannot check the clocks"},
-                         Row{"ERR unknown command", 0, "TIME is not supported"},
-                         Row{"ERR proxy timeout", 69, "TIME failed: ERR proxy timeout"}}) {
+  for (const Row& row :
+       {Row{"NOPERM no", 0,
+            "TIME is denied: cannot check the clocks, here or in a run with --schedule"},
+        Row{"ERR unknown command", 0, "TIME is not supported"},
+        Row{"ERR proxy timeout", 69, "TIME failed: ERR proxy timeout"}}) {
     const Gateway gateway(server.port(), [&row](const Gateway::Command& command, bool) {
       return command[0] == "TIME" ? Gateway::failing_command(row.error) : command;
     });
@@ -256,7 +336,7 @@ TEST_CASE("--check names the configuration file, a hidden one, and the source of
 }
 
 TEST_CASE("--check --json covers all masters of a cluster") {
-  const Cluster cluster(3);
+  Cluster cluster(3);
   const ProcessResult result = check(cluster.url(), {"--json"});
   CHECK_EXIT(result, exit_with(0));
   const auto json = nlohmann::json::parse(result.out, nullptr, false);
@@ -264,6 +344,12 @@ TEST_CASE("--check --json covers all masters of a cluster") {
   CHECK(json["servers"].size() == 3);
   for (const auto& server : json["servers"]) {
     for (const auto& finding : server["findings"]) CHECK(finding["grade"] != "FAIL");
+  }
+  CHECK(contains(check(cluster.url(), {"--slots", "2"}).out, "OK    scripts"));
+  RedisServer& owner = cluster.owner("lock:redlock-run --check");
+  for (std::size_t i = 0; i < 3; ++i) {
+    CHECK((cluster.node(i).calls("zadd") > 0) == (&cluster.node(i) == &owner));
+    CHECK(cluster.node(i).keys().empty());
   }
 }
 

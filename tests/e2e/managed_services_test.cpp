@@ -149,6 +149,8 @@ TEST_CASE("acquiring, renewing, waiting and releasing work with every emulated s
       CHECK_MESSAGE((query.termination == exit_with(0)) != is_one_of(option, all[i].unsupported),
                     query.out << query.err);
     }
+    CHECK(contains(handoffs[i]->query("--check").out, "OK    scripts") !=
+          is_one_of("--check", all[i].unsupported));
   }
 }
 

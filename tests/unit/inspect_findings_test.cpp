@@ -79,7 +79,8 @@ TEST_CASE("each fault produces exactly one finding") {
            Row{"certificate", [](ServerFacts& f) { f.certificate_expiry = kNow + 259'200; },
                "certificate: expires in 3 days"},
            Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
-               "clock: 1m30s behind this host"},
+               "clock: 1m30s behind this host: harmless for locks, but a run with --schedule "
+               "reports an offset above 60s"},
            Row{"distance",
                [](ServerFacts& f) { f.round_trips.push_back(Duration::milliseconds(900)); },
                "distance: round trip: median 2.00 ms, max 900.00 ms (3 samples): near"},

@@ -14,7 +14,8 @@ local function try(command, ...)
   local reply = redis.pcall(command, ...)
   if not is_error(reply) then return end
   report[#report + 1] = command
-  report[#report + 1] = reply.err
+  -- Dragonfly keeps the '-' that starts an error in the protocol.
+  report[#report + 1] = reply.err:match('^%-?(.*)')
 end
 
 for _, key in ipairs({LOCK_KEY, FENCE_KEY}) do
