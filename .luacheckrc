@@ -1,7 +1,9 @@
--- Run `luacheck src` in this directory.
+-- Run `luacheck src tests` in this directory.
 std = 'lua51'
 read_globals = {'redis', 'KEYS', 'ARGV'}
 max_line_length = 100
+
+files['tests'] = {std = 'lua54', new_read_globals = {}}
 
 local root = 'src/redis/lua/'
 

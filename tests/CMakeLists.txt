@@ -34,7 +34,8 @@ add_library(rr_test_support STATIC ${support})
 target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base PkgConfig::HIREDIS doctest::doctest)
 target_compile_definitions(rr_test_support
   PUBLIC RR_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
-  PRIVATE RR_BINARY="$<TARGET_FILE:redlock-run>" RR_PROBE="${CMAKE_CURRENT_BINARY_DIR}/probe")
+  PRIVATE RR_BINARY="$<TARGET_FILE:redlock-run>" RR_PROBE="${CMAKE_CURRENT_BINARY_DIR}/probe"
+  RR_EMBEDDED_SCRIPTS="$<TARGET_PROPERTY:rr_lua,BINARY_DIR>/scripts.cpp")
 
 # rr_add_tests(TIER LIBRARIES...)
 function(rr_add_tests tier)

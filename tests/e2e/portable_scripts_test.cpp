@@ -1,0 +1,238 @@
+// Every script gives the same results on the server's Lua 5.1 and on a strict Lua 5.4.
+#include <doctest/doctest.h>
+
+#include <list>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "redis/commands.h"
+#include "support/script_host.h"
+
+TEST_SUITE_BEGIN("portable_scripts");
+
+namespace redlock::test::portable_scripts {
+namespace {
+
+using Args = std::vector<std::string>;
+using Json = nlohmann::json;
+using Interpreter = ScriptHost::Interpreter;
+
+struct HostedServer {
+  explicit HostedServer(Interpreter interpreter) : host(server.port(), interpreter) {}
+
+  /// Bypasses redlock-run.
+  Reply execute(const Args& command) { return server.command(host.execute(command)); }
+
+  RedisServer server;
+  ScriptHost host;
+  const Gateway gateway{server.port(),
+                        [this](const Args& command, bool) { return host.execute(command); }};
+};
+
+class Fleet {
+ public:
+  Fleet(Interpreter interpreter, int size) {
+    for (int i = 0; i < size; ++i)
+      options.insert(options.end(), {"-r", servers.emplace_back(interpreter).gateway.url()});
+  }
+
+  RedisServer& first() { return servers.front().server; }
+
+  ProcessResult run(const Args& args, int status = 0) const {
+    CAPTURE(args);
+    ProcessResult result = redlock(options).args(args).run();
+    REQUIRE_MESSAGE(result.termination == exit_with(status), result.out, result.err);
+    return result;
+  }
+  Json json(Args args, int status = 0) const {
+    args.emplace_back("--json");
+    return Json::parse(run(args, status).out);
+  }
+  /// The latest first.
+  Args outcomes(const std::string& name) const {
+    const Json history = json({"--history", name});
+    Args all;
+    for (const Json& entry : history["runs"]) all.push_back(entry["outcome"]);
+    return all;
+  }
+  void wait_for_waiter() {
+    REQUIRE(wait_until([this] { return first().exists("{lock:job}:waiters"); }));
+  }
+  void forget() const {
+    run({"--forget", "--yes", "job"});
+    CHECK(outcomes("job").empty());
+  }
+
+  std::list<HostedServer> servers;
+  Args options{"--min-uptime", "0"};
+};
+
+void use_history(Fleet& fleet) {
+  fleet.run({"plain", "true"});
+  fleet.run({"plain", "false"}, 1);
+  CHECK(fleet.outcomes("plain") == Args{"failure", "success"});
+  fleet.first().command({"PERSIST", "{lock:plain}:history{}:fence"});
+  fleet.run({"--note", "a note", "plain", "true"});
+  CHECK(fleet.outcomes("plain") == Args{"success", "failure", "success"});
+  for (int i = 0; i < 20; ++i) fleet.run({"plain", "false"}, 1);
+  CHECK(fleet.outcomes("plain") == Args(20, "failure"));
+  fleet.run({"--history", "plain", "--within", "1h"});
+  fleet.run({"--once-per", "1h", "plain", "true"});
+  fleet.run({"plain", "true"}, 75);
+  CHECK(fleet.json({"--history"}).size() == 1);
+  CHECK(fleet.json({"--list"}).at(0)["name"] == "plain");
+}
+
+void use_queue(Fleet& fleet) {
+  const OnceJob job(fleet.options);
+  Run holder = job.hold({});
+  Run first = job.launch({"-w", "1m"}).start();
+  fleet.wait_for_waiter();
+  Run second = job.launch({"-w", "1m"}).start();
+  REQUIRE(wait_until([&] { return fleet.json({"--status", "job"}, 75)["waiting"] == 2; }));
+  job.finish();
+  for (Run* run : {&holder, &first, &second}) CHECK_EXIT(run->wait(), exit_with(0));
+  CHECK(fleet.outcomes("job") == Args(3, "success"));
+  fleet.forget();
+}
+
+void use_slots(Fleet& fleet) {
+  const OnceJob job(fleet.options);
+  Run first = job.hold({"--slots", "2"});
+  Run second = job.hold({"--slots", "2"});
+  fleet.run({"--slots", "2", "job", "true"}, 75);
+  Run waiter = job.launch({"--slots", "2", "-w", "1m"}).start();
+  fleet.wait_for_waiter();
+  CHECK(contains(fleet.run({"--status", "job"}, 75).out, "2 slots held"));
+  job.finish();
+  for (Run* run : {&first, &second, &waiter}) CHECK_EXIT(run->wait(), exit_with(0));
+  CHECK(fleet.outcomes("job") == Args(3, "success"));
+  fleet.forget();
+}
+
+void use_occurrences(Fleet& fleet) {
+  const OnceJob job(fleet.options);
+  CHECK_EXIT(job.run("a", "false"), exit_with(1));
+  Run holder = job.hold({"--once-for", "a"});
+  Run waiter = job.launch({"--once-for", "a", "-w", "1m"}).start();
+  fleet.wait_for_waiter();
+  job.finish();
+  for (Run* run : {&holder, &waiter}) CHECK_EXIT(run->wait(), exit_with(0));
+  // More IDs than the record of version 1.0.0 can hold.
+  std::string expected = "a;a;";
+  for (int i = 0; i < (fleet.servers.size() == 1 ? 70 : 2); ++i) {
+    CHECK_EXIT(job.run(std::to_string(i)), exit_with(0));
+    expected += std::to_string(i) + ";";
+  }
+  CHECK_EXIT(job.run(fleet.servers.size() == 1 ? "69" : "a"), exit_with(0));
+  CHECK(job.starts() == expected);
+  fleet.run({"--schedule", "@yearly", "yearly", "true"});
+  fleet.run({"--schedule", "@yearly", "yearly", "false"});
+  fleet.forget();
+  CHECK_EXIT(job.run("a", "false"), exit_with(1));
+}
+
+void use_pause_and_break(Fleet& fleet) {
+  const OnceJob job(fleet.options);
+  fleet.run({"--pause", "1h", "job"});
+  CHECK(fleet.json({"--status", "job"}, 75)["state"] == "paused");
+  fleet.run({"--slots", "2", "job", "true"}, 75);
+  Run waiter = job.launch({"-w", "1m"}, OnceJob::kBlock).start();
+  fleet.wait_for_waiter();
+  fleet.run({"--resume", "job"});
+  waiter.run_until([&] { return !job.starts().empty(); });
+  fleet.run({"--break", "--yes", "job"});
+  CHECK(fleet.outcomes("job").at(0) == "broken");
+}
+
+void use_nesting(const Fleet& fleet) {
+  Args args{"nested", binary()};
+  args.insert(args.end(), fleet.options.begin(), fleet.options.end());
+  args.insert(args.end(), {"nested", "echo", "inner"});
+  CHECK(fleet.run(args).out == "inner\n");
+}
+
+/// Sends the requests that a release is split into during a slot migration.
+void use_split_release(Fleet& fleet) {
+  redis::LockIdentity run;
+  run.key = LockKey("lock:split");
+  run.slots = {run.key};
+  run.run_id = std::string(32, 'a');
+  run.token = [&run](core::Attempt attempt) {
+    return redis::make_token(run.run_id, attempt, {"host", 1, 1'700'000'000});
+  };
+  run.occurrence = "a";
+  redis::Request request;
+  request.kind = core::RequestKind::release;
+  request.attempt = core::Attempt(1);
+  request.end = core::RunEnd{.verdict = {.ending = core::Ending::command_exited}, .took = {}};
+  request.start = core::Start{
+      .run = run.run_id, .attempt = request.attempt, .state = core::Start::State::succeeded};
+  for (const bool start_only : {true, false}) {
+    request.start_only = start_only;
+    request.history_only = !start_only;
+    for (HostedServer& server : fleet.servers) server.execute(redis::Commands(run).script(request));
+  }
+  CHECK(fleet.outcomes("split") == Args{"success"});
+  fleet.run({"--once-for", "a", "split", "false"});
+}
+
+void use_all_scripts(Interpreter interpreter) {
+  std::set<std::string> executed;
+  for (const int size : {1, 3}) {
+    CAPTURE(size);
+    Fleet fleet(interpreter, size);
+    for (const char* slots : {"1", "3"})
+      CHECK(contains(fleet.run({"--check", "--slots", slots}).out, "OK    scripts"));
+    CHECK(fleet.first().keys().empty());
+    use_history(fleet);
+    use_queue(fleet);
+    use_slots(fleet);
+    use_occurrences(fleet);
+    use_pause_and_break(fleet);
+    use_nesting(fleet);
+    use_split_release(fleet);
+    for (const HostedServer& server : fleet.servers) {
+      CHECK(server.host.faults() == Args());
+      executed.merge(server.host.scripts());
+    }
+  }
+  const auto scripts = embedded_scripts();
+  REQUIRE(!scripts.empty());
+  for (const auto& script : scripts)
+    CHECK_MESSAGE(executed.contains(script.second), "no scenario executes ", script.first);
+}
+
+TEST_CASE("every script works on the server's own interpreter") {
+  use_all_scripts(Interpreter::server);
+}
+
+TEST_CASE("every script works on Lua 5.4") {
+  use_all_scripts(Interpreter::lua54);
+}
+
+TEST_CASE("the Lua 5.4 host rejects what some server does not support") {
+  HostedServer server(Interpreter::lua54);
+  std::size_t faults = 0;
+  for (const char* script :
+       {"return math.max('1', 2)", "return math.floor('1')", "return ('%s %.0f'):format(1, '2')",
+        "return string.format('%d', 1.5)", "return '1' + 1", "return redis.pcall('GET', 'other')",
+        "return os.time()", "x = 1"}) {
+    const std::string text = script;
+    CAPTURE(text);
+    CHECK(server.execute({"EVAL", script, "0"}).kind == Reply::Kind::error);
+    CHECK(server.host.faults().size() == ++faults);
+  }
+  const Reply numbers = server.execute({"EVAL", "return {2, 4 / 2, 4 / 2 .. ''}", "0"});
+  CHECK(numbers.elements.at(0).integer == 2);
+  CHECK(numbers.elements.at(1).text == "2");
+  CHECK(numbers.elements.at(2).text == "2.0");
+}
+
+}  // namespace
+}  // namespace redlock::test::portable_scripts
+
+TEST_SUITE_END();
