@@ -41,8 +41,9 @@ int show_one_job(const config::Config& config, redis::QueryClient& client, Log& 
   } else {
     print(within ? within_line(config, job) : runs_text(job));
   }
-  if (const int code = report_problems(problems_of(copies), !job.incomplete, log); code != 0)
-    return code;
+  // The answer to --within does not depend on the pause.
+  const bool complete = !job.incomplete && (within || !is_pause_unknown(copies));
+  if (const int code = report_problems(problems_of(copies), complete, log); code != 0) return code;
   if (within) return within_status({has_succeeded(job.job, *within)});
   if (job.job.runs.empty() && !config.output.json) log.warning("no runs recorded");
   return 0;

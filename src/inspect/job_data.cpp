@@ -36,6 +36,16 @@ std::optional<redis::Pause> pause_of(const JobCopies& copies) {
   return pauses[pauses.size() - needed];
 }
 
+bool is_pause_unknown(const JobCopies& copies) {
+  std::size_t paused = 0;
+  std::size_t failed = 0;
+  for (const JobData& copy : copies) {
+    if (copy.pause) ++paused;
+    if (!copy.pause && copy.lock_error) ++failed;
+  }
+  return is_pause_undecided(paused, failed, copies.size());
+}
+
 NamedHistory history_of(const std::string& name, const JobCopies& copies) {
   NamedHistory result{
       .name = name, .key = copies.front().key, .job = {}, .pause = pause_of(copies)};

@@ -52,9 +52,11 @@ using JobCopies = std::vector<JobData>;
 std::vector<Problem> problems_of(const JobCopies& copies);
 /// Whether a quorum has no problem.
 bool is_complete(const JobCopies& copies);
-/// The pause, if it leaves too few servers for a quorum. Its remaining time is the time for which
-/// that stays true.
+/// The pause, if the servers known to store it leave too few for a quorum. Its remaining time is
+/// the time for which that stays true.
 std::optional<redis::Pause> pause_of(const JobCopies& copies);
+/// Whether only the servers that could not be read can tell if the job is paused.
+bool is_pause_unknown(const JobCopies& copies);
 /// Merges the deployments that have no problem.
 NamedHistory history_of(const std::string& name, const JobCopies& copies);
 

@@ -42,7 +42,7 @@ void Listing::for_each(const OnJob& on_job) {
     for (std::size_t i = 0; i < deployments; ++i) read_page(i, page);
     for (std::size_t i = 0; i < page.size(); ++i) {
       for (const Problem& problem : problems_of(page[i])) add_problem(problem);
-      has_incomplete_job_ = has_incomplete_job_ || !is_complete(page[i]);
+      has_incomplete_job_ = has_incomplete_job_ || !is_complete(page[i]) || is_undecided(page[i]);
       on_job(all[first + i].name, page[i]);
     }
   }
@@ -127,6 +127,16 @@ void Listing::read_page(std::size_t deployment, std::span<JobCopies> page) {
       if (scan.endpoint == query.endpoint) scan.failure = query.failure;
     }
   }
+}
+
+/// Whether the output for this job depends on the servers that could not be read.
+bool Listing::is_undecided(const JobCopies& copies) const {
+  if (config_.action != config::Action::list)
+    return !config_.inspect.within && is_pause_unknown(copies);
+  std::vector<LockView::Server> servers;
+  for (const JobData& copy : copies) servers.push_back(server_view(copy, 0));
+  return is_pause_unknown(copies) ||
+         view_of(copies.front().key, std::move(servers), copies.size()).is_undecided();
 }
 
 void Listing::add_problem(const Problem& problem) {

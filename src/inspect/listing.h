@@ -44,6 +44,7 @@ class Listing {
   std::vector<Entry> entries() const;
   void read_page(std::size_t deployment, std::span<JobCopies> page);
   const JobScan* locate(std::size_t deployment, JobData& job) const;
+  bool is_undecided(const JobCopies& copies) const;
   void add_problem(const Problem& problem);
 
   const config::Config& config_;

@@ -78,10 +78,14 @@ TEST_CASE("--status lists servers that disagree, and needs replies from a majori
   quorum[1].del(kJobKey);
   quorum[2].stop();
   const ProcessResult result = redlock(quorum, {"--status", "job"}).run();
-  CHECK_EXIT(result, exit_with(75));
-  CHECK(contains(result.out, "the servers do not agree"));
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.out, "job: unknown"));
   CHECK(contains(result.out, quorum[1].name() + "  free\n"));
   CHECK(contains(result.out, quorum[2].name() + "  connection refused"));
+  quorum[1].set(kJobKey, "other");
+  const ProcessResult split = redlock(quorum, {"--status", "job"}).run();
+  CHECK_EXIT(split, exit_with(75));
+  CHECK(contains(split.out, "the servers do not agree"));
   quorum[0].stop();
   CHECK_EXIT(redlock(quorum, {"--status", "job"}).run(), exit_with(69));
 }

@@ -125,14 +125,14 @@ TEST_CASE("pauses, notes and slots are shown, and forgotten jobs are not") {
   }
 }
 
-TEST_CASE("a pause on a minority counts only if the other servers are no quorum") {
+TEST_CASE("a pause on a minority does not count, and is unknown if another server is down") {
   Quorum quorum(3);
   Client{{"-r", quorum[0].url()}}.run({"--pause", "1h", "job"});
   const Client client{quorum.arguments()};
   client.run({"--status", "job"});
   CHECK(client.names({"--list"}).empty());
   quorum[1].kill9();
-  client.expect({"--status", "job"}, 75, "paused by ");
+  client.expect({"--status", "job"}, 69, "job: unknown");
 }
 
 TEST_CASE("a held slot is found without a history entry, and is not confused with a job NAME#N") {

@@ -57,9 +57,11 @@ TEST_CASE("a pause on a minority is unknown while a server that could confirm it
   for (const Args& args : {Args{"--list"}, Args{"--history"}, Args{"--history", "job"}}) {
     CAPTURE(args);
     const ProcessResult result = redlock(quorum, args).run();
+    CHECK_EXIT(result, exit_with(69));
     CHECK(!contains(result.out, "paused"));
     CHECK(contains(result.err, "connection refused"));
   }
+  CHECK_EXIT(redlock(quorum, {"--history", "job", "--within", "1h"}).run(), exit_with(0));
   // Two servers decide.
   CHECK_EXIT(redlock(quorum, {"--pause", "1h", "job"}).run(), exit_with(0));
   CHECK_EXIT(redlock(quorum, {"--status", "job"}).run(), exit_with(75));
@@ -71,6 +73,7 @@ TEST_CASE("a holder on a minority is unknown unless the answer is the same eithe
   quorum[2].set(kJobKey, "other");
   quorum[2].set(kJobKey + "#1", "other");
   CHECK_EXIT(redlock(quorum, {"--status", "job"}).run(), exit_with(69));
+  CHECK_EXIT(redlock(quorum, {"--list"}).run(), exit_with(69));
   CHECK_EXIT(redlock(quorum, {"--status", "job", "--slots", "2"}).run(), exit_with(0));
   CHECK_EXIT(redlock(quorum, {"--break", "--yes", "job"}).run(), exit_with(0));
   CHECK_EXIT(redlock(quorum, {"--status", "job"}).run(), exit_with(0));
