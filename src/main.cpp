@@ -32,6 +32,7 @@
 #include "inspect/list.h"
 #include "inspect/occurrence_success.h"
 #include "inspect/pause.h"
+#include "inspect/report_once.h"
 #include "inspect/status.h"
 #include "job/environment.h"
 #include "job/job_cgroup.h"
@@ -103,7 +104,7 @@ report::RunResult run_runtime(const config::Config& config, const run::ProcessCo
     const core::Verdict verdict = runtime.run();
     const bool skips = config.lock.on_error == config::OnError::skip;
     return {verdict, config::process_exit(verdict, config.output.held_code, skips),
-            runtime.record()};
+            runtime.record(), runtime.incidents()};
   } catch (const std::exception& error) {
     // Destroying the runtime closes the guard's socket, so the guard stops COMMAND.
     const std::optional<report::RunRecord> record = runtime.record();
@@ -126,6 +127,16 @@ report::RunResult run_command(const config::Config& config, const run::ProcessCo
   return run_runtime(config, context, log);
 }
 
+/// A failure must not replace the result of the run.
+void report_incidents(const config::Config& config, const run::ProcessContext& context,
+                      const report::Incidents& incidents, Log& log) {
+  try {
+    inspect::report_once(config, incidents, context.tls, context.signals, log);
+  } catch (const std::exception& error) {
+    report_exception(error, log);
+  }
+}
+
 /// Adds TLS and the cgroup to `context`, and runs COMMAND. Every failure is logged and returned.
 report::RunResult prepare_and_run(const config::Config& config, run::ProcessContext context,
                                   Log& log) {
@@ -145,7 +156,9 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
     const auto cgroup = job::make_job_cgroup(config.job.cgroup, log);
     if (!cgroup.ok()) return misconfigured(cgroup.error());
     context.cgroup = cgroup.value().get();
-    return run_command(config, context, log);
+    report::RunResult result = run_command(config, context, log);
+    report_incidents(config, context, result.incidents, log);
+    return result;
   } catch (const std::exception& error) {
     return {{core::Ending::not_started}, {report_exception(error, log)}};
   }

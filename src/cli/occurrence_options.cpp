@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "schedule/cron.h"
+#include "schedule/dialects.h"
 #include "schedule/occurrence.h"
 #include "schedule/time_zone.h"
 
@@ -19,6 +20,11 @@ void apply_schedule(config::LockConfig& lock, const std::string& expression, con
       schedule::current_occurrence(cron.value(), zone.value(), now_ms / 1000);
   const Duration until_next = Duration::milliseconds(current.next_due * 1000 - now_ms);
   lock.occurrence.id = current.id;
+  lock.occurrence.details = {.schedule = cron.value().text(),
+                             .zone = schedule::zone_name(get_env("CRON_TZ"), get_env("TZ")),
+                             .due = current.due,
+                             .next_due = current.next_due};
+  lock.occurrence.dialects = schedule::check_dialects(cron.value(), zone.value(), now_ms / 1000);
   lock.occurrence.limits_wait = lock.wait > until_next;
   if (lock.occurrence.limits_wait) lock.wait = until_next;
 }

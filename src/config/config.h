@@ -13,7 +13,9 @@
 #include "config/lease_details.h"
 #include "core/stop_schedule.h"
 #include "core/timing.h"
+#include "redis/lock_text.h"
 #include "redis/server_config.h"
+#include "schedule/dialects.h"
 
 namespace redlock::config {
 
@@ -54,6 +56,10 @@ struct OccurrenceConfig {
   std::uint32_t max_starts = 0;
   /// LockConfig::wait was shortened to end when the next occurrence is due.
   bool limits_wait = false;
+  /// The part that --schedule determines.
+  redis::StartDetails details;
+  /// Whether other schedulers would start the job at this time.
+  schedule::DialectCheck dialects;
 
   bool exists() const { return !id.empty(); }
 };

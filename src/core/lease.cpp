@@ -196,11 +196,8 @@ void Lease::on(const Tick&) {
     case State::acquiring:
       mark_overdue();
       if (attempt_deadline() <= now_) {
-        // An aborted attempt keeps the result of the previous one, unless the servers have since
-        // ruled out a holder that no quorum had confirmed.
-        const bool refuted = last_refusal_ == Refusal::contended && config_.slots == 1 &&
-                             max_held_by_other() == 0 && nodes_.size() - grant_count() < quorum();
-        fail_attempt(refuted ? Refusal::split : last_refusal_, Retry::never);
+        // An aborted attempt keeps the result of the previous one; conclude() checks its age.
+        fail_attempt(last_refusal_, Retry::never);
       } else {
         evaluate_attempt();
       }
@@ -297,6 +294,7 @@ void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
   report.holder = outcome.holder;
   report.holder_id = outcome.holder_id;
   report.slots = outcome.slots;
+  report.slot_remaining = outcome.slot_remaining;
   report.notifies_next = outcome.notifies_next;
   report.runs = outcome.runs;
   report.finished = outcome.finished;

@@ -23,8 +23,10 @@
 // (8) For an occurrence, Granted is emitted only if the replies show no success and fewer than
 //     `max_starts` other starts, and after a quorum has recorded our start while holding our key.
 // (9) A server on which the job is paused (--pause) grants no attempt, but still renews and
-// restores
-//     the key of a granted lease.
+//     restores the key of a granted lease.
+// (10) GaveUp is `held` or `contended` only if a quorum has reported one holder, or a pause,
+// shortly
+//     before the end of the wait, and no attempt has failed for lack of servers since.
 #pragma once
 
 #include <cstdint>
@@ -77,10 +79,17 @@ class Lease {
   bool may_have_key(NodeIndex node) const { return nodes_.at(node.get()).may_have_key; }
   /// The latest report of another holder, if any.
   const std::optional<NodeReport>& last_held() const { return last_held_; }
+  /// Whether the last failed attempt had enough replies, so that last_held() explains the wait.
+  bool is_last_seen_held() const { return last_refusal_ != Refusal::unavailable; }
   /// The starts of the occurrence by other runs that count, merged from the last attempt's replies.
   Starts other_starts() const;
   /// The success of another run, or the end of our own start; nullopt until there is either.
   const std::optional<Start>& result() const { return result_; }
+  /// Whether last_held() is another start of this run's occurrence.
+  bool is_held_for_occurrence() const;
+  /// The previous holder, if the last attempt has found the lock free on a quorum and the servers'
+  /// histories show that this run ended without recording a result.
+  std::optional<PastRun> unfinished_run() const;
   /// Whether the server has yet to store result(), or the cancellation of our start.
   bool needs_record(NodeIndex node) const { return needs_record(nodes_.at(node.get())); }
 
@@ -124,6 +133,9 @@ class Lease {
     // Acquiring.
     FencingToken raise_target;  ///< the last value requested for `counter`
     bool replied = false;       ///< in the current attempt
+    /// As reported in the current attempt, with its age at the beginning of that attempt.
+    std::optional<PastRun> previous_run;
+    bool was_free = false;  ///< the current attempt has found no other holder
 
     // The occurrence.
     std::optional<Starts> starts;  ///< as reported in the current attempt
@@ -201,6 +213,7 @@ class Lease {
   bool waits_for_records();
   TimePoint attempt_deadline() const;
   bool is_exhausted() const;
+  bool awaits_start_of_holder() const;
   bool lacks_start(const NodeState& node) const { return config_.once && !node.has_start; }
   void set_own_result(const Verdict& verdict);
   bool needs_record(const NodeState& node) const;
@@ -219,6 +232,9 @@ class Lease {
 
   // Between two attempts (lease_wait.cpp).
   void finish_rollback();
+  void confirm_holder();
+  Duration max_evidence_age() const;
+  Refusal conclude() const;
   bool is_throttled() const;
   void leave_queues();
   void finish_suspending();
@@ -251,7 +267,7 @@ class Lease {
   void begin_releases(TimePoint end, Duration linger);
   void send_due_releases();
   bool needs_release(const NodeState& node) const;
-  void record_last_holder(const Outcome& outcome);
+  void record_last_holder(NodeState& node, const Outcome& outcome);
   void handle_release_reply(NodeState& node, const PendingRequest& request, const Outcome& outcome);
   bool releases_settled() const;
   bool is_lagging(const NodeState& node) const;
@@ -293,6 +309,8 @@ class Lease {
   std::optional<Start> result_;
   /// End of the current attempt's wait for the records of the remaining servers.
   TimePoint records_until_ = TimePoint::never();
+  /// The servers' separate counts of the starts have caused an attempt to fail.
+  bool ignores_server_counts_ = false;
 
   // Retry policy.
   Backoff backoff_;
@@ -302,10 +320,12 @@ class Lease {
   /// Start of the current series of Retry::briefly failures; never() outside such a series.
   TimePoint failing_since_ = TimePoint::never();
   std::optional<NodeReport> last_held_;
+  /// When a quorum first and last reported one other holder; never() and past() until then.
+  TimePoint first_held_at_ = TimePoint::never();
+  TimePoint last_held_at_ = TimePoint::past();
   Refusal last_refusal_ = Refusal::unavailable;
   int rapid_attempts_ = 0;    ///< consecutive attempts, each begun right after the previous one
   int ties_ = 0;              ///< split votes to which the tie-break was applied
-  bool seen_held_ = false;    ///< during this wait; takes precedence over a later outage
   bool skips_pause_ = false;  ///< the next attempt begins right after the rollback
   bool suspending_ = false;   ///< after the rollback, wait for TryAgain
 

@@ -40,6 +40,8 @@ void Lease::begin_attempt() {
     NodeState& node = nodes_[i];
     node.holds = false;
     node.replied = false;
+    node.previous_run.reset();
+    node.was_free = false;
     node.starts.reset();
     node.has_start = false;
     node.lost_key = false;
@@ -129,6 +131,11 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   if (state_ == State::held) {
     handle_heal_reply(index, request, outcome);
   } else if (state_ == State::acquiring) {
+    node.was_free =
+        outcome.reply_code == ReplyCode::granted || outcome.reply_code == ReplyCode::finished;
+    node.previous_run = outcome.previous_run;
+    if (node.previous_run)
+      node.previous_run->age = node.previous_run->age - (now_ - attempt_began_);
     if (outcome.reply_code == ReplyCode::held) set_last_held(node.report);
     if (outcome.reply_code == ReplyCode::granted) record_grant(node, request, outcome);
   }
@@ -165,13 +172,15 @@ void Lease::evaluate_attempt() {
   if (result_) return fail_attempt(Refusal::already_done, Retry::never);
   if (is_exhausted()) return fail_attempt(Refusal::exhausted, Retry::never);
   std::size_t held = 0;
+  std::size_t finished = 0;
   std::size_t outstanding = 0;
   for (const NodeState& node : nodes_) {
     if (node.replied && node.report.reply_code == ReplyCode::held) ++held;
+    if (node.replied && node.report.reply_code == ReplyCode::finished) ++finished;
     if (!node.replied && !node.report.overdue) ++outstanding;
   }
   if (grant_count() >= quorum() && other_holder_outlasts_ttl()) {
-    fail_attempt(Refusal::contended, Retry::until_timeout);
+    fail_attempt(Refusal::unconfirmed, Retry::until_timeout);
     return;
   }
   if (grant_count() >= quorum()) {
@@ -185,9 +194,11 @@ void Lease::evaluate_attempt() {
   // A waiter has to join each server's queue, so slow servers get the elapsed time once more.
   if (config_.use_queue && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
-  if (why == Refusal::unavailable && grant_count() + held >= quorum()) {
-    if (is_blocked_on_purpose() || may_be_held_on_unreachable()) {
-      return fail_attempt(Refusal::contended, Retry::briefly);
+  if (why == Refusal::unavailable && grant_count() + held + finished >= quorum()) {
+    // The merged records permit a start, although some servers have counted too many.
+    if (finished > 0) ignores_server_counts_ = true;
+    if (finished == 0 && (is_blocked_on_purpose() || may_be_held_on_unreachable())) {
+      return fail_attempt(Refusal::unconfirmed, Retry::briefly);
     }
     why = Refusal::split;
   }
@@ -212,8 +223,8 @@ bool Lease::detect_invalid_list() {
 bool Lease::other_holder_outlasts_ttl() const {
   return std::any_of(nodes_.begin(), nodes_.end(), [this](const NodeState& node) {
     const bool held = node.replied && node.report.reply_code == ReplyCode::held && node.report.runs;
-    return held && !node.report.remaining.is_infinite() &&
-           node.report.remaining > config_.timing.ttl;
+    const Duration remaining = node.report.slot_remaining.value_or(node.report.remaining);
+    return held && !remaining.is_infinite() && remaining > config_.timing.ttl;
   });
 }
 
@@ -350,6 +361,32 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
   });
 }
 
+/// A run's entry and its key are written and removed together, so an unfinished entry on a server
+/// without that key belongs to a run that has died, or whose release has missed this server.
+std::optional<PastRun> Lease::unfinished_run() const {
+  if (static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::was_free)) < quorum())
+    return std::nullopt;
+  for (const NodeState& candidate : nodes_) {
+    const std::optional<PastRun>& run = candidate.previous_run;
+    if (!candidate.was_free || !run || !run->unfinished) continue;
+    // The servers on which it may have held the lock. Without a quorum it did not start COMMAND.
+    std::size_t possible = 0;
+    bool superseded = false;
+    for (const NodeState& node : nodes_) {
+      const std::optional<PastRun>& other = node.previous_run;
+      if (!node.was_free || (other && other->unfinished)) {
+        ++possible;
+      } else if (other) {
+        // The margin covers the delays with which different servers record one event.
+        superseded = superseded || other->id == run->id ||
+                     other->age + config_.timing.node_timeout < run->age;
+      }
+    }
+    if (possible >= quorum() && !superseded) return run;
+  }
+  return std::nullopt;
+}
+
 void Lease::grant() {
   const TimePoint stop = deadlines_for(valid_until(), config_.timing).stop;
   if (stop - now_ < config_.timing.renew_interval) {
@@ -395,7 +432,6 @@ void Lease::grant() {
 
 void Lease::fail_attempt(Refusal why, Retry retry) {
   last_refusal_ = why;
-  if (why == Refusal::held) seen_held_ = true;
   vote_duration_ = now_ - attempt_began_;
   plan_retry(retry);
   // Notify waiters if we had a quorum or are giving up, not when merely releasing a minority.

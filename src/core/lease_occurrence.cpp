@@ -23,9 +23,9 @@ void Lease::add_occurrence(Request& request, const NodeState& node) const {
   } else if (state_ == State::acquiring) {
     // Once granted, the lease must not depend on the record.
     request.reads_starts = request.kind == RequestKind::acquire;
-    if (request.reads_starts && nodes_.size() > 1) return;
-    request.start = own;
-    request.max_starts = config_.max_starts;
+    // A run without attempts must not take the lock even briefly, or other runs would be refused.
+    if (!ignores_server_counts_) request.max_starts = config_.max_starts;
+    if (!request.reads_starts || nodes_.size() == 1) request.start = own;
   }
 }
 
@@ -104,6 +104,29 @@ bool Lease::is_exhausted() const {
     const auto holder = std::ranges::find(starts, node.report.holder_id, &Start::run);
     return node.replied && holder != starts.end() && holder->state == Start::State::running;
   });
+}
+
+bool Lease::is_held_for_occurrence() const {
+  return last_held_ && std::ranges::count(other_starts(), last_held_->holder_id, &Start::run) > 0;
+}
+
+/// Whether the holder may be about to record a start of our occurrence, or to release the lock
+/// without one. Until then it is unknown whether giving up would drop the occurrence.
+bool Lease::awaits_start_of_holder() const {
+  if (!config_.once || !last_held_ || is_held_for_occurrence()) return false;
+  const NodeReport& holder = *last_held_;
+  const bool reserved = holder.notifies_next && !holder.runs && !holder.finished && !holder.paused;
+  // A single server records the start together with the key.
+  if (!reserved && !(holder.runs && nodes_.size() > 1)) return false;
+  // The holder may wait for the records of slow servers, and then sends one more request.
+  const Duration limit = config_.timing.node_timeout * 2;
+  return now_ < first_held_at_ + limit &&
+         std::ranges::none_of(
+             nodes_,
+             [&holder, limit](const NodeState& node) {
+               const std::optional<PastRun>& run = node.previous_run;
+               return run && holder.holder_id.starts_with(run->id) && run->age >= limit;
+             });
 }
 
 void Lease::set_own_result(const Verdict& verdict) {

@@ -61,7 +61,7 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
         node.lost_key = true;
         node.foreign = outcome.reply_code != ReplyCode::gone;
       }
-      record_last_holder(outcome);
+      record_last_holder(node, outcome);
       break;
     case ReplyCode::below_min_uptime:
     case ReplyCode::finished:
@@ -86,8 +86,10 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
 }
 
 /// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
-void Lease::record_last_holder(const Outcome& outcome) {
+void Lease::record_last_holder(NodeState& node, const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.empty()) return;
+  node.report.received_at = now_;
+  node.report.remaining = outcome.remaining;
   NodeState scratch;
   record_reply(scratch, outcome);
   set_last_held(scratch.report);

@@ -28,6 +28,7 @@ void Lease::start_budget() {
   const bool waits = config_.wait > Duration();
   give_up_at_ = now_ + (waits ? config_.wait : config_.timing.connect_timeout + kBudgetGrace);
   failing_since_ = TimePoint::never();
+  first_held_at_ = TimePoint::never();
 }
 
 Duration Lease::connect_limit() const {
@@ -64,7 +65,9 @@ TimePoint Lease::overdue_at(const NodeState& node) const {
 }
 
 Lease::Retry Lease::retry_for(Refusal why) const {
-  if (why == Refusal::split || why == Refusal::contended) return Retry::until_timeout;
+  // finish_rollback() decides whether a holder is the final result.
+  if (why == Refusal::split || why == Refusal::contended || why == Refusal::held)
+    return Retry::until_timeout;
   if (why != Refusal::unavailable) return Retry::never;
   std::size_t expected = 0;
   std::size_t failing = 0;
@@ -101,7 +104,7 @@ void Lease::plan_retry(Retry retry) {
 
 /// Once the lock has had a holder, the wait queue determines the order instead.
 bool Lease::breaks_tie() const {
-  return last_refusal_ == Refusal::split && !seen_held_ && !config_.id.empty();
+  return last_refusal_ == Refusal::split && first_held_at_.is_never() && !config_.id.empty();
 }
 
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.

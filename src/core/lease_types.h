@@ -40,7 +40,8 @@ struct LeaseConfig {
 /// Why a lock was not obtained.
 enum class Refusal {
   held,           ///< a quorum reports another holder (for every slot)
-  contended,      ///< another run holds or held it, but no quorum confirms that for every slot
+  contended,      ///< a quorum reports another holder for one slot, but not for every slot
+  unconfirmed,    ///< a minority reports a holder or a pause, which is enough to block this run
   split,          ///< a quorum replied, but there is no known winner
   unavailable,    ///< too few servers replied or were able to grant it
   denied,         ///< authentication or permission errors on too many servers
@@ -160,6 +161,7 @@ struct NodeReport {
   std::string holder;
   std::string holder_id;
   std::vector<std::string> slots;
+  std::optional<Duration> slot_remaining;
   bool notifies_next = false;
   bool runs = false;
   bool finished = false;

@@ -2,6 +2,7 @@
 // sleeps until it is notified. Notifications may be lost, so it also retries when the holder's
 // lease expires, and polls periodically.
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "core/lease.h"
@@ -19,6 +20,8 @@ constexpr Duration kLeaveQueueTimeout = Duration::milliseconds(60);
 /// time is twice the duration of the previous attempt, within these bounds.
 constexpr Duration kMinFinalAttemptLead = Duration::milliseconds(20);
 constexpr Duration kMaxFinalAttemptLead = Duration::milliseconds(500);
+/// See max_evidence_age(). Allows for scheduling delays.
+constexpr Duration kMinEvidenceAge = Duration::seconds(1);
 /// Poll interval of a waiter that can be notified. To limit server load, it is multiplied by the
 /// queue position, up to kMaxPollFactor.
 constexpr Duration kMinQueuedPoll = Duration::seconds(5);
@@ -44,7 +47,7 @@ Duration turn_after_expiry(Duration ttl) {
 
 void Lease::finish_rollback() {
   // Replies may arrive after the attempt has failed, e.g. if this process was stopped past --wait.
-  if (is_held()) seen_held_ = true;
+  confirm_holder();
   if (suspending_) return finish_suspending();
   if (result_ && last_refusal_ != Refusal::misconfigured) last_refusal_ = Refusal::already_done;
   const bool final = result_ || last_refusal_ == Refusal::exhausted ||
@@ -53,16 +56,52 @@ void Lease::finish_rollback() {
   // If another slot was just reported free, try it now: that yields the lock or the error to
   // report. Not after a split vote, because all contenders would move to that slot together.
   const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_pause_;
-  const bool try_again = now_ < give_up_at_ && (waiting || (!seen_held_ && !retry_by_.is_never()));
+  const bool definite = retry_by_.is_never() || (is_held() && !awaits_start_of_holder());
+  const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_pause();
   const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(),
                                     [](const NodeState& node) { return node.in_queue; });
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
-  const bool held = !final && seen_held_;
-  effects_.emplace_back(GaveUp{.why = held ? Refusal::held : last_refusal_,
+  effects_.emplace_back(GaveUp{.why = final ? last_refusal_ : conclude(),
                                .seen_held = last_held_ && last_held_->may_be_held(now_),
                                .paused = last_held_ && last_held_->paused});
+}
+
+/// Notes when a quorum has reported another holder, if the current replies show one.
+void Lease::confirm_holder() {
+  if (max_held_by_other() < quorum()) return;
+  std::vector<TimePoint> times;
+  for (const NodeState& node : nodes_) {
+    if (node.replied && node.report.reply_code == ReplyCode::held)
+      times.push_back(node.report.received_at);
+  }
+  std::ranges::sort(times, std::greater());
+  last_held_at_ = std::max(last_held_at_, times[quorum() - 1]);
+  if (is_held()) first_held_at_ = std::min(first_held_at_, now_);
+}
+
+/// How long before the end of the wait a quorum must have reported the holder. Half of it is enough
+/// for an attempt.
+Duration Lease::max_evidence_age() const {
+  Duration round_trip;
+  for (const NodeState& node : nodes_) round_trip = std::max(round_trip, node.report.round_trip);
+  return std::max(kMinEvidenceAge, config_.timing.node_timeout) + round_trip * 4;
+}
+
+/// The result of a run that gives up although a later attempt could succeed: invariant (10).
+Refusal Lease::conclude() const {
+  const TimePoint end = std::min(now_, give_up_at_);
+  // Unlike a lease, a pause or a cooldown is not extended.
+  const bool expired =
+      last_held_ && (last_held_->paused || last_held_->finished) && !last_held_->may_be_held(end);
+  const bool recent = last_held_at_ + max_evidence_age() >= end && (!expired || is_held());
+  if (recent && is_held()) return Refusal::held;
+  if (last_refusal_ == Refusal::unavailable) return Refusal::unavailable;
+  // Waiters cause split votes when the lock changes hands.
+  if (recent) return first_held_at_.is_never() ? Refusal::contended : Refusal::held;
+  const bool stale = last_refusal_ == Refusal::held || last_refusal_ == Refusal::contended;
+  return stale ? Refusal::unavailable : last_refusal_;
 }
 
 bool Lease::is_throttled() const {
@@ -180,6 +219,10 @@ void Lease::plan_next_attempt() {
         std::clamp(vote_duration_ * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
     const TimePoint last = give_up_at_ - lead_time;
     if (paused_at_ < last) next = std::min(next, last);
+    // The final attempt may be aborted, so an earlier one has to confirm the holder.
+    const TimePoint confirmation = give_up_at_ - max_evidence_age() / 2;
+    if (held && paused_at_ < confirmation - max_evidence_age() / 4)
+      next = std::min(next, confirmation);
   }
   phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
 }

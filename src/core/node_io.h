@@ -91,6 +91,17 @@ struct QueueEntry {
   bool subscribed = false;
 };
 
+/// The latest entry of another run in a server's history.
+struct PastRun {
+  std::string id;  ///< a prefix of its Outcome::holder_id
+  /// Time since it acquired the lock, by the server's clock.
+  Duration age;
+  /// It has recorded no result, and nobody has reported that.
+  bool unfinished = false;
+  /// Where and when it started, as in its token; empty if that is unknown.
+  std::string origin = {};
+};
+
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.
 struct Outcome {
   ReplyCode reply_code = ReplyCode::unknown;
@@ -107,6 +118,8 @@ struct Outcome {
   /// acquire, heal, held: for a lock with several slots, the holder_id of each, empty for a free
   /// one. `remaining` and `holder` are then those of the slot that expires first.
   std::vector<std::string> slots;
+  /// With `slots`: the `remaining` of the requested slot, to which `runs` and `finished` refer.
+  std::optional<Duration> slot_remaining;
   /// held: the holder notifies the next waiter when it releases.
   bool notifies_next = false;
   /// held: the holder is a redlock-run whose COMMAND may be running.
@@ -123,6 +136,12 @@ struct Outcome {
   std::string server;
   /// acquire with `reads_starts`: the record after the request. Not set if it was not read.
   std::optional<Starts> starts;
+  /// acquire, if granted or with `reads_starts`: not set if the history has no other run.
+  std::optional<PastRun> previous_run;
+  /// acquire: the server's clock in seconds since the epoch, if requested and permitted.
+  std::optional<std::int64_t> server_time;
+  /// acquire, renew: the stored line of an occurrence that was deleted to make room for our start.
+  std::string evicted;
   /// acquire: we lack the permission to query the server's uptime.
   bool uptime_hidden = false;
   /// acquire: we lack the permission to read the pause.

@@ -17,6 +17,7 @@ Ending ending_of(const GaveUp& gave_up) {
     case Refusal::held:
     case Refusal::contended:
       return gave_up.paused ? Ending::paused : Ending::held;
+    case Refusal::unconfirmed:
     case Refusal::split:
     case Refusal::unavailable:
       return Ending::unavailable;
@@ -165,7 +166,8 @@ void Supervision::on(const JobEnded&) {
     RR_ASSERT(status_);
     release({.ending = status_->signalled ? Ending::command_killed : Ending::command_exited,
              .value = status_->value,
-             .dumped_core = status_->dumped_core},
+             .dumped_core = status_->dumped_core,
+             .forwarded_signal = status_->signalled ? 0 : forwarded_signal_},
             kReleaseTimeout);
   }
 }

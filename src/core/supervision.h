@@ -242,6 +242,7 @@ class Supervision {
   TimePoint requested_kill_at_ = TimePoint::never();
   /// A terminating signal that arrived before exec, when there may have been no process to get it.
   int early_signal_ = 0;
+  int forwarded_signal_ = 0;  ///< see Verdict
   std::optional<CommandStatus> status_;
   Verdict verdict_;
   SupervisionEffects effects_;

@@ -138,6 +138,8 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.from_tree) return;
   if (requests_termination(signal.number)) stop_requested_ = true;
   if (status_) return forward_to_leftovers(signal);
+  // A key press is excluded, because interactive programs handle it and continue.
+  if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
   // Recorded even if the kernel also delivered it to COMMAND: the start may still be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
   if (started_ && requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});

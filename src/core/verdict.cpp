@@ -4,6 +4,13 @@
 
 namespace redlock::core {
 
+bool is_routine(const Verdict& verdict) {
+  const Ending ending = verdict.ending;
+  if (ending == Ending::command_exited) return verdict.forwarded_signal == 0;
+  return ending == Ending::held || ending == Ending::paused || ending == Ending::already_done ||
+         ending == Ending::exhausted;
+}
+
 const char* outcome_of(const Verdict& verdict) {
   switch (verdict.ending) {
     case Ending::command_exited:

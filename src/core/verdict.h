@@ -34,9 +34,16 @@ struct Verdict {
   Ending ending = Ending::unavailable;
   int value = 0;
   bool dumped_core = false;
+  /// command_exited: the TERM, INT or QUIT that another process sent while COMMAND ran, or 0.
+  int forwarded_signal = 0;
 
   bool is_success() const { return ending == Ending::command_exited && value == 0; }
 };
+
+/// Whether the result by itself needs no attention, so that -q does not report it: COMMAND has
+/// exited without being told to, or a quorum has given a reason not to start it. See
+/// core/incident.h for what such a run may have to report nevertheless.
+bool is_routine(const Verdict& verdict);
 
 /// Returns one of kOutcomes.
 const char* outcome_of(const Verdict& verdict);

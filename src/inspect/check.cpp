@@ -167,7 +167,8 @@ class MasterCheck : public redis::QueryHandler {
     return {.key = key,
             .history = facts.history_error.empty() ? history_ : redis::HistoryKey::none,
             .pause = skips_pause ? redis::PauseCheck::skip : redis::PauseCheck::read,
-            .occurrences = facts.record_error.empty()};
+            .occurrences = facts.record_error.empty(),
+            .archives = facts.archive_error.empty()};
   }
 
   const LockKey key;
@@ -200,15 +201,17 @@ class MasterCheck : public redis::QueryHandler {
   }
 
   redis::Query::Batch first_batch() const {
-    redis::Query::Batch batch{{"INFO"},
-                              {"ROLE"},
-                              {"CONFIG", "GET", "save"},
-                              try_commands(key),
-                              declare_keys(redis::HistoryKey::none),
-                              declare_keys(redis::HistoryKey::standard),
-                              declare_keys(redis::HistoryKey::tagged),
-                              declare_key(key, redis::occurrence_key),
-                              declare_key(key, redis::pause_key)};
+    redis::Query::Batch batch{
+        {"INFO"},
+        {"ROLE"},
+        {"CONFIG", "GET", "save"},
+        try_commands(key),
+        declare_keys(redis::HistoryKey::none),
+        declare_keys(redis::HistoryKey::standard),
+        declare_keys(redis::HistoryKey::tagged),
+        declare_key(key, redis::occurrence_key),
+        declare_key(key, redis::pause_key),
+        declare_key(key, [](const LockKey& lock) { return redis::archive_key(lock, 0); })};
     if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
     if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
     if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
@@ -239,10 +242,11 @@ class MasterCheck : public redis::QueryHandler {
     facts.history_error = replies[history_ == redis::HistoryKey::tagged ? 6 : 5].text;
     facts.record_error = replies[7].text;
     facts.pause_error = replies[8].text;
-    if (in_cluster_) record_failure("cluster", replies[9]);
-    if (in_cluster_) record_failure("config", replies[10]);
-    if (in_cluster_ && replies[10].elements.size() == 2) {
-      cluster_node_timeout = parse_milliseconds(replies[10].elements[1].text);
+    facts.archive_error = replies[9].text;
+    if (in_cluster_) record_failure("cluster", replies[10]);
+    if (in_cluster_) record_failure("config", replies[11]);
+    if (in_cluster_ && replies[11].elements.size() == 2) {
+      cluster_node_timeout = parse_milliseconds(replies[11].elements[1].text);
     }
     if (config_.servers.wait_replicas > 0) record_failure("wait", replies[replies.size() - 2]);
     facts.info = redis::ServerInfo(replies[0]);

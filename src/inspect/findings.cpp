@@ -130,7 +130,8 @@ class ServerChecks {
   }
 
   std::vector<std::string> key_errors() const {
-    return {facts_.keys_error, facts_.history_error, facts_.record_error, facts_.pause_error};
+    return {facts_.keys_error, facts_.history_error, facts_.record_error, facts_.pause_error,
+            facts_.archive_error};
   }
 
   void check_role() {
@@ -219,7 +220,15 @@ class ServerChecks {
                       redis::server_error_text(facts_.history_error)));
     }
     if (!facts_.keys_error.empty()) return;
-    if (!facts_.record_error.empty()) report_record_error();
+    if (!facts_.record_error.empty()) {
+      report_record_error();
+    } else if (!facts_.archive_error.empty()) {
+      add(report::Severity::warning, "occurrences",
+          fmt::format("only the last 128 IDs of a job stay done: {}; allow its archives with ACL "
+                      "SETUSER {} ~{{{}}}:archive/*",
+                      redis::classify_error(facts_.archive_error).outcome.reason, user(),
+                      lock_pattern().get()));
+    }
     check_pause_key();
   }
 

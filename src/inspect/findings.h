@@ -35,9 +35,10 @@ struct ServerFacts {
   /// The errors for the keys of a run without and with the history key; empty if accepted.
   std::string keys_error;
   std::string history_error;
-  /// The same for the keys of the occurrence record and the pause.
+  /// The same for the keys of the occurrence record, the pause and an archive.
   std::string record_error;
   std::string pause_error;
+  std::string archive_error;
   /// The replies are not those of a Redis server.
   bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.

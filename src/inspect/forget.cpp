@@ -46,10 +46,23 @@ class ForgetUpdate : public Update {
       if (status.exists)
         update(redis::eval_command(redis::scripts::kRelease, {key, key}, {status.holder, "", ""}));
     }
+    forget_archives();
     forget_history(redis::HistoryKey::standard, fence);
     forget_history(redis::HistoryKey::tagged, 0);
     update(redis::resume_command(redis::pause_key(config().lock.key)));
     update(redis::resume_command(config().lock.key.get()));
+  }
+
+  /// One script for each key, so that a slot migration cannot separate them.
+  void forget_archives() {
+    for (std::uint32_t number = 0; number < redis::kArchives; ++number) {
+      const std::string key = redis::archive_key(config().lock.key, number);
+      // A user whose ACL lists individual keys has neither written nor read them.
+      update(
+          redis::eval_command(redis::scripts::kForgetArchive, {key}),
+          [this](redis::scripts::Code code) { had_record |= code == redis::scripts::Code::ok; },
+          Access::optional);
+    }
   }
 
   void forget_history(redis::HistoryKey which, std::uint64_t fence) {

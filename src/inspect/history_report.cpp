@@ -6,6 +6,7 @@
 #include <cstring>
 #include <optional>
 
+#include "base/assert.h"
 #include "base/duration.h"
 #include "base/json.h"
 #include "base/printable.h"
@@ -22,6 +23,8 @@ using Row = std::vector<std::string>;
 std::string result_of(const JobRun& run) {
   const int value = run.value.value_or(0);
   const std::string lost = run.lost_lock ? ", after the lock was lost" : "";
+  if (run.forwarded_signal != 0)
+    return fmt::format("ok, after {}{}", os::signal_name(run.forwarded_signal), lost);
   if (run.outcome == "success") return "ok" + lost;
   if (run.outcome == "failure") return fmt::format("exit status {}{}", value, lost);
   if (run.outcome == "killed") return fmt::format("killed by {}{}", os::signal_name(value), lost);
@@ -46,6 +49,41 @@ Row cells_of(const JobRun& run) {
           report::printable_occurrence(run.occurrence), result_of(run)};
 }
 
+std::string reason_of(const redis::Notice& notice) {
+  const std::optional<redis::Holder> run = redis::parse_holder(notice.detail);
+  const std::string host = run ? run->host : "an unknown host";
+  switch (notice.kind) {
+    case redis::Notice::Kind::held:
+      if (!run) return "lock held by another client";
+      return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
+                         host, run->pid, report::local_time(run->since));
+    case redis::Notice::Kind::other_schedule:
+      return fmt::format("started under a different schedule, '{}'", printable(notice.detail));
+    case redis::Notice::Kind::wrong_clock:
+      return fmt::format("done too early, because the clock of {} was ahead", host);
+    case redis::Notice::Kind::dialect:
+      return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
+    case redis::Notice::Kind::other:
+      break;
+  }
+  RR_UNREACHABLE();
+}
+
+Row cells_of(const redis::Notice& notice) {
+  return {report::local_time(notice.time), printable(notice.host), "-",
+          report::printable_occurrence(notice.subject), "skipped: " + reason_of(notice)};
+}
+
+std::string json_of(const redis::Notice& notice) {
+  return JsonObject()
+      .text("time", report::utc_time(notice.time))
+      .text("host", notice.host)
+      .text("occurrence", notice.subject)
+      .text("reason", redis::name_of(notice.kind))
+      .text("message", reason_of(notice))
+      .done();
+}
+
 const JobRun* last_end(const JobHistory& job) {
   const auto found = std::find_if(job.runs.begin(), job.runs.end(),
                                   [](const JobRun& run) { return run.outcome != "running"; });
@@ -66,6 +104,7 @@ std::string json_of(const JobRun& run) {
   }
   if (run.slot > 0) object.number("slot", run.slot);
   if (has_occurrence(run)) object.text("occurrence", run.occurrence);
+  if (run.forwarded_signal != 0) object.number("forwarded_signal", run.forwarded_signal);
   return object.number("took_ms", run.took ? std::optional(run.took->ms()) : std::nullopt)
       .text("outcome", run.outcome)
       .number("exit_status", value_if(exited))
@@ -92,7 +131,13 @@ std::optional<std::int64_t> last_success(const JobHistory& job, std::int64_t now
 std::string runs_text(const NamedHistory& one) {
   const JobHistory& job = one.job;
   SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
-  for (const JobRun& run : job.runs) table.add(cells_of(run));
+  auto skipped = one.skipped.begin();
+  for (const JobRun& run : job.runs) {
+    for (; skipped != one.skipped.end() && skipped->time >= run.started; ++skipped)
+      table.add(cells_of(*skipped));
+    table.add(cells_of(run));
+  }
+  for (; skipped != one.skipped.end(); ++skipped) table.add(cells_of(*skipped));
   std::string text = table.take_text();
   if (job.success_age && std::ranges::count(job.runs, "success", &JobRun::outcome) == 0)
     text += fmt::format("last success {} ago\n", format_duration(*job.success_age));
@@ -162,6 +207,10 @@ std::string history_json(const NamedHistory& one, std::int64_t now) {
       .text("key", one.key.get())
       .json("last_success", success ? json_string(report::utc_time(*success)) : "null")
       .json("runs", json_array(runs));
+  std::vector<std::string> skipped;
+  skipped.reserve(one.skipped.size());
+  for (const redis::Notice& notice : one.skipped) skipped.push_back(json_of(notice));
+  if (!skipped.empty()) object.json("skipped", json_array(skipped));
   if (!one.record_problem.text.empty()) object.text("occurrence_problem", one.record_problem.text);
   if (one.pause) object.json("pause", report::pause_json(one.pause->origin, one.pause->remaining));
   if (one.incomplete) object.flag("incomplete", true);

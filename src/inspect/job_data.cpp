@@ -9,6 +9,18 @@
 #include "os/clock.h"
 
 namespace redlock::inspect {
+namespace {
+
+void add_skipped(std::vector<redis::Notice>& skipped, const std::vector<redis::Notice>& notices) {
+  for (const redis::Notice& notice : notices) {
+    if (notice.kind != redis::Notice::Kind::other &&
+        std::ranges::count(skipped, notice.subject, &redis::Notice::subject) == 0)
+      skipped.push_back(notice);
+  }
+  std::ranges::stable_sort(skipped, std::greater(), &redis::Notice::time);
+}
+
+}  // namespace
 
 std::vector<Problem> problems_of(const JobCopies& copies) {
   std::vector<Problem> problems;
@@ -53,6 +65,7 @@ NamedHistory history_of(const std::string& name, const JobCopies& copies) {
   for (const JobData& copy : copies) {
     if (copy.lock_error || copy.detail_error || copy.history_denial) continue;
     result.record_problem.add(copy.server, copy.record.error);
+    add_skipped(result.skipped, copy.notices);
     JobRecord record{.history = copy.history,
                      .reply_age = os::boot_now() - copy.history_read_at,
                      .occurrences = copy.occurrences};

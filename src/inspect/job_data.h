@@ -30,6 +30,7 @@ struct JobData {
   TimePoint history_read_at = {};
   /// Listings keep only the error.
   redis::OccurrenceRecord record = {};
+  std::vector<redis::Notice> notices = {};
   /// Occurrence IDs by HistoryEntry::id.
   std::map<std::string, std::string> occurrences = {};
   /// The name refers to one slot of a job with several.

@@ -165,7 +165,7 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
       if (known.servers < min_servers) continue;
       const auto holder = held.find(id);
       const bool runs_now = holder != held.end() && !holder->second.origin.finished;
-      if (!runs_now && known.run.outcome != "broken") known.run.outcome = "unknown";
+      if (known.run.outcome != "broken") known.run.outcome = runs_now ? "running" : "unknown";
     }
     add(std::move(known.run));
   }

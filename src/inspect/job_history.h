@@ -13,11 +13,11 @@
 #include "inspect/record_problem.h"
 #include "redis/history.h"
 #include "redis/lock_status.h"
+#include "redis/notice.h"
 
 namespace redlock::inspect {
 
-/// The length of HistoryEntry::id.
-inline constexpr std::size_t kIdDigits = 8;
+using redis::kIdDigits;
 
 /// The data of one job on one server.
 struct JobRecord {
@@ -55,6 +55,8 @@ struct NamedHistory {
   std::optional<redis::Pause> pause = {};
   /// No quorum could be read, so runs may be missing.
   bool incomplete = false;
+  /// The notices of dropped occurrences, the latest first.
+  std::vector<redis::Notice> skipped = {};
 };
 
 /// `records` come from those of the `servers` that have data for the job; `failed` servers did not

@@ -173,13 +173,13 @@ void JobQuery::read_history(JobData& job, const LockKey& key, const OnHistory& o
 
 void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
   if (config_.lock.slot_keys.size() > 1 || config_.action == config::Action::break_lock) return;
-  send(redis::record_command(job.key), [this, &job, is_recheck](const redis::Reply& reply) {
-    redis::OccurrenceRecord record =
-        redis::parse_record(reply, job.key, config_.lock.occurrence.id);
+  const std::string key = redis::occurrence_key(job.key);
+  send(redis::record_command(key), [this, &job, key, is_recheck](const redis::Reply& reply) {
+    redis::OccurrenceRecord record = redis::parse_record(reply, key, config_.lock.occurrence.id);
     // An invalid or denied record is reported as such, and does not affect the rest.
-    if (record.error && record.error->reason != redis::invalid_record_text(job.key) &&
-        !redis::is_key_denied(reply.text))
-      set_read_error(job.detail_error, redis::occurrence_key(job.key), "occurrence record", reply);
+    if (record.error && !record.error->invalid && !redis::is_key_denied(reply.text))
+      set_read_error(job.detail_error, key, "occurrence record", reply);
+    job.notices = record.notices;
     index_occurrences(job, record, !is_listing());
     job.record.error = record.error;
     if (is_listing()) return;
@@ -190,6 +190,30 @@ void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
       });
     }
     job.record = std::move(record);
+  });
+  if (config_.lock.occurrence.exists()) read_archive(job);
+}
+
+/// Adds the archived starts of the requested occurrence to the record, which is read first.
+void JobQuery::read_archive(JobData& job) {
+  const std::string& id = config_.lock.occurrence.id;
+  const std::string key = redis::archive_key(job.key, id);
+  send(redis::record_command(key), [&job, &id, key](const redis::Reply& reply) {
+    // Runs of this user do not use the archive either.
+    if (job.record.error || redis::is_key_denied(reply.text)) return;
+    const redis::OccurrenceRecord archive = redis::parse_record(reply, key, id);
+    job.record.error = archive.error;
+    if (archive.error && !archive.error->invalid)
+      set_read_error(job.detail_error, key, "occurrence record", reply);
+    const auto archived = std::ranges::find(archive.occurrences, id, &redis::Occurrence::id);
+    if (archived == archive.occurrences.end()) return;
+    const auto recent = std::ranges::find(job.record.occurrences, id, &redis::Occurrence::id);
+    if (recent == job.record.occurrences.end()) return job.record.occurrences.push_back(*archived);
+    // A start without a result may have been added since the record and the lock were read.
+    core::Starts ended = archived->starts;
+    std::erase_if(ended,
+                  [](const auto& start) { return start.state == core::Start::State::running; });
+    core::merge(recent->starts, ended);
   });
 }
 

@@ -33,6 +33,7 @@ class JobQuery : public Pipeline {
   void read_runs(JobData& job, const OnHistory& on_history);
   void read_history(JobData& job, const LockKey& key, const OnHistory& on_history);
   void read_occurrences(JobData& job, bool is_recheck);
+  void read_archive(JobData& job);
   void read_pause(JobData& job, const LockKey& key);
   void read_locks(JobData& job);
   void read_lock(JobData& job, const LockKey& key, std::uint32_t slot,

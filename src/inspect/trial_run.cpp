@@ -140,6 +140,8 @@ class Trial : public KeyRemoval {
     // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
     run.multiple_servers = reads_info_;
     run.occurrence = occurrence;
+    // With a schedule, the script also reads the server's clock.
+    run.details.schedule = "* * * * *";
     return run;
   }
 
@@ -149,6 +151,7 @@ class Trial : public KeyRemoval {
     request.attempt = kAttempt;
     request.history = options_.history;
     request.pause = options_.pause;
+    request.archives = options_.archives;
     if (!run.occurrence.empty())
       request.start = core::Start{.run = run.run_id, .attempt = kAttempt};
     return request;

@@ -23,6 +23,7 @@ struct TrialOptions {
   redis::PauseCheck pause = redis::PauseCheck::read;
   /// Whether to include runs with an occurrence. Ignored with --slots.
   bool occurrences = true;
+  bool archives = true;
 };
 
 /// Blocks until the runs on `master`, which must own `options.key`, have ended. They use new keys

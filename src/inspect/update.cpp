@@ -8,9 +8,9 @@
 
 namespace redlock::inspect {
 
-void Update::update(redis::Command script, OnCode on_code) {
-  send(std::move(script), [this, on_code = std::move(on_code)](const redis::Reply& reply) {
-    if (failure) return;
+void Update::update(redis::Command script, OnCode on_code, Access access) {
+  send(std::move(script), [this, access, on_code = std::move(on_code)](const redis::Reply& reply) {
+    if (failure || (access == Access::optional && redis::is_key_denied(reply.text))) return;
     if (reply.elements.size() != 1 || reply.elements[0].kind != redis::Reply::Kind::integer) {
       failure = redis::classify_unexpected(reply);
       if (redis::is_key_denied(reply.text))

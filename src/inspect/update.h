@@ -15,9 +15,11 @@ class Update : public Pipeline {
   explicit Update(const config::Config& config) : Pipeline(Routing::sticky), config_(config) {}
 
   using OnCode = std::function<void(redis::scripts::Code)>;
+  /// With `optional`, a script whose key the ACL denies is ignored.
+  enum class Access { required, optional };
   /// Sends a script whose reply is {CODE}. Any other reply sets `failure`, and `on_code` is not
   /// called. With --wait-replicas, too few acknowledgements set it as well.
-  void update(redis::Command script, OnCode on_code = {});
+  void update(redis::Command script, OnCode on_code = {}, Access access = Access::required);
 
   const config::Config& config() const { return config_; }
 

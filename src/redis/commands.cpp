@@ -12,6 +12,7 @@ namespace {
 
 /// pause_check in lua/lib/acquire.lua.
 const char* pause_argument(const Request& request) {
+  if (!request.checks_pause) return "granted";
   if (request.reads_pause()) return "read";
   return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
 }
@@ -64,8 +65,10 @@ Command Commands::acquire(const Request& request) const {
   const bool alone = request.pause == PauseCheck::alone;
   if (alone) keys.assign(keys.size(), pause_key(identity_.key));
   if (request.reads_starts) {
-    return with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
-                           std::to_string(request.max_starts));
+    Command command = with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
+                                      std::to_string(request.max_starts));
+    if (!identity_.details.schedule.empty()) command.emplace_back("time");
+    return command;
   }
   if (!has_slots()) return eval_command(scripts::kAcquire, keys, arguments);
   for (const LockKey& slot : identity_.slots) keys.push_back(alone ? keys.front() : slot.get());
@@ -120,13 +123,21 @@ Command Commands::queue(const Request& request) const {
   return eval_command(scripts::kQueueForSlots, keys, arguments);
 }
 
-/// Appends the key and the arguments of lua/lib/occurrence.lua, and then `last`.
+/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
 Command Commands::with_occurrence(const char* script, std::vector<std::string> keys,
                                   std::vector<std::string> arguments, const Request& request,
                                   const std::string& last) const {
   std::optional<core::Start> start = request.start;
-  if (start && start->token.empty()) start->token = identity_.token(start->attempt).get();
+  if (start && start->token.empty()) {
+    StartDetails details = identity_.details;
+    if (request.end) {
+      details.took_ms = request.end->took.ms();
+      details.forwarded_signal = request.end->verdict.forwarded_signal;
+    }
+    start->token = with_details(identity_.token(start->attempt).get(), details);
+  }
   keys.resize(5, occurrence_key(identity_.key));
+  keys.push_back(request.archives ? archive_key(identity_.key, identity_.occurrence) : keys.back());
   arguments.resize(4);
   arguments.insert(arguments.end(), {encode_occurrence(identity_.occurrence),
                                      start ? format_start(*start) : "", last});

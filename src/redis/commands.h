@@ -39,6 +39,8 @@ struct Request : core::Request {
   /// release: only record `start`, without accessing the lock.
   bool start_only = false;
   PauseCheck pause = PauseCheck::read;
+  /// With an occurrence: whether to use its archive in addition to the record.
+  bool archives = true;
 
   bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
 };

@@ -12,6 +12,9 @@
 namespace redlock::redis {
 namespace {
 
+/// In place of the value of a success. Older versions read it as no value.
+constexpr std::string_view kSignalMark = "signal=";
+
 std::optional<Duration> take_ms(std::string_view& text) {
   const auto ms = parse_integer<std::int64_t>(take_field(text, " "));
   if (!ms || *ms < 0) return std::nullopt;
@@ -34,6 +37,8 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (run.lost_lock) outcome.remove_suffix(1);
   run.outcome = printable(take_field(outcome, ":"));
   run.value = parse_integer<int>(outcome);
+  if (outcome.starts_with(kSignalMark))
+    run.forwarded_signal = parse_integer<int>(outcome.substr(kSignalMark.size())).value_or(0);
   std::optional<Holder> origin = parse_origin(line);
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
@@ -64,11 +69,27 @@ void History::merge(const History& other) {
 std::string format_run_end(const core::RunEnd& end) {
   std::string text = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
   if (end.verdict.value != 0) text += ":" + std::to_string(end.verdict.value);
+  if (end.verdict.is_success() && end.verdict.forwarded_signal != 0)
+    text.append(":").append(kSignalMark).append(std::to_string(end.verdict.forwarded_signal));
   return end.lost_lock ? text + "!" : text;
 }
 
 Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token) {
-  return eval_command(scripts::kRecordBreak, {history_key(key, which)}, {token});
+  return eval_command(scripts::kRecordBreak, {history_key(key, which)}, {token, "broken"});
+}
+
+Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run) {
+  return eval_command(scripts::kRecordBreak, {history_key(key, which)}, {run, "unknown"});
+}
+
+std::optional<core::PastRun> parse_previous_run(std::string_view text) {
+  const std::optional<Duration> clock = take_ms(text);
+  const std::optional<HistoryEntry> run = clock ? parse_run(text, *clock) : std::nullopt;
+  if (!run) return std::nullopt;
+  return core::PastRun{.id = run->id,
+                       .age = run->age + run->took.value_or(Duration()),
+                       .unfinished = run->outcome == "running",
+                       .origin = format_origin(run->origin)};
 }
 
 Command history_command(const LockKey& key, HistoryKey which) {

@@ -18,6 +18,9 @@ namespace redlock::redis {
 /// How long a history is kept after its last update. Must equal HISTORY_TTL_MS in the script.
 inline constexpr Duration kHistoryTtl = Duration::milliseconds(7'776'000'000);
 
+/// The length of HistoryEntry::id.
+inline constexpr std::size_t kIdDigits = 8;
+
 /// One history entry from one server.
 struct HistoryEntry {
   /// A prefix of the run ID.
@@ -29,13 +32,15 @@ struct HistoryEntry {
   Duration age;
   /// nullopt if no end is recorded.
   std::optional<Duration> took;
-  /// A value of core::outcome_of(), or if no end is recorded, `running` or `broken` (by --break).
-  /// Later versions may add more.
+  /// A value of core::outcome_of(), or if no end is recorded, `running`, `broken` (by --break) or
+  /// `unknown` (reported by another run). Later versions may add more.
   std::string outcome;
   /// failure: the exit status; killed: the signal; not_started: the errno.
   std::optional<int> value;
   /// COMMAND continued after the lock was lost.
   bool lost_lock = false;
+  /// success: see core::Verdict::forwarded_signal.
+  int forwarded_signal = 0;
 };
 
 struct History {
@@ -55,6 +60,12 @@ std::string format_run_end(const core::RunEnd& end);
 /// The command that marks the run of `token` as `broken`, unless it has recorded its end.
 /// parse_holder() must accept `token`.
 Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token);
+
+/// The same for `unknown`, after which no other run reports that `run`, a run ID, has no result.
+Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);
+
+/// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.
+std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 Command history_command(const LockKey& key, HistoryKey which);

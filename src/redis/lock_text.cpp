@@ -17,6 +17,7 @@ constexpr std::string_view kWaitersSuffix = ":waiters";
 /// The keys of histories, occurrence records and pauses end in "}:fence", so that older versions do
 /// not list them as locks, and ACL patterns for the fencing counters cover them.
 constexpr std::string_view kOccurrenceOpen = ":once{";
+constexpr std::string_view kArchiveMark = ":archive/";
 constexpr std::string_view kPauseOpen = ":pause{";
 constexpr std::string_view kHistoryOpen = ":history{";
 constexpr std::string_view kBracedSuffix = "}:fence";
@@ -166,6 +167,25 @@ std::string occurrence_key(const LockKey& key) {
   return tagged_key(key, kOccurrenceOpen);
 }
 
+std::string archive_key(const LockKey& key, std::uint32_t number) {
+  return tagged_key(key, fmt::format("{}{}{}", kArchiveMark, number, kOccurrenceOpen));
+}
+
+std::string archive_key(const LockKey& key, std::string_view id) {
+  return archive_key(key, static_cast<std::uint32_t>(stable_hash(id) % kArchives));
+}
+
+/// FNV-1a. Its low bits depend only on the low bits of each byte, so the high bits are mixed in.
+std::uint64_t stable_hash(std::string_view text) {
+  constexpr std::uint64_t kOffsetBasis = 0xcbf29ce484222325;
+  constexpr std::uint64_t kPrime = 0x100000001b3;
+  constexpr std::uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  std::uint64_t hash = kOffsetBasis;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * kPrime;
+  hash = (hash ^ (hash >> 32U)) * kGoldenRatio;
+  return hash ^ (hash >> 32U);
+}
+
 std::string pause_key(const LockKey& key) {
   return tagged_key(key, kPauseOpen);
 }
@@ -176,7 +196,13 @@ std::optional<LockKey> lock_of_auxiliary_key(std::string_view key) {
   if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
   for (const std::string_view open : {kOccurrenceOpen, kPauseOpen}) {
     lock = LockKey(std::string(without_braces(key.substr(0, key.rfind(open)))));
-    if (key == tagged_key(lock, open)) return lock;
+    if (key != tagged_key(lock, open)) continue;
+    // An archive always comes with a record, which identifies the lock.
+    const std::size_t mark = lock.get().rfind(kArchiveMark);
+    const bool is_archive =
+        open == kOccurrenceOpen && mark != std::string::npos &&
+        parse_integer<std::uint32_t>(lock.get().substr(mark + kArchiveMark.size()));
+    return is_archive ? std::nullopt : std::optional(lock);
   }
   lock = LockKey(std::string(without_braces(key.substr(0, key.size() - kFenceSuffix.size()))));
   return key == fence_key(lock) ? std::optional(lock) : std::nullopt;

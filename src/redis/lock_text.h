@@ -54,6 +54,15 @@ std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::stand
 /// The key of the occurrence record, {KEY}:once{KEY}:fence. It has the hash slot of `key` whether a
 /// server hashes the first or the last braces.
 std::string occurrence_key(const LockKey& key);
+/// The number of archives of an occurrence record; see lua/lib/occurrence.lua.
+inline constexpr std::uint32_t kArchives = 128;
+/// The key of an archive, counted from 0: {KEY}:archive/N:once{KEY}:fence. It has the form of an
+/// occurrence record, so that ACL patterns cover it and version 1.0.0 does not list it as a job.
+std::string archive_key(const LockKey& key, std::uint32_t number);
+/// The key of the archive that stores the occurrence `id`.
+std::string archive_key(const LockKey& key, std::string_view id);
+/// A hash of `text` for stored names. It must not change between versions.
+std::uint64_t stable_hash(std::string_view text);
 /// The key of the pause, {KEY}:pause{KEY}:fence, with the same hash slot as the occurrence record.
 std::string pause_key(const LockKey& key);
 /// The inverse of fence_key(), history_key(), occurrence_key() and pause_key(); nullopt for any
@@ -96,6 +105,22 @@ std::optional<Holder> parse_holder(std::string_view token);
 /// Whether `token` is RUNID.0, with which a release briefly reserves the lock for the next waiter.
 bool is_reservation(std::string_view token);
 
+/// What an occurrence record stores with a start. Version 1.0.0 stores none of it, and neither does
+/// an archive. Times are in seconds since the epoch.
+struct StartDetails {
+  /// schedule::Cron::text() and schedule::zone_name(); empty without --schedule, or if unknown.
+  std::string schedule = {};
+  std::string zone = {};
+  /// When the occurrence and the following one are due; 0 without --schedule.
+  std::int64_t due = 0;
+  std::int64_t next_due = 0;
+  /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
+  std::optional<std::int64_t> clock_offset = {};
+  /// Set with the result: core::RunEnd::took in ms, and core::Verdict::forwarded_signal.
+  std::optional<std::int64_t> took_ms = {};
+  int forwarded_signal = 0;
+};
+
 /// The parameters shared by all requests of one run.
 struct LockIdentity {
   /// The key without a slot suffix. It determines the keys of the wait queue and the history.
@@ -127,6 +152,8 @@ struct LockIdentity {
   bool multiple_servers = false;
   /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence;
+  /// With a schedule, each acquire also requests the server's time.
+  StartDetails details;
 
   const LockKey& key_of(core::Attempt attempt) const {
     return slots[core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()))];

@@ -114,6 +114,7 @@ void Node::send_script(const Request& request) {
   Request sent = request;
   sent.history = std::max(request.history, history_);
   sent.pause = std::max(request.pause, pause_check_);
+  sent.archives = request.archives && archives_;
   session_->command(commands_.script(sent));
   expect(CommandKind::script, sent);
   if (request.kind != core::RequestKind::queue) return;

@@ -188,6 +188,8 @@ class Node {
   HistoryKey history_ = HistoryKey::standard;
   /// `skip` once the ACL has denied the pause key.
   PauseCheck pause_check_ = PauseCheck::read;
+  /// False once the ACL has denied the archive of the occurrence.
+  bool archives_ = true;
   /// A subscribed connection accepts no other command before UNSUBSCRIBE.
   bool subscribed_ = false;
   /// Set by a reply that makes the connection unusable.

@@ -8,6 +8,7 @@
 #include "redis/error_reply.h"
 #include "redis/node.h"
 #include "redis/occurrence_record.h"
+#include "redis/scripts.h"
 
 namespace redlock::redis {
 namespace {
@@ -51,10 +52,14 @@ bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& re
     case core::RequestKind::release:
       // The acquire has tested the permission for the history, but not for the wait queue.
       if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
-      return std::exchange(request.history, fallback) != HistoryKey::none;
+      if (std::exchange(request.history, fallback) != HistoryKey::none) return true;
+      return request.start && std::exchange(request.archives, false);
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
-      if (request.history != HistoryKey::none) {
+      if (request.reads_starts && request.archives && is_key_denied(reply.text)) {
+        // An ACL that lists individual keys has no archives, whereas patterns cover all keys.
+        archives_ = false;
+      } else if (request.history != HistoryKey::none) {
         history_ = fallback;
       } else if (request.reads_pause() && is_key_denied(reply.text)) {
         // The error does not name the key. The pause is dropped last, so it is never skipped merely
@@ -62,7 +67,9 @@ bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& re
         pause_check_ = PauseCheck::skip;
         history_ = HistoryKey::standard;
       } else {
-        pause_check_ = PauseCheck::read;  // not the cause
+        // Neither was the cause.
+        pause_check_ = PauseCheck::read;
+        archives_ = true;
         return false;
       }
       request.history = history_;
@@ -88,7 +95,11 @@ ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply)
       request.reads_starts ? parse_once_reply(reply) : parse_reply(request.kind, reply);
   parsed.outcome.pause_hidden = request.checks_pause && request.pause == PauseCheck::skip;
   if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
-    parsed.outcome.reason = invalid_record_text(identity_.key);
+    const bool in_archive =
+        scripts::Code{reply.elements[0].integer} == scripts::Code::invalid_archive;
+    parsed.outcome.reason =
+        invalid_record_text(in_archive ? archive_key(identity_.key, identity_.occurrence)
+                                       : occurrence_key(identity_.key));
   } else if ((request.reads_starts || request.start) && is_key_denied(reply.text)) {
     parsed.outcome.reason +=
         " (an occurrence also requires the key '" + printable(occurrence_key(identity_.key)) + "')";

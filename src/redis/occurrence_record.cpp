@@ -43,9 +43,33 @@ std::optional<core::Start> parse_start(std::string_view text) {
   return start;
 }
 
-/// Empty unless `text` is a result of encode_occurrence(), because runs match no other form.
-std::string decode_occurrence(std::string_view text) {
-  std::string id;
+/// Rejects values whose sums could overflow.
+std::optional<std::int64_t> parse_stored_number(std::string_view text) {
+  constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
+  const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
+  return number && *number > -kLimit && *number < kLimit ? number : std::nullopt;
+}
+
+OccurrenceRecord invalid_record(std::string_view key) {
+  return {.error = RecordError{.reason = invalid_record_text(key), .invalid = true}};
+}
+
+}  // namespace
+
+std::string percent_encode(std::string_view text, std::string_view reserved) {
+  std::string encoded;
+  for (const char c : text) {
+    if (c == '%' || is_ascii_control(c) || reserved.find(c) != std::string_view::npos) {
+      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    } else {
+      encoded += c;
+    }
+  }
+  return encoded;
+}
+
+std::string percent_decode(std::string_view text) {
+  std::string decoded;
   for (std::size_t i = 0; i < text.size(); ++i) {
     auto byte = static_cast<unsigned char>(text[i]);
     if (byte == '%') {
@@ -53,24 +77,54 @@ std::string decode_occurrence(std::string_view text) {
       std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16);
       i += 2;
     }
-    id += static_cast<char>(byte);
+    decoded += static_cast<char>(byte);
   }
-  return encode_occurrence(id) == text ? id : "";
+  return decoded;
 }
-
-OccurrenceRecord invalid_record(const LockKey& key) {
-  return {.error = RecordError{invalid_record_text(key)}};
-}
-
-}  // namespace
 
 std::string encode_occurrence(std::string_view id) {
+  return percent_encode(id, "");
+}
+
+std::string with_details(const std::string& token, const StartDetails& details) {
   std::string text;
-  for (const char c : id) {
-    const bool reserved = c == '%' || is_ascii_control(c);
-    text += reserved ? fmt::format("%{:02X}", static_cast<unsigned char>(c)) : std::string(1, c);
+  const auto add = [&text](std::string_view name, const auto& value) {
+    text += fmt::format("{}{}={}", text.empty() ? "" : ";", name,
+                        percent_encode(fmt::to_string(value), ";[]"));
+  };
+  if (!details.schedule.empty()) {
+    add("schedule", details.schedule);
+    add("zone", details.zone);
+    add("due", details.due);
+    add("next", details.next_due);
   }
-  return text;
+  if (details.clock_offset) add("offset", *details.clock_offset);
+  if (details.took_ms) add("took", *details.took_ms);
+  if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
+  std::string result = without_note(token);
+  // The token ends with :PID:SINCE.
+  if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
+  return result;
+}
+
+StartDetails details_of(const core::Start& start) {
+  std::string_view text = start.token;
+  take_field(text, "[");
+  text = take_field(text, "]");
+  StartDetails details;
+  while (!text.empty()) {
+    std::string_view value = take_field(text, ";");
+    const std::string_view name = take_field(value, "=");
+    const std::optional<std::int64_t> number = parse_stored_number(value);
+    if (name == "schedule") details.schedule = percent_decode(value);
+    if (name == "zone") details.zone = percent_decode(value);
+    if (name == "due") details.due = number.value_or(0);
+    if (name == "next") details.next_due = number.value_or(0);
+    if (name == "offset") details.clock_offset = number;
+    if (name == "took") details.took_ms = number;
+    if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);
+  }
+  return details;
 }
 
 std::string format_start(const core::Start& start) {
@@ -79,7 +133,7 @@ std::string format_start(const core::Start& start) {
   for (const auto& [value, name] : kStartStates) {
     if (start.state == value) text = name;
   }
-  text += " " + without_note(start.token);
+  text += " " + start.token;
   std::ranges::replace_if(text, is_ascii_control, '?');
   return text;
 }
@@ -90,14 +144,25 @@ std::optional<core::Starts> parse_starts(std::string_view text) {
   while (!text.empty()) {
     std::optional<core::Start> start = parse_start(take_field(text, "\t"));
     if (!start) return std::nullopt;
-    starts.push_back(std::move(*start));
+    // The run ID 0 marks an extension of the format; see lua/lib/record.lua.
+    if (start->run != "0") starts.push_back(std::move(*start));
   }
   return starts;
 }
 
-std::string invalid_record_text(const LockKey& key) {
+std::optional<Occurrence> parse_occurrence(std::string_view line) {
+  const std::string_view encoded = line.substr(0, line.find('\t'));
+  std::string id = percent_decode(encoded);
+  std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
+  // Runs match no other spelling of an ID.
+  if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
+    return std::nullopt;
+  return Occurrence{std::move(id), std::move(*starts)};
+}
+
+std::string invalid_record_text(std::string_view key) {
   return fmt::format("the key '{}' does not contain a valid occurrence record; delete or rename it",
-                     printable(occurrence_key(key)));
+                     printable(key));
 }
 
 std::string OccurrenceRecord::id_of_run(std::string_view run) const {
@@ -109,12 +174,12 @@ std::string OccurrenceRecord::id_of_run(std::string_view run) const {
   return {};
 }
 
-Command record_command(const LockKey& key) {
+Command record_command(const std::string& key) {
   // This script returns the value and the PTTL of any string key.
-  return eval_command(scripts::kReadHistory, {occurrence_key(key)});
+  return eval_command(scripts::kReadHistory, {key});
 }
 
-OccurrenceRecord parse_record(const Reply& reply, const LockKey& key, std::string_view id) {
+OccurrenceRecord parse_record(const Reply& reply, std::string_view key, std::string_view id) {
   if (reply.text.find("WRONGTYPE") != std::string::npos) return invalid_record(key);
   if (reply.elements.size() != 2) {
     const core::Outcome error = classify_unexpected(reply);
@@ -128,11 +193,11 @@ OccurrenceRecord parse_record(const Reply& reply, const LockKey& key, std::strin
   while (!text.empty()) {
     const std::string_view line = take_field(text, "\n");
     const std::string_view encoded = line.substr(0, line.find('\t'));
-    std::string decoded = decode_occurrence(encoded);
-    std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
-    if (starts && !starts->empty() && !decoded.empty()) {
-      record.occurrences.push_back({std::move(decoded), std::move(*starts)});
-    } else if (id.empty() || id == decoded) {
+    if (encoded == kNoticesId) {
+      record.notices = parse_notices(line.substr(encoded.size()));
+    } else if (std::optional<Occurrence> occurrence = parse_occurrence(line)) {
+      record.occurrences.push_back(std::move(*occurrence));
+    } else if (id.empty() || encode_occurrence(id) == encoded) {
       return invalid_record(key);
     }
   }

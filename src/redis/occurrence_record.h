@@ -1,4 +1,4 @@
-// The text of an occurrence record. redis/lua/lib/occurrence.lua defines the format.
+// The text of an occurrence record. redis/lua/lib/record.lua defines the format.
 #pragma once
 
 #include <optional>
@@ -8,6 +8,7 @@
 
 #include "core/node_io.h"
 #include "redis/commands.h"
+#include "redis/notice.h"
 #include "redis/reply.h"
 
 namespace redlock::redis {
@@ -15,14 +16,24 @@ namespace redlock::redis {
 /// The stored form of an occurrence ID, which may contain any bytes.
 std::string encode_occurrence(std::string_view id);
 
+/// Percent-encodes '%', control characters and the characters in `reserved`.
+std::string percent_encode(std::string_view text, std::string_view reserved);
+/// The inverse, for any `reserved`.
+std::string percent_decode(std::string_view text);
+
+/// Replaces the note of `token` by `details`, as `HOST [NAME=VALUE;...]:PID:SINCE`.
+std::string with_details(const std::string& token, const StartDetails& details);
+/// The details in the token of a stored start. Unknown names are ignored.
+StartDetails details_of(const core::Start& start);
+
 /// The stored form of `start`, whose `token` must be set.
 std::string format_start(const core::Start& start);
 
 /// Parses the starts of one occurrence, with a tab before each; nullopt if one is malformed.
 std::optional<core::Starts> parse_starts(std::string_view text);
 
-/// The error message for an unreadable record of the lock `key`.
-std::string invalid_record_text(const LockKey& key);
+/// The error message for the record or archive `key` if it is unreadable.
+std::string invalid_record_text(std::string_view key);
 
 struct Occurrence {
   /// Decoded and not sanitized; never empty.
@@ -30,17 +41,24 @@ struct Occurrence {
   core::Starts starts;
 };
 
+/// Parses one line of a record; nullopt if it is malformed or has no starts.
+std::optional<Occurrence> parse_occurrence(std::string_view line);
+
 struct RecordError {
   /// Printable.
   std::string reason;
   /// An authentication or permission error.
   bool refused = false;
+  /// The key contains other data.
+  bool invalid = false;
 };
 
 /// The record of a lock on one server.
 struct OccurrenceRecord {
   /// The last updated first. Empty if the key does not exist, or after an error.
   std::vector<Occurrence> occurrences = {};
+  /// The latest first.
+  std::vector<Notice> notices = {};
   /// Set if the record is unreadable or invalid.
   std::optional<RecordError> error = {};
 
@@ -48,10 +66,10 @@ struct OccurrenceRecord {
   std::string id_of_run(std::string_view run) const;
 };
 
-/// The command that reads the record of the lock `key`, without extending its expiry.
-Command record_command(const LockKey& key);
+/// The command that reads the record or archive `key`, without extending its expiry.
+Command record_command(const std::string& key);
 /// Parses its reply. If `id` is given, malformed lines of other occurrences are skipped, as by a
 /// run for that ID. Otherwise they make the record invalid.
-OccurrenceRecord parse_record(const Reply& reply, const LockKey& key, std::string_view id = {});
+OccurrenceRecord parse_record(const Reply& reply, std::string_view key, std::string_view id = {});
 
 }  // namespace redlock::redis

@@ -6,6 +6,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "redis/error_reply.h"
+#include "redis/history.h"
 #include "redis/lock_text.h"
 #include "redis/occurrence_record.h"
 #include "redis/pause.h"
@@ -87,6 +88,7 @@ std::optional<Outcome> parse_held(const Reply& reply) {
   if (!has_types(reply, types)) return std::nullopt;
   Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
   set_server_id(reply.elements[3].text, outcome);
+  if (types.size() > slots) outcome.slot_remaining = outcome.remaining;
   for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
     outcome.paused = outcome.paused && slot.paused;
@@ -104,13 +106,15 @@ std::optional<Outcome> parse_held(const Reply& reply) {
 }
 
 ParsedReply parse_acquire(Code code, const Reply& reply) {
-  if (code == Code::ok && has_types(reply, {kInteger, kText, kText})) {
+  const bool has_previous_run = has_types(reply, {kInteger, kText, kText, kText});
+  if (code == Code::ok && (has_previous_run || has_types(reply, {kInteger, kText, kText}))) {
     const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(reply.elements[1].text);
     if (!fence) return unexpected();
     Outcome outcome;
     outcome.reply_code = ReplyCode::granted;
     outcome.fence = FencingToken(*fence);
     set_server_id(reply.elements[2].text, outcome);
+    if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
     return {std::move(outcome), FollowUp::none};
   }
   if (code == Code::held) {
@@ -143,8 +147,10 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
 }
 
 ParsedReply parse_renew(Code code, const Reply& reply) {
-  if (code == Code::ok && has_types(reply, {kInteger, kInteger})) {
+  const bool has_start = has_types(reply, {kInteger, kInteger, kText});
+  if (code == Code::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
     Outcome outcome;
+    if (has_start) outcome.evicted = reply.elements[2].text;
     outcome.reply_code = ReplyCode::granted;
     outcome.raised = reply.elements[1].integer == 1;
     return {std::move(outcome), FollowUp::none};
@@ -202,7 +208,8 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
     return unexpected();
   }
   const Code code{reply.elements.front().integer};
-  if (code == Code::invalid_record && has_types(reply, {kInteger})) {
+  const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
+  if (invalid && has_types(reply, {kInteger})) {
     return {with_reason(ReplyCode::invalid_record, "invalid occurrence record")};
   }
   switch (kind) {
@@ -220,16 +227,24 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
 }
 
 ParsedReply parse_once_reply(Reply reply) {
-  // Errors and {INVALID_RECORD} have no starts.
+  // Errors and the replies for an invalid key have no starts.
   if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
-  std::optional<core::Starts> starts = parse_starts(reply.elements.back().text);
-  if (!starts || reply.elements.back().kind != kText) return unexpected();
-  reply.elements.pop_back();
+  constexpr std::ptrdiff_t kAppended = 4;
+  if (std::ssize(reply.elements) <= kAppended) return unexpected();
+  const Reply appended{.kind = Reply::Kind::array,
+                       .elements = {reply.elements.end() - kAppended, reply.elements.end()}};
+  reply.elements.resize(reply.elements.size() - kAppended);
+  std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
+  if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
   const bool finished =
       has_types(reply, {kInteger}) && Code{reply.elements[0].integer} == Code::finished;
   ParsedReply parsed = finished ? ParsedReply{with_reason(ReplyCode::finished, "")}
                                 : parse_reply(RequestKind::acquire, reply);
   parsed.outcome.starts = std::move(starts);
+  parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
+  if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
+    parsed.outcome.server_time = *seconds;
+  parsed.outcome.evicted = appended.elements[3].text;
   return parsed;
 }
 

@@ -70,11 +70,12 @@ bool drop_optional_key(Request& request) {
   }
   if (std::exchange(request.hand_over, false)) return true;
   if (request.kind == core::RequestKind::release && request.start) {
-    return !std::exchange(request.start_only, true);
+    return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
   }
   if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
       request.reads_pause()) {
     request.pause = PauseCheck::migrating;
+    request.archives = false;
     return true;
   }
   if (request.pause == PauseCheck::migrating) {

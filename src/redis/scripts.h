@@ -25,6 +25,7 @@ enum class Code : std::int64_t {
   below_min_uptime = -5,
   finished = -6,
   invalid_record = -7,
+  invalid_archive = -8,
 };
 
 inline constexpr std::int64_t kPttlNoExpiry = -1;
@@ -42,8 +43,10 @@ extern const char kRenewOnce[];
 extern const char kReleaseOnce[];
 extern const char kReleaseOnceAndNotify[];
 extern const char kRecordStart[];
+extern const char kAddNotice[];
 extern const char kSetPause[];
 extern const char kForgetOccurrences[];
+extern const char kForgetArchive[];
 extern const char kForgetHistory[];
 extern const char kQueue[];
 extern const char kQueueForSlots[];

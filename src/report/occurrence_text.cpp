@@ -8,22 +8,40 @@
 #include "base/printable.h"
 #include "os/signal_name.h"
 #include "redis/lock_text.h"
+#include "redis/occurrence_record.h"
 #include "report/format.h"
 
 namespace redlock::report {
+namespace {
+
+std::string holder_origin_text(const std::optional<redis::Holder>& origin) {
+  if (!origin) return "on an unknown host";
+  return fmt::format("on {} at {}", origin->host, local_time(origin->since));
+}
+
+}  // namespace
 
 std::string printable_occurrence(std::string_view id) {
   return printable(id, 1024);
 }
 
+std::string occurrence_name(std::string_view id) {
+  return fmt::format("occurrence '{}'", printable_occurrence(id));
+}
+
 std::string origin_text(const core::Start& start) {
-  const std::optional<redis::Holder> origin = redis::parse_holder(start.token);
-  if (!origin) return "on an unknown host";
-  return fmt::format("on {} at {}", origin->host, local_time(origin->since));
+  return holder_origin_text(redis::parse_holder(start.token));
+}
+
+std::string origin_text(std::string_view origin) {
+  return holder_origin_text(redis::parse_origin(origin));
 }
 
 std::string ending_text(const core::Start& start) {
-  if (start.state == core::Start::State::succeeded) return "succeeded";
+  if (start.state == core::Start::State::succeeded) {
+    const int signal = redis::details_of(start).forwarded_signal;
+    return signal == 0 ? "succeeded" : "exited with status 0 after " + os::signal_name(signal);
+  }
   if (start.state == core::Start::State::running) {
     return "recorded no result (it died or lost the lock)";
   }
@@ -42,18 +60,43 @@ const core::Start& latest_start(const core::Starts& starts) {
   return *std::ranges::max_element(starts, {}, start_time);
 }
 
+std::string exhausted_text(std::string_view id, const core::Starts& starts) {
+  std::string text = "no attempts left for " + occurrence_name(id);
+  // A late reply may have cancelled a start since the decision.
+  if (!starts.empty()) {
+    const core::Start& last = latest_start(starts);
+    text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
+                        starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
+                        ending_text(last));
+    if (last.state == core::Start::State::running) text += "; check whether its work was completed";
+  }
+  text += "; to retry, use --attempts ";
+  return text + (starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf");
+}
+
+std::string unfinished_text(std::string_view origin) {
+  return fmt::format(
+      "the previous run, started {}, recorded no result (it died or lost the lock); check whether "
+      "its work was completed",
+      origin_text(origin));
+}
+
 std::string start_json(const core::Start& start) {
   const std::optional<redis::Holder> origin = redis::parse_holder(start.token);
   const std::optional<std::int64_t> value = start.value;
   const bool exited = start.outcome == "success" || start.outcome == "failure";
-  return JsonObject()
-      .json("host", origin ? json_string(origin->host) : "null")
+  const redis::StartDetails details = redis::details_of(start);
+  JsonObject object;
+  object.json("host", origin ? json_string(origin->host) : "null")
       .number("pid", origin ? std::optional(origin->pid) : std::nullopt)
       .json("began", origin ? json_string(utc_time(origin->since)) : "null")
       .text("outcome", start.state == core::Start::State::running ? "unfinished" : start.outcome)
       .number("exit_status", exited ? value : std::nullopt)
-      .number("signal", start.outcome == "killed" ? value : std::nullopt)
-      .done();
+      .number("signal", start.outcome == "killed" ? value : std::nullopt);
+  if (details.forwarded_signal != 0) object.number("forwarded_signal", details.forwarded_signal);
+  if (!details.schedule.empty()) object.text("schedule", details.schedule);
+  if (!details.zone.empty()) object.text("time_zone", details.zone);
+  return object.done();
 }
 
 }  // namespace redlock::report

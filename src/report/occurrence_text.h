@@ -12,8 +12,13 @@ namespace redlock::report {
 /// An occurrence ID with control characters escaped; a valid one is never truncated.
 std::string printable_occurrence(std::string_view id);
 
+/// "occurrence 'ID'".
+std::string occurrence_name(std::string_view id);
+
 /// Where and when the run started: "on web-07 at 2026-12-25 02:30:01".
 std::string origin_text(const core::Start& start);
+/// The same for core::PastRun::origin.
+std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
 /// In seconds since the epoch, by the clock of the run's host; 0 if unknown.
@@ -21,8 +26,13 @@ std::int64_t start_time(const core::Start& start);
 /// The start with the latest time; the first of those in a tie. `starts` must not be empty.
 const core::Start& latest_start(const core::Starts& starts);
 
-/// An object with host, pid, began, outcome, exit_status and signal. The outcome is `unfinished` if
-/// no end is recorded.
+/// The message for an occurrence without attempts, given the starts that count.
+std::string exhausted_text(std::string_view id, const core::Starts& starts);
+/// The message for a previous holder without a result, given its core::PastRun::origin.
+std::string unfinished_text(std::string_view origin);
+
+/// An object with host, pid, began, outcome, exit_status and signal, and with forwarded_signal,
+/// schedule and time_zone if they are stored. The outcome is `unfinished` if no end is recorded.
 std::string start_json(const core::Start& start);
 
 }  // namespace redlock::report

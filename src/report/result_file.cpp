@@ -37,6 +37,15 @@ std::string json_of(const core::CommandStatus& status, Duration ran) {
       .done();
 }
 
+std::string json_of(const core::PastRun& run) {
+  const redis::Holder origin = redis::parse_origin(run.origin).value_or(redis::Holder());
+  return JsonObject()
+      .text("host", origin.host)
+      .number("pid", origin.pid)
+      .text("began", utc_time(origin.since))
+      .done();
+}
+
 std::string json_of(const RunRecord::Server& server) {
   JsonObject one;
   one.text("server", server.name).text("last_answer", name_of(server.reply_code));
@@ -71,6 +80,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
     granted_ = now;
     valid_until_ = granted->valid_until;
     record_.fence = granted->fence;
+    record_.unfinished_run = run_.lease().unfinished_run();
     const std::uint32_t slots = run_.lease().config().slots;
     if (slots > 1) record_.slot = core::slot_of(granted->attempt, slots) + 1;
   } else if (const auto* extended = std::get_if<core::Extended>(&effect)) {
@@ -100,6 +110,7 @@ RunRecord Recorder::record(TimePoint now) const {
   record.ended_ms = os::wall_ms();
   record.waited = granted_.value_or(now) - began_;
   if (granted_) record.held = now - *granted_;
+  if (!granted_) record.unfinished_run = run_.lease().unfinished_run();
   record.other_starts = run_.lease().other_starts();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const core::NodeReport& report = run_.lease().report(NodeIndex(i));
@@ -133,6 +144,9 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
         .json("recorded", record.recorded ? fmt::to_string(*record.recorded) : "null")
         .json("other_attempts", json_array(attempts));
   }
+  if (!record.skip_reason.empty()) object.text("skip_reason", record.skip_reason);
+  if (verdict.forwarded_signal != 0) object.number("forwarded_signal", verdict.forwarded_signal);
+  if (record.unfinished_run) object.json("unfinished_run", json_of(*record.unfinished_run));
   object.number("renewals", record.renewals)
       .number("least_left_ms",
               record.min_remaining ? std::optional(record.min_remaining->ms()) : std::nullopt)

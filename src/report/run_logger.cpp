@@ -44,12 +44,11 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       log_(log),
       in_ci_(is_ci_environment()),
       // A CI log needs complete lines, even if the job has a pseudo-terminal.
-      on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
-                   supports_status_line()) {}
+      on_terminal_(!config.output.json && !in_ci_ && supports_status_line()) {}
 
 void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
-    granted_ = true;
+    if (!std::exchange(granted_, true)) log_unfinished_run();
     granted_at_ = now;
     if (config_.lock.outer_lease) log_ignored_options();
     key_ = config_.lock.slot_keys[core::slot_of(granted->attempt, slots())];
@@ -59,7 +58,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     suspended_ = false;
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     log_.show_status({});
-    log_gave_up(gave_up->why, now);
+    log_gave_up(*gave_up, now);
   } else if (const auto* spawn = std::get_if<core::Spawn>(&effect)) {
     if (spawn->attempt == core::Attempt()) log_unlocked();
   } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
@@ -80,11 +79,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     }
     if (log_.is_enabled(LogLevel::debug)) log_request(*send);
   } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
-    if (stop->signal) {
-      log_.warning(fmt::format("COMMAND ran for {} (--max-run): stopping it with {}",
-                               format_duration(config_.job.max_run),
-                               os::signal_name(config_.job.stop_signal)));
-    }
+    if (stop->signal) log_max_run();
   } else if (std::holds_alternative<core::KillGuard>(effect)) {
     if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
     log_.error(fmt::format(
@@ -115,7 +110,8 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
       log_.write(interactive ? LogLevel::warning : LogLevel::error, kDefaultServerWarning);
     }
     warn_about_long_wait();
-    if (config_.lock.wait > Duration()) schedule_progress(now);
+    // Without -w only a person at a terminal needs to know why the run has not ended yet.
+    if (config_.lock.wait > Duration() || ::isatty(STDERR_FILENO) == 1) schedule_progress(now);
   } else if (std::holds_alternative<core::Tick>(input)) {
     if (due_at_ + kHostDelay < now) delayed_at_ = now;
   } else if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
@@ -127,16 +123,16 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
         "{}: {}", servers_[call->node.get()],
         call->turns > 0 ? "notified: another waiter is next" : "notified: this waiter is next"));
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
-    command_ended_ = true;
+    command_status_ = ended->status;
     const core::CommandStatus& status = ended->status;
-    if (status.dumped_core) {
-      log_.warning(fmt::format("COMMAND was terminated by {} and dumped core",
-                               os::signal_name(status.value)));
-    } else if (log_.is_enabled(LogLevel::info)) {
+    if (log_.is_enabled(LogLevel::info)) {
       log_.info(status.signalled
                     ? fmt::format("COMMAND was terminated by {}", os::signal_name(status.value))
                     : fmt::format("COMMAND exited with status {}", status.value));
     }
+  } else if (const auto* signal = std::get_if<core::SignalArrived>(&input)) {
+    if (!signal->from_kernel && !signal->from_tree && !command_status_)
+      received_signal_ = signal->number;
   } else if (const auto* slip = std::get_if<core::ClockJumped>(&input)) {
     log_.info(fmt::format("the wall clock jumped ahead by {}: verifying the lease",
                           format_duration(slip->missed)));

@@ -1,10 +1,15 @@
 // Logs the events of a run to stderr. By default a successful run logs nothing, and a failure to
 // acquire or keep the lock logs one line with the server, the cause and the remedy.
+//
+// With -q only errors are logged, and cron sends each as a mail. An error is whatever needs a
+// person, which includes every result other than core::is_routine(). A warning is a routine result,
+// a degradation that the job tolerates, or advice that can be wrong about a correct command line.
 #pragma once
 
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -62,7 +67,8 @@ class RunLogger {
   void warn_about_long_wait();
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
-  void log_gave_up(core::Refusal why, TimePoint now);
+  void log_unfinished_run();
+  void log_gave_up(const core::GaveUp& gave_up, TimePoint now);
   void log_unavailable(TimePoint now);
   void log_unlocked();
   void log_polling_fallback(const core::NodeReply& reply);
@@ -87,7 +93,9 @@ class RunLogger {
 
   // run_logger_job.cpp
   void log_forward(const core::Forward& forward);
+  void log_max_run();
   void log_finished(const core::Verdict& verdict);
+  void log_signal(const core::Verdict& verdict);
 
   const config::Config& config_;
   const core::Run& run_;
@@ -110,7 +118,9 @@ class RunLogger {
   bool granted_ = false;
   /// The key that was acquired.
   LockKey key_;
-  bool command_ended_ = false;
+  std::optional<core::CommandStatus> command_status_;
+  /// The last signal that a process outside the job has sent, or 0.
+  int received_signal_ = 0;
   bool loss_logged_ = false;
   bool polling_logged_ = false;
   bool size_logged_ = false;

@@ -12,6 +12,8 @@
 #include "base/printable.h"
 #include "redis/lock_text.h"
 #include "report/holder_text.h"
+#include "report/incidents.h"
+#include "report/occurrence_text.h"
 #include "report/run_logger.h"
 
 namespace redlock::report {
@@ -87,10 +89,21 @@ void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
   if (config_.lock.occurrence.exists()) log_occurrence_start();
 }
 
-void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
-  switch (why) {
+/// Only the run that acquires the lock next can observe this, so it is logged once.
+void RunLogger::log_unfinished_run() {
+  if (const std::optional<core::PastRun> run = run_.lease().unfinished_run())
+    log_.error(unfinished_text(run->origin));
+}
+
+void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
+  switch (gave_up.why) {
     case core::Refusal::held:
     case core::Refusal::contended: {
+      // A dropped occurrence is an incident, which has its own message.
+      if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
+        if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
+        break;
+      }
       const std::string text = timeout_prefix(now) + describe_holder(now);
       // A key without a TTL blocks the job indefinitely.
       const std::optional<core::NodeReport>& holder = run_.lease().last_held();
@@ -106,6 +119,13 @@ void RunLogger::log_gave_up(core::Refusal why, TimePoint now) {
       break;
     case core::Refusal::exhausted:
       log_exhausted();
+      break;
+    case core::Refusal::unconfirmed:
+      log_.error(fmt::format(
+          "{}no quorum: fewer than {} of the {} servers report a holder or a pause, but that "
+          "prevents this run ({}); see --status and --check; last seen: {}",
+          timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
+          reasons_.of_refusal(true, now), describe_holder(now)));
       break;
     case core::Refusal::split:
       log_.error(
@@ -190,8 +210,8 @@ void RunLogger::log_hidden_pause(const core::NodeReply& reply) {
 }
 
 void RunLogger::schedule_progress(TimePoint now) {
-  // Only CI gets an early first line: cron would send mail for every short wait.
-  const bool early = in_ci_ && progress_at_.is_never();
+  // Only CI and terminals get an early first line: cron would send mail for every short wait.
+  const bool early = progress_at_.is_never() && (in_ci_ || config_.lock.wait == Duration());
   progress_at_ = now + (on_terminal_ || early ? kStatusInterval : kWaitLogInterval);
 }
 
@@ -202,12 +222,12 @@ void RunLogger::log_progress(TimePoint now) {
   }
   schedule_progress(now);
   if (!log_.is_enabled(LogLevel::warning)) return;
-  const std::string limit = config_.lock.wait.is_infinite()
-                                ? std::string()
-                                : fmt::format(" of {}", format_duration(config_.lock.wait));
+  const Duration timeout =
+      config_.lock.wait > Duration() ? config_.lock.wait : config_.lock.timing.connect_timeout;
+  const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
   const std::optional<core::NodeReport>& holder = run_.lease().last_held();
-  std::string why =
-      holder && holder->may_be_held(now) ? describe_holder(now) : reasons_.of_servers(true, now);
+  const bool held = holder && holder->may_be_held(now) && run_.lease().is_last_seen_held();
+  std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
   const std::string text =
       fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);

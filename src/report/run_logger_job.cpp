@@ -1,6 +1,8 @@
 // Messages about COMMAND and its processes.
 #include <fmt/format.h>
+#include <signal.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/duration.h"
 #include "base/printable.h"
@@ -13,13 +15,51 @@ namespace redlock::report {
 
 void RunLogger::log_forward(const core::Forward& forward) {
   const std::string signal = os::signal_name(forward.signal);
-  if (command_ended_ && forward.to != core::Recipient::main) {
+  if (command_status_ && forward.to != core::Recipient::main) {
     log_.info(fmt::format("sending {} to any remaining processes", signal));
     return;
   }
   const bool alone = forward.to == core::Recipient::main_then_continue;
   log_.info(
       fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
+}
+
+void RunLogger::log_max_run() {
+  const std::string limit = format_duration(config_.job.max_run);
+  const std::string signal = os::signal_name(config_.job.stop_signal);
+  if (!command_status_) {
+    return log_.error(
+        fmt::format("COMMAND ran for {} (--max-run): stopping it with {}", limit, signal));
+  }
+  log_.error(fmt::format(
+      "COMMAND has ended{}, but its leftover processes reached {} (--max-run): stopping them with "
+      "{}; the run counts as failed and may be repeated; see --leftover",
+      command_status_->signalled ? "" : fmt::format(" with status {}", command_status_->value),
+      limit, signal));
+}
+
+/// Reports the signal that has ended the run.
+void RunLogger::log_signal(const core::Verdict& verdict) {
+  const bool exited = verdict.ending == core::Ending::command_exited;
+  const int number = exited ? verdict.forwarded_signal : verdict.value;
+  const std::string signal = os::signal_name(number);
+  // Like a shell, do not tell a person about their own Ctrl-C, or about a pipe to head(1).
+  const bool expected = (number == SIGINT || number == SIGPIPE) && ::isatty(STDERR_FILENO) == 1;
+  std::string text;
+  if (verdict.ending == core::Ending::interrupted) {
+    text = fmt::format("received {} before COMMAND was started", signal);
+  } else if (exited) {
+    text =
+        fmt::format("COMMAND exited with status {} after a forwarded {}{}", verdict.value, signal,
+                    verdict.is_success() ? ", which counts as a success; check whether its work "
+                                           "was completed"
+                                         : "");
+  } else {
+    text = fmt::format("COMMAND was terminated by {}{}{}",
+                       number == received_signal_ ? "a forwarded " : "", signal,
+                       verdict.dumped_core ? " and dumped core" : "");
+  }
+  log_.write(expected ? LogLevel::info : LogLevel::error, text);
 }
 
 void RunLogger::log_finished(const core::Verdict& verdict) {
@@ -32,9 +72,9 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
     const std::string where =
         failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
     log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
-  } else if (verdict.ending == core::Ending::interrupted) {
-    log_.info(
-        fmt::format("received {} before COMMAND was started", os::signal_name(verdict.value)));
+  } else if (verdict.ending == core::Ending::interrupted ||
+             verdict.ending == core::Ending::command_killed || verdict.forwarded_signal != 0) {
+    log_signal(verdict);
   }
 }
 

@@ -82,8 +82,7 @@ void RunLogger::log_released(const core::Released& released, TimePoint now) {
   } else if (!released.free) {
     // If the lock expires early, other hosts may repeat the job.
     const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
-    log_.write(early ? LogLevel::error : LogLevel::warning,
-               fmt::format("not released: {}; the lock expires automatically within {}{}",
+    log_.error(fmt::format("not released: {}; the lock expires automatically within {}{}",
                            reasons_.of_release(), format_duration(expires_within(now)),
                            early ? " and is not retained for --once-per" : ""));
   } else if (!config_.lock.outer_lease) {

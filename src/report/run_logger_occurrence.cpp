@@ -1,13 +1,15 @@
 // Messages about the occurrence of a run.
 #include <fmt/format.h>
 
+#include "core/incident.h"
+#include "redis/occurrence_record.h"
 #include "report/occurrence_text.h"
 #include "report/run_logger.h"
 
 namespace redlock::report {
 
 std::string RunLogger::occurrence_name() const {
-  return fmt::format("occurrence '{}'", printable_occurrence(config_.lock.occurrence.id));
+  return report::occurrence_name(config_.lock.occurrence.id);
 }
 
 void RunLogger::log_occurrence_start() {
@@ -18,27 +20,16 @@ void RunLogger::log_occurrence_start() {
 }
 
 void RunLogger::log_already_done() {
-  log_.warning(fmt::format("already done: {} ran {}", occurrence_name(),
-                           origin_text(run_.lease().result().value_or(core::Start()))));
+  const core::Start success = run_.lease().result().value_or(core::Start());
+  const bool signalled = redis::details_of(success).forwarded_signal != 0;
+  log_.warning(fmt::format("already done: {} ran {}{}", occurrence_name(), origin_text(success),
+                           signalled ? " and " + ending_text(success) : ""));
 }
 
+/// A host reports its own failure. If it has died instead, that is an incident.
 void RunLogger::log_exhausted() {
-  const core::Starts starts = run_.lease().other_starts();
-  std::string text = "no attempts left for " + occurrence_name();
-  bool unreported = false;
-  // A late reply may have cancelled a start since the decision.
-  if (!starts.empty()) {
-    const core::Start& last = latest_start(starts);
-    unreported = last.state == core::Start::State::running;
-    text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
-                        starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
-                        ending_text(last));
-  }
-  if (unreported) text += "; check whether its work was completed";
-  text += "; to retry, use --attempts ";
-  text += starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf";
-  // A host reports its own failure, unless it has died.
-  log_.write(unreported ? LogLevel::error : LogLevel::warning, text);
+  if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
+  log_.warning(exhausted_text(config_.lock.occurrence.id, run_.lease().other_starts()));
 }
 
 void RunLogger::log_unrecorded() {

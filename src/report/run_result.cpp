@@ -22,7 +22,11 @@ RunRecord record_without_lock(const config::LockConfig& lock) {
 }  // namespace
 
 void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
-  const RunRecord record = result.record ? *result.record : record_without_lock(config.lock);
+  RunRecord record = result.record ? *result.record : record_without_lock(config.lock);
+  for (const Incident& incident : result.incidents.all) {
+    const redis::Notice::Kind kind = incident.notice.kind;
+    if (kind != redis::Notice::Kind::other) record.skip_reason = redis::name_of(kind);
+  }
   const auto write = [&log](const std::string& path, WriteMode mode,
                             const ContentBuilder& build_content) {
     if (path.empty()) return;

@@ -7,6 +7,7 @@
 #include "config/config.h"
 #include "config/exit_code.h"
 #include "core/verdict.h"
+#include "report/incidents.h"
 #include "report/result_file.h"
 
 namespace redlock::report {
@@ -16,6 +17,7 @@ struct RunResult {
   config::ProcessExit exit;
   /// nullopt if the run ended before it requested the lock, or if no file is configured.
   std::optional<RunRecord> record = {};
+  Incidents incidents = {};
 };
 
 /// Updates the files that `config` names, each with a time limit. Call after the release. A failure

@@ -10,6 +10,7 @@
 #include "os/procfs.h"
 #include "report/command_text.h"
 #include "report/occurrence_text.h"
+#include "run/service_manager.h"
 
 namespace redlock::run {
 namespace {
@@ -27,7 +28,7 @@ std::string success_origin(const FindSuccess& find_success) {
   return os::call_in_child(query, Duration::infinite(), os::ChildDescriptors::kept).value_or("");
 }
 
-std::optional<report::RunResult> check_command(const config::Config& config,
+std::optional<report::RunResult> check_command(const config::Config& config, config::GetEnv get_env,
                                                const FindSuccess& find_success, Log& log) {
   const std::string& command = config.job.command.front();
   const int error = os::predict_exec_error(command, kExecCheckTimeout);
@@ -41,6 +42,7 @@ std::optional<report::RunResult> check_command(const config::Config& config,
   log.warning(fmt::format("already done: occurrence '{}' ran {}",
                           report::printable_occurrence(config.lock.occurrence.id), origin));
   log.warning(problem);
+  notify_already_done(config.job, get_env);
   return {{{core::Ending::already_done}, {0}}};
 }
 
@@ -60,7 +62,7 @@ std::optional<report::RunResult> preflight(const config::Config& config, config:
         "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
     return {{{core::Ending::misconfigured}, {config::kExitUsage}}};
   }
-  return check_command(config, find_success, log);
+  return check_command(config, get_env, find_success, log);
 }
 
 }  // namespace redlock::run

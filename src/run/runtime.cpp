@@ -110,6 +110,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
       lookup_cache_(loop_, lookups_, config.lock.timing.connect_timeout),
       random_(os::random_bits),
       run_(config_of(config, shares_terminal_), random_),
+      incident_finder_(config, run_.lease()),
       service_manager_(config, run_,
                        [](const char* name) -> const char* { return std::getenv(name); }),
       host_(os::host_name()),
@@ -130,6 +131,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   if (config.lock.outer_lease) identity_.outer_fence = config.lock.outer_lease->fence;
   identity_.run_id = run_.lease().config().id;
   identity_.occurrence = config.lock.occurrence.id;
+  identity_.details = config.lock.occurrence.details;
   identity_.ttl = config.lock.timing.ttl;
   identity_.token = [this](core::Attempt attempt) { return token(attempt); };
   identity_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
@@ -234,6 +236,10 @@ std::optional<report::RunRecord> Runtime::record() const {
   return recorder_ ? std::optional(recorder_->record(os::boot_now())) : std::nullopt;
 }
 
+report::Incidents Runtime::incidents() const {
+  return incident_finder_.find(verdict_, os::boot_now());
+}
+
 void Runtime::process_events() {
   now_ = os::boot_now();
   feed_connection_events();
@@ -273,10 +279,13 @@ void Runtime::feed(const core::RunInput& input) {
   logger_->on_input(input, now_);
   service_manager_.on_input(input, now_);
   if (recorder_) recorder_->on_input(input, now_);
+  incident_finder_.on_input(input);
+  identity_.details.clock_offset = incident_finder_.clocks().server_offset();
   for (const core::RunEffect& effect : run_.step(now_, input)) {
     logger_->on_effect(effect, now_);
     service_manager_.on_effect(effect, now_);
     if (recorder_) recorder_->on_effect(effect, now_);
+    incident_finder_.on_effect(effect);
     perform(effect);
   }
 }

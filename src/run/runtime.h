@@ -26,6 +26,7 @@
 #include "redis/forked_lookups.h"
 #include "redis/lock_text.h"
 #include "redis/node.h"
+#include "report/incidents.h"
 #include "report/result_file.h"
 #include "report/run_logger.h"
 #include "run/service_manager.h"
@@ -55,6 +56,8 @@ class Runtime {
   core::Verdict run();
   /// nullopt unless a result file or metrics file is configured.
   std::optional<report::RunRecord> record() const;
+  /// Call after run().
+  report::Incidents incidents() const;
 
  private:
   /// The start of an attempt in ms since the epoch; cached, so that all servers get the same value.
@@ -93,6 +96,7 @@ class Runtime {
   redis::LookupCache lookup_cache_;
   core::Random random_;
   core::Run run_;
+  report::IncidentFinder incident_finder_;
   redis::LockIdentity identity_;
   std::deque<core::RunInput> node_events_;
   std::vector<std::unique_ptr<redis::Node>> nodes_;

@@ -18,6 +18,9 @@ namespace {
 /// The interval of EXTEND_TIMEOUT_USEC messages; each requests at least twice this time.
 constexpr Duration kExtendInterval = Duration::seconds(10);
 
+/// A Type=notify service that exits without READY=1 has failed, even with status 0.
+constexpr const char* kAlreadyDone = "READY=1\nSTATUS=already done";
+
 std::int64_t us(Duration span) {
   return span.ns() / 1000;
 }
@@ -51,6 +54,10 @@ Duration watchdog_of(config::GetEnv get_env) {
 }
 
 }  // namespace
+
+void notify_already_done(const config::JobConfig& job, config::GetEnv get_env) {
+  os::NotifySocket(socket_of(job, get_env)).send(kAlreadyDone);
+}
 
 ServiceManager::ServiceManager(const config::Config& config, const core::Run& run,
                                config::GetEnv get_env)
@@ -92,8 +99,7 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
-    // A Type=notify service that exits without READY=1 has failed, even with status 0.
-    if (gave_up->why == core::Refusal::already_done) return send("READY=1\nSTATUS=already done");
+    if (gave_up->why == core::Refusal::already_done) return send(kAlreadyDone);
     unlocked_ = true;
     send(fmt::format("STATUS=could not acquire the lock {}", name_));
   }

@@ -10,6 +10,9 @@
 
 namespace redlock::run {
 
+/// For a run that finds its occurrence done without a ServiceManager.
+void notify_already_done(const config::JobConfig& job, config::GetEnv get_env);
+
 class ServiceManager {
  public:
   /// Inactive unless NOTIFY_SOCKET is set and --notify is `self`; a subprocess of a service needs

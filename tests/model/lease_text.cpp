@@ -79,9 +79,10 @@ void LeaseText::write(std::string& text, const PendingRequest& request, TimePoin
 
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, random, state, now, nodes, next_request, phase_end, effects, attempt, fence,
-               attempt_began, stragglers, vote_duration, result, records_until, backoff, give_up,
-               retry_by, failing_since, last_held, last_refusal, rapid_attempts, ties, seen_held,
-               skips_pause, suspending, paused_at, pause, queued_pause, jitter, throttled_until,
+               attempt_began, stragglers, vote_duration, result, records_until,
+               ignores_server_counts, backoff, give_up, retry_by, failing_since, last_held,
+               first_held_at, last_held_at, last_refusal, rapid_attempts, ties, skips_pause,
+               suspending, paused_at, pause, queued_pause, jitter, throttled_until,
                notified_attempt_at, standby_until, notified_slot, ticket, round, round_began,
                next_round, retake_until, hold_until, keep_until, end, linger_until, handing_over,
                untouched] = lease;
@@ -89,6 +90,8 @@ std::string LeaseText::common(const core::Lease& lease) {
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
+  const bool seen_held = !first_held_at.is_never();
+  (void)last_held_at;  // selects only the reason for giving up
   // Without wait queues the end of a pause is computed only once.
   RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
             !notified_slot);
@@ -100,7 +103,8 @@ std::string LeaseText::common(const core::Lease& lease) {
   if (config.once) {
     // Only these runs have an ID, and therefore break ties.
     if (state != LeaseState::releasing) model::write(text, static_cast<std::uint64_t>(ties));
-    write_flags(text, {end.has_value(), seen_held && state != LeaseState::releasing});
+    write_flags(text, {end.has_value(), seen_held && state != LeaseState::releasing,
+                       ignores_server_counts && state != LeaseState::releasing});
     if (result) write_start(text, *result);
     if (state == LeaseState::acquiring) write_until(text, records_until, now);
   } else {
@@ -114,6 +118,7 @@ std::string LeaseText::common(const core::Lease& lease) {
     model::write(text, retry_by, now);
     model::write(text, failing_since, now);
     write_flags(text, {seen_held});
+    if (config.once) model::write(text, first_held_at, now);
   }
   model::write(text, attempt.get());
   model::write(text, fence.get());
@@ -152,10 +157,12 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   if (state == LeaseState::ended) return text;
   const TimePoint now = lease.now_;
   const auto& [report, server, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
-               in_history, key_attempt, end, counter, raise_target, replied, starts, has_start,
-               may_have_start, has_result, in_queue, queue_requested, notified, queue_entry,
-               confirmed, missing, renewed_in, healed_in, errors, lost_key, foreign,
+               in_history, key_attempt, end, counter, raise_target, replied, previous_run, was_free,
+               starts, has_start, may_have_start, has_result, in_queue, queue_requested, notified,
+               queue_entry, confirmed, missing, renewed_in, healed_in, errors, lost_key, foreign,
                release_refused, release_failed] = lease.nodes_[node];
+  RR_ASSERT(!previous_run);  // the history is not modelled
+  (void)was_free;            // matters only together with it
   RR_ASSERT(!in_queue && !queue_requested && !notified && !queue_entry.subscribed);
   write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < lease.round_,
                      healed_in < lease.round_});
@@ -177,10 +184,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     write_flags(text, {starts.has_value(), has_start});
     for (const core::Start& start : starts.value_or(core::Starts())) write_start(text, start);
   }
-  const auto& [reply_code, remaining, holder, holder_id, slots, notifies_next, runs, finished,
-               paused, transient, reason, previous_reason, previous_holder, round_trip, latency,
-               overdue, uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
-  (void)std::tie(notifies_next, runs, previous_reason);
+  const auto& [reply_code, remaining, holder, holder_id, slots, slot_remaining, notifies_next, runs,
+               finished, paused, transient, reason, previous_reason, previous_holder, round_trip,
+               latency, overdue, uptime_hidden, received_at, awaiting_since, duplicate_of] = report;
+  (void)std::tie(slot_remaining, notifies_next, runs, previous_reason);
   RR_ASSERT(!finished && !paused && !transient && previous_holder.empty());
   if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {

@@ -15,7 +15,7 @@ OccurrenceRecord parse_stored_record(const std::string& text, const std::string&
   const Reply reply{.kind = Reply::Kind::array,
                     .elements = {{.kind = Reply::Kind::text, .text = text},
                                  {.kind = Reply::Kind::integer, .integer = pttl}}};
-  return parse_record(reply, LockKey("lock:job"), id);
+  return parse_record(reply, occurrence_key(LockKey("lock:job")), id);
 }
 
 TEST_CASE("a start is parsed and formatted without loss") {

@@ -2,4 +2,6 @@
 -- closes the connection on a longer one instead of replying NOAUTH.
 --#include lib/acquire.lua
 
-return acquire('')
+local reply, previous = acquire('')
+reply[#reply + 1] = previous
+return reply

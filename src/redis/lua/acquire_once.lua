@@ -1,12 +1,19 @@
 -- Acquires a lock for an occurrence, and records START if that succeeds. Returns an error,
--- {INVALID_RECORD}, or {FINISHED} or a reply of acquire() with the occurrence's starts appended.
+-- {INVALID_RECORD}, {INVALID_ARCHIVE}, or {FINISHED} or a reply of acquire() with four more values:
+--   the starts of the occurrence
+--   previous_run(), or ''
+--   the server's time in seconds since the epoch, or ''
+--   the result of record_start(), or ''
 --#include lib/common.lua
 --#include lib/history.lua
 --#include lib/acquire.lua
+--#include lib/record.lua
 --#include lib/occurrence.lua
 
 -- The lock is not acquired after this many starts by other runs. '0' means no limit.
 local LIMIT = ARGV[7]
+-- Present to request the server's time.
+local WITH_TIME = ARGV[8]
 
 local function is_finished(starts)
   local own_run, count = TOKEN:match('^%x+'), 0
@@ -18,14 +25,22 @@ local function is_finished(starts)
   return LIMIT ~= '0' and count >= tonumber(LIMIT)
 end
 
-local starts, others = read_record()
-local reply = acquire('', (not starts or is_finished(starts)) and {FINISHED})
-if not starts then return {INVALID_RECORD} end
+local stored = read_occurrence()
+local reply, previous = acquire('', (stored.invalid or is_finished(stored.starts)) and {FINISHED})
+if stored.invalid then return stored.invalid end
 if is_error(reply) then return reply end
+local evicted = ''
 if reply[1] == OK and START ~= '' then
-  starts = record_start(starts, others)
+  evicted = record_start(stored)
 else
   redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+  if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
 end
-reply[#reply + 1] = starts
+if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
+-- TIME is optional. It comes last, because script replication permits no write after it.
+local time = WITH_TIME and redis.pcall('TIME')
+time = time and not is_error(time) and ('%.0f'):format(tonumber(time[1]))
+for _, value in ipairs({stored.starts, previous or '', time or '', evicted}) do
+  reply[#reply + 1] = value
+end
 return reply

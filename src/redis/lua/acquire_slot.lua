@@ -8,7 +8,8 @@ local FIRST_SLOT = 5
 -- '#N', counted from 1.
 local SLOT = ARGV[4]
 
-local reply = acquire(SLOT)
+local reply, previous = acquire(SLOT)
+reply[#reply + 1] = previous
 if reply[1] == HELD then
   for i = FIRST_SLOT, #KEYS do
     local key = reply.paused and PAUSE_KEY or KEYS[i]

@@ -1,16 +1,19 @@
--- Marks the entry of a running job after --break; see lib/history.lua. The entry gets no duration,
--- because COMMAND may still be running, or may have ended long ago. Returns an error or {OK}.
+-- Replaces the outcome 'running' in the entry of another run; see lib/history.lua. The entry gets
+-- no duration, because COMMAND may still be running, or may have ended long ago. Returns an error
+-- or {OK}.
 --#include lib/common.lua
 
 local HISTORY_KEY = KEYS[1]
 local TOKEN = ARGV[1]
+-- 'broken' after --break, or 'unknown' once the missing result has been reported.
+local OUTCOME = ARGV[2]
 
 local ID_DIGITS = 8
 
 local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
 local entry = '(\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s)running'
-local marked, count = text:gsub(entry, '%1broken')
+local marked, count = text:gsub(entry, '%1' .. OUTCOME)
 if count == 0 then return {OK} end
 
 -- The TTL is the clock of the history. KEEPTTL would require Redis 6.

@@ -3,4 +3,4 @@
 --#include lib/common.lua
 --#include lib/occurrence.lua
 
-return {record_start(read_record()) and OK or INVALID_RECORD}
+return add_start() or {OK}

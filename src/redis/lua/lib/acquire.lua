@@ -10,7 +10,8 @@ local PAUSE_KEY = KEYS[4]
 local TTL_MS = ARGV[2]
 -- These share one argument because of the limit in ../acquire.lua.
 --   min_uptime: in seconds. '0' only identifies the server; '' skips INFO.
---   pause_check: a PauseCheck (redis/commands.h). Unless it is 'read', PAUSE_KEY is a placeholder.
+--   pause_check: a PauseCheck (redis/commands.h), or 'granted' if the run holds the lease. Unless
+--     it is 'read', PAUSE_KEY is a placeholder.
 local min_fence, min_uptime, pause_check = ARGV[3]:match('(.*):(.*):(.*)')
 
 -- 2^53 - 1: Lua numbers are doubles.
@@ -30,9 +31,18 @@ local function is_superseded_by(holder)
   return holder:sub(-1) == '+' or attempt and attempt > tonumber(TOKEN:match('%.(%d+)'))
 end
 
+-- Returns 'CLOCK ENTRY' for the last other run of `slot` in the history `text`, or nil.
+local function previous_run(slot, text, clock)
+  for entry, id, its_slot in (text or ''):gmatch('\n((%x+)%.%d+(#?%d*)[^\n]*)') do
+    if its_slot == slot and id ~= TOKEN:sub(1, #id) then
+      return ('%.0f %s'):format(clock, entry)
+    end
+  end
+end
+
 -- Sets the lock key if it is free or belongs to this run. `slot` is the suffix for the history.
 -- Returns an error or one of:
---   {OK, fencing token, server}
+--   {OK, fencing token, server}, and previous_run() as a second value
 --   {HELD, PTTL, holder ('' if the key is not a string), server}
 --   {HELD, PTTL, pause, server, paused = true}, whether or not the lock is held
 --   {STALE_ATTEMPT}
@@ -54,6 +64,8 @@ local function acquire(slot, refusal)
   local run = TOKEN:match('^%x+%.')
   -- RUNID.0 is a reservation for this run; see notify.lua.
   if holder == run .. '0' then holder = false end
+  -- The copy of a pause must not keep a granted lease off this server. The pause key remains.
+  if pause_check == 'granted' and is_pause(holder) then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
       return pause or {HELD, redis.call('PTTL', LOCK_KEY), holder:sub(1, MAX_HOLDER_BYTES), server}
@@ -83,6 +95,6 @@ local function acquire(slot, refusal)
   if is_error(reply) then return reply end
   reply = redis.pcall('SET', LOCK_KEY, TOKEN, 'PX', TTL_MS)
   if is_error(reply) then return reply end
-  if HISTORY_KEY ~= LOCK_KEY then record_run('- running', slot, fence) end
-  return {OK, fence, server}
+  if HISTORY_KEY == LOCK_KEY then return {OK, fence, server} end
+  return {OK, fence, server}, previous_run(slot, record_run('- running', slot, fence))
 end

@@ -8,6 +8,7 @@ local INVALID_COUNTER = -4
 local BELOW_MIN_UPTIME = -5
 local FINISHED = -6
 local INVALID_RECORD = -7
+local INVALID_ARCHIVE = -8
 
 -- The reply of PTTL for a key that does not exist.
 local PTTL_NO_KEY = -2

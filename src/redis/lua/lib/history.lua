@@ -46,31 +46,34 @@ local function estimate_clock(text, result)
   return tonumber(at) + seconds * 1000 + tonumber(result:match('^%d+') or 0) - (tonumber(took) or 0)
 end
 
--- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
--- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition. Errors
--- are ignored, because the lock does not depend on the history.
-local function record_run(result, slot, fence)
+-- Returns the text, the current CLOCK, FENCE, SUCCESS, COUNT and the position of the first entry;
+-- nothing if the history cannot be read. `result` is as for record_run().
+local function read_history(result)
   local text = redis.pcall('GET', HISTORY_KEY) or ''
   if is_error(text) then return end
-  local id, attempt = TOKEN:sub(1, ID_DIGITS), TOKEN:match('%.%d+')
   local clock, max_fence, success, count, offset = text:match('^(%d+) (%d+) (%d+) (%d+)\n()')
-  -- The position of the newline before this run's entry.
-  local found
-  if clock and #text <= MAX_HISTORY_BYTES then
-    local ttl = redis.pcall('PTTL', HISTORY_KEY)
-    if is_error(ttl) then return end
-    clock, max_fence = tonumber(clock), tonumber(max_fence)
-    success, count = tonumber(success), tonumber(count)
-    if ttl < 0 or ttl > HISTORY_TTL_MS then
-      clock = math.max(clock, estimate_clock(text, result))
-    else
-      clock = clock + HISTORY_TTL_MS - ttl
-    end
-    found = text:find('\n' .. id .. '.', 1, true)
+  -- A missing or corrupt history is replaced.
+  if not clock or #text > MAX_HISTORY_BYTES then return '', 1, 0, 0, 0, 1 end
+  local ttl = redis.pcall('PTTL', HISTORY_KEY)
+  if is_error(ttl) then return end
+  if ttl < 0 or ttl > HISTORY_TTL_MS then
+    clock = math.max(tonumber(clock), estimate_clock(text, result))
   else
-    -- The history is missing or corrupt.
-    text, clock, max_fence, success, count, offset = '', 1, 0, 0, 0, 1
+    clock = tonumber(clock) + HISTORY_TTL_MS - ttl
   end
+  return text, clock, tonumber(max_fence), tonumber(success), tonumber(count), offset
+end
+
+-- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
+-- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition, which
+-- returns the previous text and CLOCK. Errors are ignored, because the lock does not depend on the
+-- history.
+local function record_run(result, slot, fence)
+  local text, clock, max_fence, success, count, offset = read_history(result)
+  if not text then return end
+  local id, attempt = TOKEN:sub(1, ID_DIGITS), TOKEN:match('%.%d+')
+  -- The position of the newline before this run's entry.
+  local found = text:find('\n' .. id .. '.', 1, true)
 
   local entries, at = '', clock
   if found then
@@ -102,6 +105,7 @@ local function record_run(result, slot, fence)
     entries, count = evict(entries), count - 1
   end
   max_fence = math.max(tonumber(fence or 0), max_fence)
-  text = ('%.0f %.0f %.0f %.0f\n'):format(clock, max_fence, success, count) .. entries
-  redis.pcall('SET', HISTORY_KEY, text, 'PX', HISTORY_TTL_MS)
+  entries = ('%.0f %.0f %.0f %.0f\n'):format(clock, max_fence, success, count) .. entries
+  redis.pcall('SET', HISTORY_KEY, entries, 'PX', HISTORY_TTL_MS)
+  return text, clock
 end

@@ -1,43 +1,31 @@
--- The occurrence record of a lock is one string: the line 'occurrences', then a line for each
--- occurrence, last updated first. Such a line is the ID and its starts, last updated first, with a
--- tab before each start:
+-- Reads and writes the starts of one occurrence; see record.lua for the layout.
 --
---   ID <tab> STATE TOKEN <tab> STATE TOKEN ...
---
--- In ID, '%' and control characters are percent-encoded. STATE is 'running', 'cancelled', 'success'
--- or OUTCOME[:VALUE] as in the history. Any unknown STATE is a failure. See core/occurrence.h.
+-- The record has the latest occurrences. Each is also written to one of 128 archives, which the
+-- client selects by a hash of the ID. A request thus handles two strings of bounded size, however
+-- many IDs are stored, and needs no command other than GET, SET and PEXPIRE.
 --#include lib/common.lua
+--#include lib/record.lua
 
 -- Every script that includes this file takes these arguments; unused positions are padded.
 local RECORD_KEY = KEYS[5]
+-- RECORD_KEY again if the archive is not accessible.
+local ARCHIVE_KEY = KEYS[6]
 local OCCURRENCE = ARGV[5]
 -- 'STATE TOKEN', or '' if there is nothing to record.
 local START = ARGV[6]
 
--- 400 days, to outlive a yearly schedule.
-local RECORD_TTL_MS = 34560000000
 local MAX_OCCURRENCES = 64
+-- Further lines in the record, for occurrences that have no current copy in an archive.
+local MAX_UNARCHIVED = 64
+-- With 10,000 IDs an archive has 78 on average. The chance that any exceeds this is below 1e-7.
+local MAX_ARCHIVED = 140
 -- Per occurrence. A success is never dropped.
 local MAX_STARTS = 100
 local MAX_CANCELLED = 8
 
-local header = 'occurrences\n'
-
--- Returns the starts of OCCURRENCE, with a tab before each, and the lines of the other occurrences.
--- Returns nil if the key contains anything other than a record.
-local function read_record()
-  local text = redis.pcall('GET', RECORD_KEY) or header
-  if is_wrong_type(text) then return end
-  -- Raise any other error in the server's own format.
-  if is_error(text) then text = redis.call('GET', RECORD_KEY) end
-  if text:sub(1, #header) ~= header or text:sub(-1) ~= '\n' then return end
-  local before, tab = text:find('\n' .. OCCURRENCE .. '\t', 1, true)
-  if not before then return '', text:sub(#header + 1) end
-  local after = text:find('\n', tab, true)
-  local starts = text:sub(tab, after - 1)
-  if starts:gsub('\t%S+ %x+%.%d+@[^\t]*', '') ~= '' then return end
-  return starts, text:sub(#header + 1, before) .. text:sub(after + 1)
-end
+-- As the first start of a line in the record, this shows that the archive has the same starts. A
+-- writer that does not update the archive puts its own start before it.
+local archived = '\tcancelled 0.0@archived'
 
 -- Returns the state, the run ID and a rank. Of two starts of one run, the higher rank is kept.
 local function parse_start(start)
@@ -45,10 +33,10 @@ local function parse_start(start)
   return state, run, tonumber(attempt) * 2 + (state == 'running' and 0 or 1)
 end
 
--- Returns `starts` with START merged in. The limits apply to the starts of other runs.
-local function merge_start(starts)
-  local _, new_run, new_rank = parse_start(START)
-  local merged, room = {'', START}, {cancelled = MAX_CANCELLED, counted = MAX_STARTS}
+-- Returns `starts` with `added` merged in. The limits apply to the starts of other runs.
+local function merge_start(starts, added)
+  local _, new_run, new_rank = parse_start(added)
+  local merged, room = {'', added}, {cancelled = MAX_CANCELLED, counted = MAX_STARTS}
   for start in starts:gmatch('[^\t]+') do
     local state, run, rank = parse_start(start)
     if run == new_run and rank >= new_rank then return starts end
@@ -60,16 +48,72 @@ local function merge_start(starts)
   return table.concat(merged, '\t')
 end
 
--- Adds START to the record, given the results of read_record(). Returns the resulting starts, or
--- nil if the record is invalid. Raises an error if it cannot be written.
-local function record_start(starts, others)
-  if not starts then return end
-  starts = merge_start(starts)
+-- Returns a table with the `starts` of OCCURRENCE, and the other lines of the `record` and of the
+-- `archive`. If a key contains other data, it has only `invalid`, the reply for that case.
+local function read_occurrence()
+  local text = redis.pcall('GET', RECORD_KEY)
+  -- Raise any other error in the server's own format.
+  if is_error(text) and not is_wrong_type(text) then text = redis.call('GET', RECORD_KEY) end
+  local starts, record = split_record(text, OCCURRENCE)
+  if not starts then return {invalid = {INVALID_RECORD}} end
+  starts = starts:gsub(archived, '')
+  if ARCHIVE_KEY == RECORD_KEY then return {starts = starts, record = record} end
+
+  text = redis.pcall('GET', ARCHIVE_KEY)
+  if is_error(text) and not is_wrong_type(text) then text = redis.call('GET', ARCHIVE_KEY) end
+  local older, archive = split_record(text, OCCURRENCE)
+  if not older then return {invalid = {INVALID_ARCHIVE}} end
+  if starts == '' then
+    starts = older
+  elseif older ~= starts:gsub(' %[%a[^\t]*%]', '') then
+    for start in older:gmatch('[^\t]+') do starts = merge_start(starts, start) end
+  end
+  return {starts = starts, record = record, archive = archive}
+end
+
+-- Splits `lines` so that the first part and one more line are at most `limit` lines.
+local function make_room(lines, limit)
   local length = 0
-  for _ = 2, MAX_OCCURRENCES do length = others:find('\n', length + 1, true) or length end
-  local text = header .. OCCURRENCE .. starts .. '\n' .. others:sub(1, length)
+  for _ = 2, limit do
+    local found = lines:find('\n', length + 1, true)
+    if not found then break end
+    length = found
+  end
+  return lines:sub(1, length), lines:sub(length + 1)
+end
+
+-- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the line of
+-- an occurrence of which this has deleted the last copy, or ''. Raises an error if a write fails.
+local function record_start(stored)
+  stored.starts = merge_start(stored.starts, START)
+  local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
+  local lines = {header, OCCURRENCE, stored.archive and archived or '', stored.starts, '\n', recent}
+  local room, evicted = MAX_UNARCHIVED, ''
+  for line, first_start in rest:gmatch('([^\t\n]*(\t?[^\t\n]*)[^\n]*\n)') do
+    if first_start ~= archived then
+      if room > 0 then lines[#lines + 1] = line else evicted = line end
+      room = room - 1
+    end
+  end
+
   -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
   redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
-  redis.call('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS)
-  return starts
+  if stored.archive then
+    recent, rest = make_room(stored.archive, MAX_ARCHIVED)
+    if rest ~= '' then evicted = rest end
+    -- The details would double the size.
+    local line = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n'
+    redis.call('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
+  end
+  redis.call('SET', RECORD_KEY, table.concat(lines), 'PX', RECORD_TTL_MS)
+  return evicted
+end
+
+-- Adds START, unless that is empty. Returns the reply for an invalid key, or else nil and the
+-- result of record_start().
+local function add_start()
+  if START == '' then return end
+  local stored = read_occurrence()
+  if stored.invalid then return stored.invalid end
+  return nil, record_start(stored)
 end

@@ -1,0 +1,66 @@
+#include "inspect/report_once.h"
+
+#include <algorithm>
+#include <list>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/incident.h"
+#include "inspect/pipeline.h"
+#include "redis/history.h"
+#include "redis/query_client.h"
+
+namespace redlock::inspect {
+namespace {
+
+class NoticeUpdate : public Pipeline {
+ public:
+  NoticeUpdate(const config::LockConfig& lock, const report::Incidents& incidents,
+               std::size_t /*index*/)
+      : Pipeline(Routing::follow), reporters(incidents.all.size()) {
+    for (std::size_t i = 0; i < incidents.all.size(); ++i) {
+      const report::Incident& incident = incidents.all[i];
+      send(redis::notice_command(lock.key, incident.notice,
+                                 incident.message.empty() ? "" : incidents.run,
+                                 incident.quiet_period, lock.occurrence.id),
+           [this, i](const redis::Reply& reply) { reporters[i] = redis::parse_reporter(reply); });
+      if (incident.unfinished_run.empty()) continue;
+      // If this fails, the next holder merely repeats the report.
+      for (const auto which : {redis::HistoryKey::standard, redis::HistoryKey::tagged}) {
+        send(redis::record_unknown_command(lock.key, which, incident.unfinished_run),
+             [](const redis::Reply&) {});
+      }
+    }
+  }
+
+  /// By incident; nullopt if the request has failed.
+  std::vector<std::optional<std::string>> reporters;
+};
+
+}  // namespace
+
+void report_once(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
+                 const os::InheritedSignals& signals, Log& log) {
+  if (incidents.all.empty()) return;
+  redis::ServerConfig servers = config.servers;
+  servers.urls.clear();
+  for (const std::size_t index : incidents.servers)
+    servers.urls.push_back(config.servers.urls[index]);
+  // Signals are blocked, and a failure costs only a duplicate report.
+  core::Timing timing = config.lock.timing;
+  timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
+  redis::QueryClient client(servers, timing, tls, signals);
+  const std::list<NoticeUpdate> updates =
+      client.query<NoticeUpdate>(redis::Scope::one, config.lock, incidents);
+  for (std::size_t i = 0; i < incidents.all.size(); ++i) {
+    if (incidents.all[i].message.empty()) continue;
+    std::vector<std::optional<std::string>> reporters;
+    reporters.reserve(updates.size());
+    for (const NoticeUpdate& update : updates) reporters.push_back(update.reporters[i]);
+    const bool reports = core::is_reporter(incidents.run, reporters, config.servers.urls.size());
+    log.write(reports ? LogLevel::error : LogLevel::warning, incidents.all[i].message);
+  }
+}
+
+}  // namespace redlock::inspect

@@ -1,0 +1,238 @@
+#include "report/incidents.h"
+
+#include <fmt/format.h>
+#include <fnmatch.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "core/incident.h"
+#include "os/clock.h"
+#include "os/identity.h"
+#include "redis/history.h"
+#include "redis/occurrence_record.h"
+#include "report/format.h"
+#include "report/holder_text.h"
+#include "report/occurrence_text.h"
+#include "schedule/cron.h"
+#include "schedule/occurrence.h"
+
+namespace redlock::report {
+namespace {
+
+using Kind = redis::Notice::Kind;
+
+constexpr std::int64_t kHour = 3600;
+/// A --once-for ID that is deleted within this many seconds may still be in use.
+constexpr std::int64_t kRecentAge = 24 * kHour;
+/// Outlasts the night of a cron line that polls only by day.
+constexpr Duration kPollingMemory = Duration::seconds(25 * kHour);
+
+std::int64_t wall_seconds() {
+  return os::wall_ms() / 1000;
+}
+
+std::string hash_of(std::string_view text) {
+  return fmt::format("{:016x}", redis::stable_hash(text));
+}
+
+std::string offset_text(std::int64_t offset) {
+  return format_duration(Duration::seconds(std::abs(offset))) +
+         (offset > 0 ? " ahead of" : " behind");
+}
+
+bool is_skipped(const core::Verdict& verdict) {
+  return verdict.ending == core::Ending::already_done || verdict.ending == core::Ending::exhausted;
+}
+
+/// False if either is unknown.
+bool are_different(const std::string& schedule, const std::string& other) {
+  if (schedule == other) return false;
+  const Result<schedule::Cron> a = schedule::parse_cron(schedule);
+  const Result<schedule::Cron> b = schedule::parse_cron(other);
+  return a && b && !schedule::same_times(a.value(), b.value());
+}
+
+/// A scheduled time is in use until the next one is due.
+bool is_in_use(const std::string& id, const core::Start& start) {
+  const std::int64_t next_due = redis::details_of(start).next_due;
+  if (next_due != 0) return wall_seconds() < next_due;
+  const bool is_scheduled_time =
+      ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
+  return !is_scheduled_time && start_time(start) > wall_seconds() - kRecentAge;
+}
+
+}  // namespace
+
+bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
+                      const core::Verdict& verdict) {
+  if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
+  // While a fleet moves from --once-per to --schedule, some hosts run it without the occurrence.
+  const std::optional<redis::Holder> holder = redis::parse_holder(lease.last_held()->holder);
+  return lock.once_per == Duration() || !holder ||
+         holder->since < lock.occurrence.details.due - schedule::kLookAheadSeconds;
+}
+
+void IncidentFinder::on_input(const core::RunInput& input) {
+  const auto* const reply = std::get_if<core::NodeReply>(&input);
+  if (reply == nullptr) return;
+  if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, wall_seconds());
+  if (!reply->outcome.evicted.empty()) evicted_ = reply->outcome.evicted;
+}
+
+void IncidentFinder::on_effect(const core::RunEffect& effect) {
+  if (const auto* send = std::get_if<core::Send>(&effect))
+    clocks_.on_request(*send, wall_seconds());
+  if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
+}
+
+Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) const {
+  if (!occurrence_.exists()) return {};
+  Incidents found{.run = lease_.config().id};
+  for (std::optional<Incident> incident :
+       {blocked(verdict, now), other_schedule(verdict), unfinished(verdict), wrong_clock(verdict),
+        dialect(verdict), eviction()}) {
+    if (!incident) continue;
+    incident->notice.host = os::host_name();
+    incident->notice.time = wall_seconds();
+    found.all.push_back(std::move(*incident));
+  }
+  // After any other result there is output anyway, and the servers may be the cause.
+  if (!core::is_routine(verdict)) return found;
+  for (std::size_t i = 0; i < lease_.config().nodes; ++i) {
+    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
+    const bool failing = !report.awaiting_since.is_never() &&
+                         !(report.reason.empty() && report.previous_reason.empty());
+    if (!silent && !failing) found.servers.push_back(i);
+  }
+  return found;
+}
+
+Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detail,
+                                 const std::string& reason) const {
+  return {{kind, std::move(cause), occurrence_.id, std::move(detail)},
+          fmt::format("{} was skipped: {}", occurrence_name(occurrence_.id), reason)};
+}
+
+std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
+  if (!drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
+  const core::NodeReport& holder = *lease_.last_held();
+  // The value of another program's lock may be long, or a secret.
+  const bool is_run = holder.runs || holder.finished;
+  return dropped(Kind::held, is_run ? holder.holder_id : hash_of(holder.holder),
+                 is_run ? redis::without_note(holder.holder) : "",
+                 fmt::format("{} (use {}; --history lists further skips): {}",
+                             holder.finished ? "the lock is retained after an earlier start"
+                                             : "the lock is taken by other work",
+                             holder.finished ? "-w or a shorter cooldown" : "-w or --max-run",
+                             holder_text(lease_, config_.lock.key, now)));
+}
+
+std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
+  const bool held = verdict.ending == core::Ending::held && lease_.is_held_for_occurrence();
+  const core::Starts starts = lease_.other_starts();
+  if ((!held && !is_skipped(verdict)) || starts.empty()) return std::nullopt;
+  // A success comes first.
+  const std::string other = redis::details_of(starts.front()).schedule;
+  const std::string& own = occurrence_.details.schedule;
+  if (!are_different(own, other)) return std::nullopt;
+  return dropped(
+      Kind::other_schedule, "schedule:" + hash_of(own), other,
+      fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; give each "
+                  "job its own NAME, and use the same schedule on all hosts",
+                  origin_text(starts.front()), printable(other), own));
+}
+
+/// A run that acquires the lock reports this itself, before it starts COMMAND.
+std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
+  Incident incident;
+  if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
+    incident.unfinished_run = last->run.substr(0, redis::kIdDigits);
+    incident.message = exhausted_text(occurrence_.id, lease_.other_starts());
+  } else if (const auto run = lease_.unfinished_run(); run && is_skipped(verdict) && !granted_) {
+    incident.unfinished_run = run->id;
+    incident.message = unfinished_text(run->origin);
+  } else {
+    return std::nullopt;
+  }
+  incident.notice.cause = incident.notice.subject = "unfinished:" + incident.unfinished_run;
+  return incident;
+}
+
+std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict) const {
+  constexpr const char* kAdvice =
+      "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
+  const std::optional<std::int64_t> offset = clocks_.server_offset();
+  if (offset && std::abs(*offset) > kMaxClockOffset) {
+    // If it is the server that is wrong, all hosts find the same cause.
+    return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
+                    fmt::format("the clock of this host is {} that of the server: {}",
+                                offset_text(*offset), kAdvice)};
+  }
+  if (std::optional<Incident> early = early_success(verdict)) return early;
+  const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
+  // A release that was retried makes a run appear up to one TTL later.
+  const std::int64_t tolerance = kMaxClockOffset + config_.lock.timing.ttl.ms() / 1000;
+  if (offset || !peer || std::abs(peer->offset) <= tolerance) return std::nullopt;
+  return Incident{{.cause = "clock"},
+                  fmt::format("the clock of the previous run, {}, was {} that of this host: {}",
+                              origin_text(peer->run.origin), offset_text(peer->offset), kAdvice)};
+}
+
+std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
+  if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
+  const core::Start& success = *lease_.result();
+  const std::optional<std::int64_t> theirs = redis::details_of(success).clock_offset;
+  const std::optional<std::int64_t> ours = clocks_.server_offset();
+  const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
+  std::int64_t ahead = 0;
+  if (theirs && ours) {
+    ahead = *theirs - *ours;
+  } else if (peer && success.run.starts_with(peer->run.id)) {
+    ahead = peer->offset;
+  }
+  // The time alone proves nothing, because a host in another zone may reach it first.
+  const std::int64_t started = start_time(success) - ahead;
+  if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
+    return std::nullopt;
+  return dropped(
+      Kind::wrong_clock, "early", redis::without_note(success.token),
+      fmt::format("it was done too early, at {}, by a run {}, whose clock was {} that of "
+                  "this host; synchronize the clocks, and run the job without --schedule "
+                  "to catch up",
+                  local_time(started), origin_text(success), offset_text(ahead)));
+}
+
+std::optional<Incident> IncidentFinder::dialect(const core::Verdict& verdict) const {
+  const schedule::DialectCheck& check = occurrence_.dialects;
+  if (!check.start && !check.is_unexplained) return std::nullopt;
+  const std::string& schedule = occurrence_.details.schedule;
+  const std::string cause = "dialect:" + hash_of(schedule);
+  // A cron line that polls also starts at the times of other schedulers.
+  if (check.is_unexplained) return Incident{{.cause = cause}, "", kPollingMemory};
+  if (!is_skipped(verdict)) return std::nullopt;
+  return Incident{{Kind::dialect, cause, check.start->id, schedule},
+                  fmt::format("the start at {} was skipped, because it is not a time of '{}': {}",
+                              local_time(check.start->due), schedule, check.start->explanation)};
+}
+
+std::optional<Incident> IncidentFinder::eviction() const {
+  const std::optional<redis::Occurrence> evicted =
+      redis::parse_occurrence(std::string_view(evicted_).substr(0, evicted_.find('\n')));
+  const auto in_use = [&evicted](const core::Start& start) {
+    return start.counts() && is_in_use(evicted->id, start);
+  };
+  if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
+  return Incident{
+      {.cause = "eviction"},
+      fmt::format(
+          "the record of the recent {} was deleted to make room, so it can run again; "
+          "spread the IDs over several names, or see --check if there are fewer than 10,000",
+          occurrence_name(evicted->id))};
+}
+
+}  // namespace redlock::report
