@@ -57,9 +57,9 @@ struct OccurrenceConfig {
   /// LockConfig::wait was shortened to end when the next occurrence is due.
   bool limits_wait = false;
   /// The part that --schedule determines.
-  redis::StartDetails details;
+  redis::StartDetails details = {};
   /// Whether other schedulers would start the job at this time.
-  schedule::DialectCheck dialects;
+  schedule::DialectCheck dialects = {};
 
   bool exists() const { return !id.empty(); }
 };

@@ -43,11 +43,38 @@ void report_run_and_skip(const std::vector<std::string>& argv, int rounds, std::
   }
 }
 
+/// Compares runs under a name that has 10,000 IDs with runs that are the first of their name.
+void report_many_ids(std::vector<std::string> argv, int rounds) {
+  constexpr int kIds = 10'000;
+  constexpr double kMaxRatio = 1.2;
+  argv.insert(argv.end(), {"-q", "--once-for", "", "", "true"});
+  const auto time_of = [&argv](const std::string& name, int id) {
+    argv.end()[-3] = fmt::format("{:040}", id);
+    argv.end()[-2] = name;
+    const Execution run = execute(argv);
+    if (run.status != 0 || !run.err.empty()) fatal(run.err);
+    return run.wall_ms;
+  };
+  for (int id = 1; id < kIds; ++id) time_of("many", id);
+  std::vector<double> first;
+  std::vector<double> last;
+  for (int round = 0; round < rounds; ++round) {
+    first.push_back(time_of(fmt::format("first{}", round), 1));
+    last.push_back(time_of("many", kIds + round));
+  }
+  fmt::print("{:<38}{:>10.2f}\n", "--once-for, first ID of a name", median(first));
+  fmt::print("{:<38}{:>10.2f}\n", "--once-for, 10,000th ID", median(last));
+  const double ratio = median(last) / median(first);
+  fmt::print("target: the 10,000th ID at most {:.2f} x the first; measured {:.2f} x, {}\n",
+             kMaxRatio, ratio, ratio <= kMaxRatio ? "met" : "missed");
+}
+
 }  // namespace
 
 void report_once(const std::vector<std::string>& argv, int rounds, std::uint16_t port,
                  const std::string& section, const std::string& work) {
   report_run_and_skip(argv, rounds, port);
+  report_many_ids(argv, rounds);
   // Long enough for all waiters to start and queue.
   constexpr int kJobMs = 600;
   constexpr double kMaxRatio = 10;

@@ -2,10 +2,13 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <filesystem>
+#include <fstream>
 #include <string>
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "redis/lock_text.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("once");
@@ -115,10 +118,12 @@ TEST_CASE("a dead holder counts as an attempt, and one waiter takes over if any 
           job.launch({"-q", "-w", "inf", "--attempts", retries ? "2" : "1", "--once-for", "x"});
       std::vector<Run> waiters = queue_once_waiters(quorum[0], standby, 3);
       holder.signal(SIGKILL);
+      int reports = 0;
       for (Run& waiter : waiters) {
         CHECK_EXIT(waiter.wait(), exit_with(retries ? 0 : 75));
-        CHECK(contains(waiter.err(), "recorded no result") == !retries);
+        if (contains(waiter.err(), "recorded no result")) ++reports;
       }
+      CHECK(reports == 1);
       CHECK(job.starts() == (retries ? "x;x;" : "x;"));
     }
   }
@@ -129,6 +134,11 @@ TEST_CASE("a COMMAND that cannot be executed uses no attempt") {
     const Quorum quorum(servers);
     const Launch launch = redlock(quorum, {"--attempts", "1", "--once-for", "x", "job"});
     CHECK_EXIT(Launch(launch).args({"/nonexistent"}).run(), exit_with(127));
+    // Only exec detects a script that is its own interpreter.
+    const TempDir dir;
+    std::ofstream(dir.file("loop")) << "#!" << dir.file("loop") << "\n";
+    std::filesystem::permissions(dir.file("loop"), std::filesystem::perms::owner_all);
+    CHECK_EXIT(Launch(launch).args({dir.file("loop")}).run(), exit_with(126));
     CHECK_EXIT(Launch(launch).args({"false"}).run(), exit_with(1));
     CHECK_EXIT(Launch(launch).args({"false"}).run(), exit_with(75));
   }
@@ -145,17 +155,17 @@ TEST_CASE("--schedule allows one attempt for the latest scheduled time") {
   CHECK(job.starts().substr(4) == "-02-29T02:30;");
 }
 
-TEST_CASE("the record keeps 64 occurrences for 400 days after its last use") {
+TEST_CASE("the record and the archive of an ID expire 400 days after their last use") {
   RedisServer server;
   const OnceJob job(server);
-  for (int i = 0; i <= 64; ++i) CHECK_EXIT(job.run(std::to_string(i)), exit_with(0));
+  CHECK_EXIT(job.run("x"), exit_with(0));
   const long long days_399 = 399LL * 86'400'000;
-  CHECK(server.pttl(kJobRecord) > days_399);
-  server.command({"PEXPIRE", kJobRecord, "100000"});
-  job.run("1");
-  CHECK(server.pttl(kJobRecord) > days_399);
-  job.run("0");
-  CHECK(job.starts().ends_with(";63;64;0;"));
+  for (const std::string& key : {kJobRecord, redis::archive_key(LockKey(kJobKey), "x")}) {
+    CHECK(server.pttl(key) > days_399);
+    server.command({"PEXPIRE", key, "100000"});
+    job.run("x");
+    CHECK(server.pttl(key) > days_399);
+  }
 }
 
 TEST_CASE("endless retries neither grow the record nor displace other occurrences") {
@@ -163,7 +173,7 @@ TEST_CASE("endless retries neither grow the record nor displace other occurrence
   const OnceJob job(server);
   job.run("x");
   for (int i = 0; i < 110; ++i) job.run("y", "false");
-  CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 102);
+  CHECK(std::ranges::count(server.get(kJobRecord).value_or(""), '@') == 104);  // 2 are marks
   CHECK_EXIT(job.launch({"--attempts", "100", "--once-for", "y"}).run(), exit_with(75));
   CHECK(contains(job.run("x").err, "already done"));
 }

@@ -121,6 +121,10 @@ void use_occurrences(Fleet& fleet) {
   fleet.wait_for_waiter();
   job.finish();
   for (Run* run : {&holder, &waiter}) CHECK_EXIT(run->wait(), exit_with(0));
+  fleet.run({"--min-hold", "1h", "blocked", "true"});
+  CHECK(contains(fleet.run({"-q", "--once-for", "a", "blocked", "true"}, 75).err, "was skipped"));
+  CHECK(fleet.run({"-q", "--once-for", "b", "blocked", "true"}, 75).err == "");
+  CHECK(fleet.json({"--history", "blocked"})["skipped"].size() == 2);
   // More IDs than the record of version 1.0.0 can hold.
   std::string expected = "a;a;";
   for (int i = 0; i < (fleet.servers.size() == 1 ? 70 : 2); ++i) {

@@ -24,15 +24,16 @@ using ReleasedArgs = std::vector<std::string>;
 
 const std::string kReleasedDirectory = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
 
-enum class Version { format1, format2, current };
+enum class Version { format1, format2, format3, current };
 /// Each released version with the current one, in both orders.
-constexpr std::pair<Version, Version> kPairs[] = {{Version::format1, Version::current},
-                                                  {Version::current, Version::format1},
-                                                  {Version::format2, Version::current},
-                                                  {Version::current, Version::format2}};
+constexpr std::pair<Version, Version> kPairs[] = {
+    {Version::format1, Version::current}, {Version::current, Version::format1},
+    {Version::format2, Version::current}, {Version::current, Version::format2},
+    {Version::format3, Version::current}, {Version::current, Version::format3}};
 
 std::string released_directory(Version version) {
-  return kReleasedDirectory + (version == Version::format1 ? "2669b63/" : "e4b2983/");
+  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/"};
+  return kReleasedDirectory + kCommits[static_cast<int>(version)];
 }
 
 std::string program_of(Version version) {
@@ -40,7 +41,8 @@ std::string program_of(Version version) {
 }
 
 Requirement has_released() {
-  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)),
+  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
+              exists(program_of(Version::format3)),
           "the released versions, built from the git history"};
 }
 
@@ -102,7 +104,7 @@ TEST_CASE("a job of a released version can be forgotten, and reappears when it r
   for (const Version version : {Version::format1, Version::format2}) {
     const Quorum quorum(1);
     const auto check_listed = [&](bool listed) {
-      for (const Version reader : {Version::format2, Version::current}) {
+      for (const Version reader : {Version::format2, Version::format3, Version::current}) {
         const ProcessResult result =
             Launch({program_of(reader), "--history"}).args(quorum.arguments()).run();
         CHECK(contains(result.out, "job") == listed);
@@ -278,6 +280,82 @@ TEST_CASE("released versions share a queue with occurrences, and do not list the
     CHECK(contains(listing, "job"));
     CHECK_FALSE(contains(listing, "once{"));
   }
+}
+
+/// The given version of redlock-run, for these servers.
+ProcessResult run_version(Version version, const Quorum& quorum, const ReleasedArgs& args) {
+  return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
+}
+
+TEST_CASE("version 1.0.0 shares successes and attempts in both directions") {
+  SKIP_UNLESS(has_released());
+  for (const std::size_t servers : {1U, 3U}) {
+    for (const auto& [first, second] : {std::pair(Version::format3, Version::current),
+                                        std::pair(Version::current, Version::format3)}) {
+      CAPTURE(servers);
+      CAPTURE(static_cast<int>(first));
+      const Quorum quorum(servers);
+      const auto attempt = [&quorum](Version version, const char* limit, const char* command) {
+        return run_version(version, quorum,
+                           {"--schedule", "0 0 29 2 *", "--attempts", limit, "job", command});
+      };
+      CHECK_EXIT(attempt(first, "1", "false"), exit_with(1));
+      CHECK(contains(attempt(second, "1", "true").err, "attempt 1 started on "));
+      CHECK_EXIT(attempt(second, "2", "false"), exit_with(1));
+      CHECK(contains(attempt(first, "2", "true").err, "attempt 2 started on "));
+      CHECK_EXIT(attempt(first, "3", "true"), exit_with(0));
+      const ProcessResult skipped = attempt(second, "4", "false");
+      CHECK_EXIT(skipped, exit_with(0));
+      CHECK(contains(skipped.err, "already done"));
+      CHECK_FALSE(contains(skipped.err, "schedule"));
+      CHECK_FALSE(contains(skipped.err, "unknown host"));
+    }
+  }
+}
+
+TEST_CASE("the IDs of version 1.0.0 stay done after an upgrade, and it cannot evict newer ones") {
+  SKIP_UNLESS(has_released());
+  const Quorum quorum(1);
+  const auto loop = [&quorum](Version version, const std::string& name, int count, bool is_done) {
+    for (int i = 0; i < count; ++i) {
+      const ProcessResult result =
+          run_version(version, quorum, {"--once-for", name + std::to_string(i), "job", "true"});
+      CHECK(contains(result.err, "already done") == is_done);
+    }
+  };
+  loop(Version::format3, "old", 64, false);
+  loop(Version::current, "new", 140, false);
+  loop(Version::current, "old", 64, true);
+  loop(Version::format3, "later", 64, false);
+  loop(Version::current, "new", 140, true);
+}
+
+TEST_CASE("released versions read a job with archives, notices and a forwarded signal") {
+  SKIP_UNLESS(has_released());
+  const Quorum quorum(1);
+  const OnceJob once(quorum.arguments());
+  const TempDir dir;
+  Run holder = once.launch({"--once-for", "x"},
+                           "trap 'exit 0' TERM; touch " + dir.file("in") + "; sleep 600 & wait")
+                   .start();
+  holder.run_until([&] { return exists(dir.file("in")); });
+  CHECK(contains(once.run("dropped").err, "was skipped"));
+  holder.signal(SIGTERM);
+  CHECK_EXIT(holder.wait(), exit_with(0));
+  for (const Version old : {Version::format2, Version::format3}) {
+    for (const char* const prefix : {"lock:", ""}) {
+      const ProcessResult listing = run_version(old, quorum, {"--history", "--prefix", prefix});
+      CHECK_EXIT(listing, exit_with(0));
+      CHECK(listing.err == "");
+      CHECK(std::ranges::count(listing.out, '\n') == 2);
+    }
+    CHECK(contains(run_version(old, quorum, {"--history", "job", "--json"}).out,
+                   R"("outcome":"success","exit_status":0)"));
+  }
+  CHECK(contains(run_version(Version::format3, quorum, {"--status", "job"}).out, "'x': done"));
+  CHECK_EXIT(run_version(Version::format3, quorum, {"--once-for", "dropped", "job", "false"}),
+             exit_with(1));
+  CHECK(contains(once.manage({"--history"}).out, "skipped: lock held by"));
 }
 
 }  // namespace

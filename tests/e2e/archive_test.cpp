@@ -1,0 +1,144 @@
+// A done ID stays done after it has left the occurrence record.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <ctime>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "redis/commands.h"
+#include "redis/lock_text.h"
+#include "support/quorum.h"
+
+TEST_SUITE_BEGIN("archive");
+
+namespace redlock::test::archive {
+namespace {
+
+const LockKey kLock(kJobKey);
+
+/// Records a success with the script of a real run, which is much faster than starting one.
+void record_success(RedisServer& server, const std::string& id, std::int64_t since) {
+  redis::LockIdentity run;
+  run.key = kLock;
+  run.slots = {kLock};
+  run.run_id = std::string(32, 'a');
+  run.token = [&](core::Attempt attempt) {
+    return redis::make_token(run.run_id, attempt, {"web1", 1, since});
+  };
+  run.occurrence = id;
+  redis::Request request;
+  request.kind = core::RequestKind::release;
+  request.start_only = true;
+  request.start = core::Start{
+      .run = run.run_id, .attempt = core::Attempt(1), .state = core::Start::State::succeeded};
+  const Reply reply = server.command(redis::Commands(run).script(request));
+  if (reply.kind == Reply::Kind::error) FAIL(reply.text);
+}
+
+/// The first `count` numbers that share the archive of "0".
+std::vector<std::string> colliding_ids(std::size_t count) {
+  std::vector<std::string> ids;
+  for (int i = 0; ids.size() < count; ++i) {
+    const std::string id = std::to_string(i);
+    if (redis::archive_key(kLock, id) == redis::archive_key(kLock, "0")) ids.push_back(id);
+  }
+  return ids;
+}
+
+TEST_CASE("two hosts that loop over 150 tenants run each once") {
+  for (const std::size_t servers : {1U, 3U}) {
+    const Quorum quorum(servers);
+    const OnceJob job(quorum.arguments());
+    std::string expected;
+    for (int host = 0; host < 2; ++host) {
+      for (int tenant = 0; tenant < 150; ++tenant) {
+        const std::string id = std::to_string(tenant);
+        CHECK(job.launch({"-q", "--once-for", id}).run().err == "");
+        if (host == 0) expected += id + ";";
+      }
+    }
+    CHECK(job.starts() == expected);
+  }
+}
+
+TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
+  RedisServer server;
+  const OnceJob job(server);
+  job.launch({"--attempts", "1", "--once-for", "failed"}, "false").run();
+  for (int i = 0; i < 10'000; ++i) record_success(server, "tenant-" + std::to_string(i), 1);
+  long successes = 0;
+  for (std::uint32_t number = 0; number < redis::kArchives; ++number)
+    successes += std::ranges::count(server.get(redis::archive_key(kLock, number)).value(), '\t');
+  CHECK(successes == 10'001);
+  CHECK(server.get(kJobRecord).value().size() < 8'000);
+
+  server.reset_counters();
+  CHECK(contains(job.run("tenant-0").err, "already done: occurrence 'tenant-0' ran on web1"));
+  CHECK_EXIT(job.launch({"--attempts", "1", "--once-for", "failed"}).run(), exit_with(75));
+  CHECK_EXIT(job.run("new"), exit_with(0));
+  CHECK(server.script_calls() == 4);
+  CHECK(contains(job.manage({"--once-for", "tenant-1", "--status"}).out, "'tenant-1': done"));
+  CHECK_EXIT(redlock(server, {"--once-for", "tenant-2", "job", "/missing"}).run(), exit_with(0));
+  CHECK(std::ranges::count(redlock(server, {"--history", "--prefix", ""}).run().out, '\n') == 2);
+
+  CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
+  CHECK(only_records_left(server));
+  job.run("tenant-0");
+  CHECK(job.starts() == "failed;new;tenant-0;");
+}
+
+TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is recent") {
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    Quorum quorum(servers);
+    const OnceJob job(quorum.arguments());
+    const std::vector<std::string> ids = colliding_ids(143);
+    quorum.each(0, servers, [&ids](RedisServer& server) {
+      for (std::size_t i = 0; i < 140; ++i)
+        record_success(server, ids[i], i == 0 ? 1 : std::time(nullptr));
+    });
+    const auto output = [&](const std::string& id) {
+      return job.launch({"-q", "--once-for", id}).run().err;
+    };
+    CHECK(output(ids[140]) == "");
+    CHECK(contains(output(ids[141]), "recent occurrence '" + ids[1] + "' was deleted"));
+    CHECK(output(ids[142]) == "");
+    CHECK(std::ranges::count(quorum[0].get(redis::archive_key(kLock, "0")).value(), '\n') == 141);
+  }
+}
+
+TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when that is too few") {
+  RedisServer server;
+  server.command({"ACL", "SETUSER", "cron", "on", ">secret", "+eval", "+get", "+set", "+pttl",
+                  "+pexpire", "+del", "~" + kJobKey, "~" + kJobFence, "~" + kJobHistory,
+                  "~" + kJobRecord, "~" + kJobPause});
+  const OnceJob job({"-r", server.url("cron:secret")});
+  for (int i = 0; i < 128; ++i)
+    CHECK(job.launch({"-q", "--once-for", std::to_string(i)}).run().err == "");
+  CHECK(contains(job.run("0").err, "already done"));
+  CHECK(contains(job.launch({"-q", "--once-for", "new"}).run().err, "'0' was deleted"));
+  CHECK(contains(job.manage({"--history"}).out, "new"));
+  CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
+}
+
+TEST_CASE("an archive that contains other data is named, and left unchanged") {
+  RedisServer server;
+  const std::string key = redis::archive_key(kLock, "x");
+  server.set(key, "text");
+  const ProcessResult result = OnceJob(server).run("x");
+  CHECK_EXIT(result, exit_with(69));
+  CHECK(contains(result.err, key + "' does not contain a valid occurrence record"));
+  CHECK(server.keys() == std::vector{key});
+}
+
+TEST_CASE("the key of an archive is part of the stored format") {
+  CHECK(redis::archive_key(kLock, "2026-12-25T02:30") ==
+        "{lock:job}:archive/67:once{lock:job}:fence");
+}
+
+}  // namespace
+}  // namespace redlock::test::archive
+
+TEST_SUITE_END();
