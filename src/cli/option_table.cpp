@@ -299,7 +299,7 @@ constexpr Option kOptions[] = {
     {kInspection, "--check", "", "check the servers, permissions and settings",
      store_action<Action::check>, kAction | kCommon},
 
-    {kGeneral, "-q,--quiet", "", "log only errors and lost leases",
+    {kGeneral, "-q,--quiet", "", "log only problems that need attention",
      [](Settings& s, Value v) { s.quiet_origin = v.boolean() ? v.origin : Origin::none; }, kCommon},
     {kGeneral, "-v,--verbose", "", "log state changes; -vv also logs each request", store_verbose,
      kCommon},
