@@ -229,10 +229,10 @@ std::optional<Incident> IncidentFinder::eviction() const {
   if (!evicted || std::ranges::none_of(evicted->starts, in_use)) return std::nullopt;
   return Incident{
       {.cause = "eviction"},
-      fmt::format(
-          "the record of the recent {} was deleted to make room, so it can run again; "
-          "spread the IDs over several names, or see --check if there are fewer than 10,000",
-          occurrence_name(evicted->id))};
+      fmt::format("the record of the recent {} was deleted to make room, so it can run again; "
+                  "spread the IDs "
+                  "over several names, and use --check to verify that the ACL allows the archives",
+                  occurrence_name(evicted->id))};
 }
 
 }  // namespace redlock::report

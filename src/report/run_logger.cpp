@@ -44,7 +44,8 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       log_(log),
       in_ci_(is_ci_environment()),
       // A CI log needs complete lines, even if the job has a pseudo-terminal.
-      on_terminal_(!config.output.json && !in_ci_ && supports_status_line()) {}
+      on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
+                   supports_status_line()) {}
 
 void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {

@@ -122,10 +122,9 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       break;
     case core::Refusal::unconfirmed:
       log_.error(fmt::format(
-          "{}no quorum: fewer than {} of the {} servers report a holder or a pause, but that "
-          "prevents this run ({}); see --status and --check; last seen: {}",
-          timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
-          reasons_.of_refusal(true, now), describe_holder(now)));
+          "{}no quorum: a minority of the servers has a holder or a pause, which blocks this run "
+          "({}); see --status and --check; last seen: {}",
+          timeout_prefix(now), reasons_.of_refusal(true, now), describe_holder(now)));
       break;
     case core::Refusal::split:
       log_.error(

@@ -84,7 +84,7 @@ TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
   CHECK(std::ranges::count(redlock(server, {"--history", "--prefix", ""}).run().out, '\n') == 2);
 
   CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
-  CHECK(only_records_left(server));
+  for (const std::string& key : server.keys()) CHECK_FALSE(contains(key, ":once{"));
   job.run("tenant-0");
   CHECK(job.starts() == "failed;new;tenant-0;");
 }
@@ -113,7 +113,7 @@ TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when tha
   RedisServer server;
   server.command({"ACL", "SETUSER", "cron", "on", ">secret", "+eval", "+get", "+set", "+pttl",
                   "+pexpire", "+del", "~" + kJobKey, "~" + kJobFence, "~" + kJobHistory,
-                  "~" + kJobRecord, "~" + kJobPause});
+                  "~" + kJobRecord, "~" + kJobPause, "~{lock:job}:history{lock:job}:fence"});
   const OnceJob job({"-r", server.url("cron:secret")});
   for (int i = 0; i < 128; ++i)
     CHECK(job.launch({"-q", "--once-for", std::to_string(i)}).run().err == "");

@@ -26,7 +26,9 @@ void check_scripts(const std::vector<std::pair<std::string, std::string>>& expec
       CAPTURE(expectations[i].first);
       const ProcessResult& result = runs[i - first].wait();
       CHECK_EXIT(result, expectations[i].second);
-      CHECK(result.err == "");
+      const bool exited = result.termination.starts_with("exit");
+      CHECK(std::ranges::count(result.err, '\n') == (exited ? 0 : 1));
+      CHECK(contains(result.err, "COMMAND was terminated by SIG") == !exited);
       CHECK(!result.dumped_core);
     }
   }

@@ -283,7 +283,7 @@ TEST_CASE("a COMMAND that immediately signals its process group affects neither 
   };
   Run killed = run("kill -KILL 0");
   CHECK_EXIT(killed.wait(), killed_by(SIGKILL));
-  CHECK(killed.err() == "");
+  CHECK(killed.err() == "redlock-run: job: COMMAND was terminated by SIGKILL\n");
   Run stopped = run("kill -STOP 0; exit 3");
   const pid_t command = stopped.command();
   // Send CONT repeatedly, because /proc does not show when a traced process is stopped.

@@ -41,7 +41,9 @@ Gateway::Rule without(const Command& commands) {
 bool uses_literal_keys(const std::string& script) {
   const std::string call = "call('";
   for (std::size_t at = 0; (at = script.find(call, at)) != std::string::npos;) {
-    at = script.find("', ", at + call.size());
+    at += call.size();
+    if (script.compare(at, 6, "TIME')") == 0) continue;  // takes no key
+    at = script.find("', ", at);
     if (at == std::string::npos) return false;
     const std::string key = script.substr(at + 3, 6);
     const bool named = key.starts_with("KEYS[") && std::isdigit(key[5]) != 0;

@@ -153,7 +153,10 @@ TEST_CASE("--pause and --resume require a majority of the servers") {
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
   quorum[0].restart();
   quorum[1].kill9();
-  check_paused(job.run("x"));
+  // The one reachable copy prevents the run, but it could also be left over from an ended pause.
+  const ProcessResult blocked = job.run("x");
+  CHECK_EXIT(blocked, exit_with(69));
+  CHECK(contains(blocked.err, "paused by alice on "));
   CHECK_EXIT(job.manage({"--resume"}), exit_with(0));
   quorum[1].restart();
   Run run = job.hold({});

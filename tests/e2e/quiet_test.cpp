@@ -246,7 +246,7 @@ TEST_CASE("a terminal shows why a run without -w is still retrying") {
                   .on_terminal(terminal.path())
                   .start();
     std::string shown;
-    run.run_until([&] { return contains(shown += terminal.shown(), "replica"); });
+    run.run_until([&] { return contains(shown += terminal.shown(), "of its master"); });
     CHECK(contains(shown, "waiting for"));
   }
 }

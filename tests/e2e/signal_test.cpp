@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "os/signal_name.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"
@@ -93,7 +94,8 @@ TEST_CASE("if a signal kills COMMAND, the runner releases the lock and re-raises
     REQUIRE(wait_until([&dir] { return exists(dir.file("in")); }));
     run.signal(number);
     CHECK_EXIT(run.wait(), killed_by(number));
-    CHECK(run.err() == "");
+    CHECK(run.err() == "redlock-run: job: COMMAND was terminated by a forwarded " +
+                           os::signal_name(number) + "\n");
     CHECK(only_records_left(server));
   }
 }

@@ -225,8 +225,8 @@ TEST_CASE("a wait ends at its deadline regardless of the servers") {
   REQUIRE(gave_up);
   CHECK(d.now - kStart >= ms(5000));
   CHECK(d.now - kStart <= ms(5100));
-  // The last quorum reported held; later timeouts do not change that result.
-  CHECK(gave_up->why == Refusal::held);
+  // A reply from four seconds ago does not show that the lock is still held.
+  CHECK(gave_up->why == (unresponsive ? Refusal::unavailable : Refusal::held));
 }
 
 TEST_CASE("a wait ends as unavailable if no server ever replies") {

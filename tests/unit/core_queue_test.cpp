@@ -117,12 +117,22 @@ TEST_CASE("a waiter keeps its ticket when it rejoins the queue") {
 
 TEST_CASE("a final attempt is made just before the wait expires") {
   LeaseDriver d = queued(waiting(1, Duration::seconds(4)));
+  // This attempt confirms the holder, in case the final one gets no reply in time.
+  d.wake();
+  CHECK(d.now >= kStart + ms(3000));
+  d.held(0, kLongTtl);
+  d.queue(0, kLongTtl);
   d.wake();
   CHECK(kind(d) == RequestKind::acquire);
   CHECK(d.now < kStart + Duration::seconds(4));
   CHECK(d.now >= kStart + ms(3500));
   SUBCASE("the lock is free, but no notification arrived") {
     CHECK(only<Granted>(d.grant(0)));
+  }
+  SUBCASE("the reply is late, and the confirmed holder counts") {
+    std::optional<GaveUp> gave_up;
+    while (!gave_up) gave_up = only<GaveUp>(d.wake());
+    CHECK(gave_up->why == Refusal::held);
   }
   SUBCASE("the lock is held, and no further attempt follows") {
     d.held(0, kLongTtl);

@@ -381,7 +381,7 @@ TEST_CASE("an unsent acquire does not cancel the release of an earlier attempt")
   CHECK(d.pending(0)->attempt == core::Attempt(1));
 }
 
-TEST_CASE("a retained key on a minority proves that the job has run, so it is not a split vote") {
+TEST_CASE("a retained key on a minority is neither a split vote nor proof of a holder") {
   LeaseDriver d(lease_config(2));
   d.begin();
   core::Outcome kept = held_by("other");
@@ -389,7 +389,7 @@ TEST_CASE("a retained key on a minority proves that the job has run, so it is no
   const auto gave_up =
       until_given_up(d, 2, [&](std::size_t i) { return i == 0 ? granted_by("s") : kept; });
   REQUIRE(gave_up);
-  CHECK(gave_up->why == Refusal::contended);
+  CHECK(gave_up->why == Refusal::unconfirmed);
   CHECK(d.now - kStart == ms(1000));
 }
 

@@ -162,7 +162,8 @@ TEST_CASE("time spent suspended counts towards --wait") {
   d.now = d.now + Duration::seconds(11);
   const auto gave_up = only<GaveUp>(d.step(TryAgain{}));
   REQUIRE(gave_up);
-  CHECK(gave_up->why == Refusal::held);
+  // The holder's lease may have ended long ago.
+  CHECK(gave_up->why == Refusal::unavailable);
 }
 
 TEST_CASE("a buffered reply still counts if --wait expired while the process was stopped") {

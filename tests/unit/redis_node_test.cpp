@@ -39,7 +39,7 @@ TEST_CASE("a plain URL requires no setup commands") {
   CHECK(commands[0][5] == "{lock:job}:fence");
   CHECK(commands[0][7] == token_text(1));
   CHECK(commands[0][8] == "30000");
-  CHECK(commands[0][9] == "1000::skip");
+  CHECK(commands[0][9] == "1000::granted");
 }
 
 TEST_CASE("a queue request and its SUBSCRIBE fit into one TCP segment") {
@@ -82,7 +82,7 @@ TEST_CASE("a heal passes the issued fencing token instead of the current time") 
   FakeRedis server(grant);
   NodeDriver driver(server.url());
   driver.outcome(driver.send(RequestKind::heal, 1, 77));
-  CHECK(server.commands().at(0).at(9) == "77::skip");
+  CHECK(server.commands().at(0).at(9) == "77::granted");
 }
 
 TEST_CASE("keys are binary-safe") {

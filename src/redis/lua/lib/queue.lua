@@ -21,9 +21,8 @@ local function enqueue(ttl, holder)
   holder = holder:sub(1, MAX_HOLDER_BYTES)
   local score = tonumber(SCORE)
   if score == 0 then
-    score = tonumber(try('GET', FENCE_KEY)) or 0
-    local last = try('ZRANGE', QUEUE_KEY, -1, -1, 'WITHSCORES')[2]
-    if last then score = math.max(score, tonumber(last) + 1) end
+    local last = try('ZRANGE', QUEUE_KEY, -1, -1, 'WITHSCORES')[2] or 0
+    score = math.max(tonumber(try('GET', FENCE_KEY)) or 0, tonumber(last) + 1)
     if not (score >= 1 and score < 2^53) then score = 1 end
   end
   score = ('%.0f'):format(score)
