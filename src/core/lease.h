@@ -196,6 +196,7 @@ class Lease {
   void grant();
   void fail_attempt(Refusal why, Retry retry);
   Refusal refusal_of_votes() const;
+  std::size_t held_count(const std::string& holder_id) const;
   std::size_t max_held_by_other() const;
   bool is_held() const;
   bool is_blocked_on_purpose() const;
@@ -320,6 +321,8 @@ class Lease {
   /// Start of the current series of Retry::briefly failures; never() outside such a series.
   TimePoint failing_since_ = TimePoint::never();
   std::optional<NodeReport> last_held_;
+  /// The last holder, or pause, that a quorum has reported.
+  std::optional<NodeReport> confirmed_holder_;
   /// When a quorum first and last reported one other holder; never() and past() until then.
   TimePoint first_held_at_ = TimePoint::never();
   TimePoint last_held_at_ = TimePoint::past();

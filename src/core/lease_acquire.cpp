@@ -228,17 +228,21 @@ bool Lease::other_holder_outlasts_ttl() const {
   });
 }
 
+/// How many servers have reported this holder in the current attempt.
+std::size_t Lease::held_count(const std::string& holder_id) const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(nodes_, [&holder_id](const NodeState& node) {
+        return node.replied && node.report.reply_code == ReplyCode::held &&
+               node.report.holder_id == holder_id;
+      }));
+}
+
 /// The largest number of servers held by any single other holder.
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
   for (const NodeState& one : nodes_) {
     if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
-    const auto same = static_cast<std::size_t>(
-        std::count_if(nodes_.begin(), nodes_.end(), [&one](const NodeState& node) {
-          return node.replied && node.report.reply_code == ReplyCode::held &&
-                 node.report.holder_id == one.report.holder_id;
-        }));
-    max_count = std::max(max_count, same);
+    max_count = std::max(max_count, held_count(one.report.holder_id));
   }
   return max_count;
 }
@@ -280,6 +284,10 @@ std::size_t Lease::paused_count() const {
 
 /// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
 void Lease::set_last_held(const NodeReport& report) {
+  // The key of a contender must not hide the holder.
+  const bool in_minority =
+      report.reply_code == ReplyCode::held && held_count(report.holder_id) < quorum();
+  if (in_minority && max_held_by_other() >= quorum()) return;
   const auto held = static_cast<std::size_t>(std::ranges::count_if(
       nodes_, [](const NodeState& node) { return node.report.reply_code == ReplyCode::held; }));
   const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
@@ -371,18 +379,23 @@ std::optional<PastRun> Lease::unfinished_run() const {
     if (!candidate.was_free || !run || !run->unfinished) continue;
     // The servers on which it may have held the lock. Without a quorum it did not start COMMAND.
     std::size_t possible = 0;
+    std::size_t certain = 0;
+    bool ended = false;
     bool superseded = false;
     for (const NodeState& node : nodes_) {
       const std::optional<PastRun>& other = node.previous_run;
       if (!node.was_free || (other && other->unfinished)) {
         ++possible;
+        if (node.was_free && other->id == run->id) ++certain;
       } else if (other) {
+        ended = ended || other->id == run->id;
         // The margin covers the delays with which different servers record one event.
-        superseded = superseded || other->id == run->id ||
-                     other->age + config_.timing.node_timeout < run->age;
+        superseded = superseded || other->age + config_.timing.node_timeout < run->age;
       }
     }
-    if (possible >= quorum() && !superseded) return run;
+    // A later holder would have left its entry in every quorum. An earlier one can look more
+    // recent, if its release was delayed.
+    if (!ended && (certain >= quorum() || (possible >= quorum() && !superseded))) return run;
   }
   return std::nullopt;
 }

@@ -63,7 +63,12 @@ void Lease::finish_rollback() {
                                     [](const NodeState& node) { return node.in_queue; });
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
-  effects_.emplace_back(GaveUp{.why = final ? last_refusal_ : conclude(),
+  const Refusal why = final ? last_refusal_ : conclude();
+  // A minority must not turn a holder into a pause, which would hide a dropped occurrence.
+  const bool held = why == Refusal::held || why == Refusal::contended;
+  if (held && confirmed_holder_ && !confirmed_holder_->paused && last_held_ && last_held_->paused)
+    last_held_ = confirmed_holder_;
+  effects_.emplace_back(GaveUp{.why = why,
                                .seen_held = last_held_ && last_held_->may_be_held(now_),
                                .paused = last_held_ && last_held_->paused});
 }
@@ -73,8 +78,9 @@ void Lease::confirm_holder() {
   if (max_held_by_other() < quorum()) return;
   std::vector<TimePoint> times;
   for (const NodeState& node : nodes_) {
-    if (node.replied && node.report.reply_code == ReplyCode::held)
-      times.push_back(node.report.received_at);
+    if (!node.replied || node.report.reply_code != ReplyCode::held) continue;
+    times.push_back(node.report.received_at);
+    if (held_count(node.report.holder_id) >= quorum()) confirmed_holder_ = node.report;
   }
   std::ranges::sort(times, std::greater());
   last_held_at_ = std::max(last_held_at_, times[quorum() - 1]);

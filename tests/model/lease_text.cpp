@@ -81,8 +81,8 @@ std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, random, state, now, nodes, next_request, phase_end, effects, attempt, fence,
                attempt_began, stragglers, vote_duration, result, records_until,
                ignores_server_counts, backoff, give_up, retry_by, failing_since, last_held,
-               first_held_at, last_held_at, last_refusal, rapid_attempts, ties, skips_pause,
-               suspending, paused_at, pause, queued_pause, jitter, throttled_until,
+               confirmed_holder, first_held_at, last_held_at, last_refusal, rapid_attempts, ties,
+               skips_pause, suspending, paused_at, pause, queued_pause, jitter, throttled_until,
                notified_attempt_at, standby_until, notified_slot, ticket, round, round_began,
                next_round, retake_until, hold_until, keep_until, end, linger_until, handing_over,
                untouched] = lease;
@@ -91,7 +91,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
   const bool seen_held = !first_held_at.is_never();
-  (void)last_held_at;  // selects only the reason for giving up
+  (void)std::tie(last_held_at, confirmed_holder);  // select only the reason for giving up
   // Without wait queues the end of a pause is computed only once.
   RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
             !notified_slot);
