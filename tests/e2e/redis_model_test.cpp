@@ -15,7 +15,10 @@
 
 #include "model/serve.h"
 #include "redis/commands.h"
+#include "redis/history.h"
+#include "redis/notice.h"
 #include "redis/occurrence_record.h"
+#include "redis/pause.h"
 #include "redis/reply.h"
 #include "sim/world.h"
 #include "support/redis_server.h"
@@ -79,6 +82,7 @@ std::string run_id_of(std::uint64_t run) {
 /// The value that a real server stores for `key`.
 std::string stored_value(const sim::Key& key) {
   if (key.run == sim::kForeignClient) return "another client";
+  if (key.run == sim::kPause) return "paused by " + redis::format_origin({"host", 1, 1});
   if (key.attempt == core::Attempt()) return run_id_of(key.run) + ".0";
   return redis::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
          (key.finished ? "+" : "");
@@ -87,10 +91,11 @@ std::string stored_value(const sim::Key& key) {
 /// Reduces a holder or holder ID from either side to RUNID[.ATTEMPT].
 std::string normalize(const std::string& holder) {
   if (holder.starts_with("another client")) return "another client";
-  if (!holder.starts_with("run ")) return holder.substr(0, holder.find('@'));
+  if (holder.starts_with("pause")) return "pause";
+  if (!holder.starts_with("run(")) return holder.substr(0, holder.find('@'));
   std::size_t digits = 0;
   const std::uint64_t run = std::stoull(holder.substr(4), &digits);
-  return run_id_of(run) + holder.substr(0, holder.find('+')).substr(4 + digits);
+  return run_id_of(run) + holder.substr(0, holder.find('+')).substr(5 + digits);
 }
 
 std::string format_starts(const core::Starts& starts) {
@@ -150,6 +155,12 @@ std::string format_outcome(const core::Outcome& o) {
       normalize(o.holder), normalize(o.holder_id), o.notifies_next, o.runs, o.finished,
       o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server.empty());
   for (const std::string& holder : o.slots) text += normalize(holder) + ",";
+  text += fmt::format(" paused={}", o.paused);
+  if (o.slot_remaining) text += fmt::format(" slot_ttl={}", o.slot_remaining->ms());
+  if (const std::optional<core::PastRun>& run = o.previous_run) {
+    text += fmt::format(" previous={} age={} unfinished={}", normalize(run->id).substr(0, 8),
+                        run->age.ms(), run->unfinished);
+  }
   if (!o.starts) return text;
   text += " starts=" + format_starts(*o.starts);
   for (const core::Start& start : *o.starts)
@@ -224,6 +235,10 @@ class Sequence {
     } else if (choice < 22 && !basic_) {
       // Fills the queue beyond the eight waiters that a release considers.
       for (std::uint32_t i = 0; i < run_count_; ++i) execute(random_request(RequestKind::queue));
+    } else if (choice < 26 && !basic_ && world_.plan.slots == 1) {
+      pick(3) == 0 ? pause_job() : resume_job();
+    } else if (choice < 30 && !basic_ && once_) {
+      add_notice();
     } else if (choice >= 97 && once_) {
       ++generation_;
       checker_.record = {};
@@ -277,7 +292,7 @@ class Sequence {
     // Favor the current holder, which uniform choices would rarely match.
     const std::uint32_t slot = core::slot_of(request.attempt, world_.plan.slots);
     const sim::Key* const key = node_.key(slot);
-    if (key != nullptr && key->run != sim::kForeignClient &&
+    if (key != nullptr && key->run != sim::kForeignClient && key->run != sim::kPause &&
         pick(kind == RequestKind::queue ? 8 : 2) == 0) {
       message.run = key->run;
       if (key->attempt != core::Attempt() && pick(4) != 0) request.attempt = key->attempt;
@@ -290,8 +305,11 @@ class Sequence {
     message.floor = near_counter();
     if (pick(3) != 0) request.fence = FencingToken(near_counter());
     if (pick(2) == 0) request.end.emplace();
+    message.keeps_history = pick(4) != 0;
     if (once_ && pick(6) != 0) add_occurrence(message);
     if (basic_) return message;
+    if (kind == RequestKind::acquire) request.checks_pause = pick(4) != 0;
+    if (kind == RequestKind::queue) request.checks_pause = pick(4) == 0;
     // Lua's default number format loses digits above 10^14.
     if (pick(50) == 0) message.floor = 1'700'000'000'000'001;
     if (pick(3) == 0) request.ticket = near_counter();
@@ -322,10 +340,12 @@ class Sequence {
 
   void execute(const sim::Message& message) {
     const core::Request& r = message.request;
-    transcript +=
-        fmt::format("kind={} run={} attempt={} fence={} min_fence={} score={} notify={} keep={}\n",
-                    static_cast<int>(r.kind), message.run, r.attempt.get(), r.fence.get(),
-                    message.floor, r.ticket, r.hand_over, r.keep.ms());
+    transcript += fmt::format(
+        "kind={} run={} attempt={} fence={} min_fence={} score={} notify={} keep={} "
+        "pause={} history={} end={}\n",
+        static_cast<int>(r.kind), message.run, r.attempt.get(), r.fence.get(), message.floor,
+        r.ticket, r.hand_over, r.keep.ms(), r.checks_pause, message.keeps_history,
+        r.end.has_value());
     if (!message.occurrence.empty()) {
       transcript += fmt::format("  id={} limit={} notify_all={} start={}\n",
                                 redis::encode_occurrence(message.occurrence), r.max_starts,
@@ -340,6 +360,11 @@ class Sequence {
       subscribe_to_occurrence(message.occurrence);
   }
 
+  redis::Reply evaluate(redis::Command command) {
+    command[1].insert(0, kVirtualClock);
+    return convert(server_.command(command));
+  }
+
   core::Outcome execute_script(const sim::Message& message) {
     redis::LockIdentity identity = identity_;
     identity.run_id = run_id_of(message.run);
@@ -348,11 +373,11 @@ class Sequence {
       return Token(stored_value({message.run, attempt, {}, {}}));
     };
     identity.wall_ms = [&](core::Attempt) { return static_cast<std::int64_t>(message.floor); };
-    const auto history = pick(4) == 0 ? redis::HistoryKey::none : redis::HistoryKey::standard;
-    redis::Command command = redis::Commands(identity).script({message.request, history});
-    command[1].insert(0, kVirtualClock);
+    const auto history =
+        message.keeps_history ? redis::HistoryKey::standard : redis::HistoryKey::none;
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
-    const redis::Reply reply = convert(server_.command(command));
+    const redis::Reply reply =
+        evaluate(redis::Commands(identity).script({message.request, history}));
     if (message.request.reads_starts) return redis::parse_once_reply(reply).outcome;
     return redis::parse_reply(message.request.kind, reply).outcome;
   }
@@ -395,8 +420,9 @@ class Sequence {
     for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
       const LockKey& name = identity_.slots[slot];
       if (const sim::Key* const key = node_.key(slot)) {
-        simulated +=
-            fmt::format("{} ttl={} ", stored_value(*key), (key->expires - node_.local()).ms());
+        const std::string ttl =
+            key->expires.is_never() ? "" : std::to_string((key->expires - node_.local()).ms());
+        simulated += fmt::format("{} ttl={} ", stored_value(*key), ttl);
       }
       if (const auto value = server_.get(name.get())) {
         real +=
@@ -418,16 +444,31 @@ class Sequence {
     if (once_) compare_record();
   }
 
+  std::vector<redis::Occurrence> read_occurrences(const std::string& key) {
+    const redis::OccurrenceRecord record =
+        redis::parse_record(evaluate(redis::record_command(key)), key);
+    REQUIRE(!record.error);
+    return record.occurrences;
+  }
+
   void compare_record() {
     const sim::OccurrenceRecord& record = node_.record();
     const std::string key = redis::occurrence_key(identity_.key);
     const auto real = server_.get(key);
-    REQUIRE(record.entries.empty() == !real);
+    REQUIRE((record.entries.empty() && record.notices.empty()) == !real);
     if (!real) return;
-    std::string simulated = "occurrences\n";
-    for (const auto& [id, starts] : record.entries)
-      simulated += redis::encode_occurrence(id) + format_starts(starts) + "\n";
-    REQUIRE(simulated == *real);
+    const std::vector<redis::Occurrence> recent = read_occurrences(key);
+    REQUIRE(recent.size() <= record.entries.size());
+    std::size_t index = 0;
+    for (const auto& [id, starts] : record.entries) {
+      // The record has the latest IDs in order. The others are only in their archives.
+      const std::vector<redis::Occurrence> candidates =
+          index < recent.size() ? std::vector{recent[index++]}
+                                : read_occurrences(redis::archive_key(identity_.key, id));
+      const auto stored = std::ranges::find(candidates, id, &redis::Occurrence::id);
+      REQUIRE(stored != candidates.end());
+      REQUIRE(format_starts(starts) == format_starts(stored->starts));
+    }
     REQUIRE(std::to_string((record.expires - node_.local()).ms()) ==
             server_.command({"HGET", "ttl", key}).text);
   }
@@ -460,6 +501,44 @@ class Sequence {
     node_.set_foreign_key(Duration::milliseconds(500));
     server_.set(identity_.slots[0].get(), stored_value(*node_.key()));
     server_.command({"HSET", "ttl", identity_.slots[0].get(), "500"});
+  }
+
+  void pause_job() {
+    const Duration duration =
+        pick(2) == 0 ? Duration::infinite() : Duration::milliseconds(100) * (1 + pick(20));
+    transcript += fmt::format("pause for {} ms\n", duration.ms());
+    node_.pause_job(duration);
+    for (const std::string& key : {redis::pause_key(identity_.key), identity_.key.get()})
+      evaluate(redis::pause_command(key, {.host = "host", .pid = 1, .since = 1}, duration));
+  }
+
+  void resume_job() {
+    transcript += "resume\n";
+    node_.resume_job();
+    bool was_paused = false;
+    for (const std::string& key : {redis::pause_key(identity_.key), identity_.key.get()})
+      was_paused |= evaluate(redis::resume_command(key)).elements.at(0).integer == 1;
+    if (was_paused) evaluate(redis::notify_command(identity_.key));
+  }
+
+  /// Also marks the cause as reported in the history.
+  void add_notice() {
+    const std::uint64_t run = 1 + pick(run_count_);
+    const std::uint64_t cause = 1 + pick(run_count_);
+    const std::string id = std::to_string(generation_) + kIdSuffixes[pick(3)];
+    transcript += fmt::format("notice run={} cause={} id={}\n", run, cause, id);
+    const redis::Notice notice{.kind = redis::Notice::Kind::held,
+                               .cause = run_id_of(cause),
+                               .subject = id,
+                               .host = "host",
+                               .time = 1};
+    const redis::Reply reply = evaluate(
+        redis::notice_command(identity_.key, notice, run_id_of(run), Duration::seconds(60), id));
+    REQUIRE(normalize(node_.add_notice({sim::run_name(run), sim::run_name(cause), id}, id)) ==
+            redis::parse_reporter(reply).value());
+    node_.history().record_unknown(sim::run_name(cause));
+    evaluate(redis::record_unknown_command(identity_.key, redis::HistoryKey::standard,
+                                           run_id_of(cause)));
   }
 
   std::string channel(std::uint64_t run) const {
@@ -529,7 +608,7 @@ TEST_CASE("the server models match the Lua scripts on random request sequences")
   if (single == nullptr) CHECK(covered.size() == 16);
 }
 
-TEST_CASE("the simulator evicts the same starts and occurrences as the Lua scripts") {
+TEST_CASE("the simulator keeps the same starts and occurrences as the Lua scripts") {
   using enum core::Start::State;
   RedisServer server;
   Sequence sequence(server, kLastPlainSequence + 1);

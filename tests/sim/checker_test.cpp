@@ -220,5 +220,25 @@ TEST_CASE("the occurrence checks detect defects of the record and of its notific
   }
 }
 
+TEST_CASE("the report checks detect failures that no host prints") {
+  const std::pair<Check, Defects> cases[] = {
+      {Check::unreported, {.history_is_hidden = true}},
+      {Check::unreported, {.notices_name_nobody = true}},
+      {Check::false_paused, {.unavailable_reported_as = core::Ending::paused}},
+  };
+  for (const auto& [check, defects] : cases) {
+    bool detected = false;
+    for (std::uint64_t seed = 1; seed <= 2000 && !detected; ++seed) {
+      Plan plan = reporting_plan_from_seed(seed);
+      plan.broken = defects;
+      const Report report = run_simulation(plan);
+      detected = !report.violations.empty() && report.violations[0].check == check;
+      if (detected) REQUIRE(run_simulation(reporting_plan_from_seed(seed)).violations.empty());
+    }
+    const std::string name = name_of(check);
+    CHECK_MESSAGE(detected, name);
+  }
+}
+
 }  // namespace
 }  // namespace redlock::sim

@@ -10,11 +10,12 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",   "validity",   "early start",     "outlived",         "foreign key",
-      "leaked key",  "heal",       "fencing",         "pending requests", "request rate",
-      "busy loop",   "wait",       "liveness",        "false loss",       "early exit",
-      "history",     "missed run", "silent miss",     "repeated",         "start limit",
-      "false start", "false done", "false exhausted", "false recorded",   "late skip"};
+      "exclusion",    "validity",   "early start",     "outlived",         "foreign key",
+      "leaked key",   "heal",       "fencing",         "pending requests", "request rate",
+      "busy loop",    "wait",       "liveness",        "false loss",       "early exit",
+      "history",      "missed run", "silent miss",     "repeated",         "start limit",
+      "false start",  "false done", "false exhausted", "false recorded",   "late skip",
+      "false paused", "unreported"};
   return kNames[static_cast<int>(check)];
 }
 
@@ -58,6 +59,7 @@ void Checks::on_run_end(const Host& host, const core::Verdict& verdict) {
   check_wait(host, verdict);
   leave_contest(host, verdict);
   occurrences.on_run_end(host, verdict);
+  reports.on_run_end(host, verdict);
   if (!survivors) check_leaked_keys(host);
 }
 
@@ -80,8 +82,9 @@ void Checks::check_loss(const Host& host) {
 
 /// A run must end within its wait or connect timeout, plus the time for the last attempt.
 void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
-  const bool gave_up =
-      verdict.ending == core::Ending::held || verdict.ending == core::Ending::unavailable;
+  const bool gave_up = verdict.ending == core::Ending::held ||
+                       verdict.ending == core::Ending::paused ||
+                       verdict.ending == core::Ending::unavailable;
   if (!gave_up) return;
   ++world_.counts.gave_up;
   // A pause, or a job that could not be started in time, may extend the wait.
@@ -124,6 +127,7 @@ void Checks::on_job_start(const Host& host, std::uint64_t fence) {
   slot.last_fence = std::max(slot.last_fence, fence);
   slot.last_job_start = world_.schedule.now();
   occurrences.on_job_start(host);
+  reports.on_job_start(host);
 }
 
 bool Checks::fencing_applies(const Host& host) const {
@@ -135,6 +139,7 @@ bool Checks::fencing_applies(const Host& host) const {
 void Checks::on_job_end(const Host& host, core::CommandStatus status) {
   world_.record(host.index, "job exits");
   if (!status.signalled && status.value == 0) occurrences.on_job_success(host);
+  reports.on_job_end(host, status);
   for (Slot& slot : slots_) {
     if (slot.working == host.index) slot.working.reset();
   }

@@ -13,6 +13,7 @@
 #include "core/supervision.h"
 #include "sim/node.h"
 #include "sim/occurrence_checks.h"
+#include "sim/report_checks.h"
 #include "sim/schedule.h"
 
 namespace redlock::sim {
@@ -46,8 +47,10 @@ enum class Check {
   false_exhausted,   ///< "exhausted" implies enough starts, none of which holds the lock
   false_recorded,    ///< a result is reported as recorded only if a quorum has stored it
   late_skip,         ///< without faults, the waiters for a finished occurrence exit promptly
+  false_paused,      ///< "paused" implies that a quorum had a pause during the run
+  unreported,        ///< no occurrence fails silently; see report_checks.h
 };
-inline constexpr int kChecks = 25;
+inline constexpr int kChecks = 27;
 
 const char* name_of(Check check);
 
@@ -58,7 +61,7 @@ struct Violation {
 
 class Checks {
  public:
-  explicit Checks(World& world) : occurrences(world), world_(world) {}
+  explicit Checks(World& world) : occurrences(world), reports(world), world_(world) {}
 
   const std::vector<Violation>& violations() const { return violations_; }
   /// Public for violations that only the test driver can detect.
@@ -84,6 +87,7 @@ class Checks {
   void on_data_loss(Node& node);
 
   OccurrenceChecks occurrences;
+  ReportChecks reports;
 
  private:
   /// The state of one run on one server.

@@ -14,6 +14,7 @@ namespace redlock::sim {
 void Checks::on_data_loss(Node& node) {
   counter_lost_ = true;
   occurrences.on_data_loss(node);
+  reports.on_data_loss();
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
     const Key* const key = node.key(slot);
     if (key == nullptr || key->run == kForeignClient) continue;

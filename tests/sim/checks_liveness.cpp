@@ -36,7 +36,7 @@ void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
   }
   if (outcome.reply_code != core::ReplyCode::held) return;
   const std::string& holder = outcome.holder_id;
-  if (!holder.starts_with("run ") || std::stoull(holder.substr(4)) < contest_.first_run) {
+  if (!holder.starts_with("run(") || std::stoull(holder.substr(4)) < contest_.first_run) {
     contest_.lock_was_free = false;
   }
 }

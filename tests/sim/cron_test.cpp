@@ -188,7 +188,7 @@ nodes 3   ttl 30s   hosts 2
 0s     b is partitioned from node 1
 0.1s   a runs a job of 8s
 1s     b runs a job of 0.1s, without waiting
-expect b ends with held
+expect b ends with no quorum
 expect b ends by 5s
 )");
 }

@@ -11,6 +11,27 @@ void FaultInjector::begin() {
   world_.schedule.in(world_.plan.fault_period, [this] { world_.end_faults(); });
   world_.on_record_written = [this](const Node& node) { inject_after_write(node.index); };
   schedule_next();
+  if (world_.plan.job_pauses) schedule_job_pause();
+}
+
+void FaultInjector::schedule_job_pause() {
+  const Duration ttl = world_.plan.timing.ttl;
+  world_.schedule.in(pause_rng_.up_to(ttl * 5), [this, ttl] {
+    if (world_.faults_ended_at() <= world_.schedule.now()) return;
+    const bool resumes = pause_rng_.one_in(2);
+    const bool partial = pause_rng_.one_in(2);
+    const Duration duration =
+        pause_rng_.one_in(2) ? Duration::infinite() : pause_rng_.up_to(ttl * 4);
+    for (const auto& node : world_.nodes) {
+      if (partial && pause_rng_.one_in(2)) continue;
+      world_.schedule.in(pause_rng_.up_to(world_.plan.max_delay), [=, this, &node] {
+        const TimePoint now = world_.schedule.now();
+        if (node->last_fault() > now || world_.faults_ended_at() <= now) return;
+        resumes ? node->resume_job() : node->pause_job(duration);
+      });
+    }
+    schedule_job_pause();
+  });
 }
 
 void FaultInjector::schedule_next() {

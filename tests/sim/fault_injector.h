@@ -9,13 +9,15 @@ namespace redlock::sim {
 
 class FaultInjector {
  public:
-  explicit FaultInjector(World& world) : world_(world) {}
+  explicit FaultInjector(World& world) : world_(world), pause_rng_(world.plan.seed * 3) {}
 
   /// Schedules faults for the plan's fault period, and their removal at its end.
   void begin();
 
  private:
   void schedule_next();
+  /// Runs --pause or --resume at random times.
+  void schedule_job_pause();
   void inject_random_fault();
   /// Randomly timed faults would rarely fall between a write to the record and its reply.
   void inject_after_write(std::size_t node);
@@ -35,6 +37,7 @@ class FaultInjector {
   Duration random_duration(Duration max_duration) { return world_.rng.up_to(max_duration); }
 
   World& world_;
+  Rng pause_rng_;
 };
 
 }  // namespace redlock::sim

@@ -19,10 +19,10 @@ class World;
 
 struct Job {
   Duration duration = Duration::seconds(1);
-  bool exits_on_signal = true;  ///< false: only SIGKILL terminates it
-  Duration exit_delay;          ///< from the stop signal to exit
-  Duration max_start_delay;     ///< maximum delay from Spawn to exec
-  int status = 0;               ///< exit status on normal completion
+  bool exits_on_signal = true;    ///< false: only SIGKILL terminates it
+  Duration exit_delay = {};       ///< from the stop signal to exit
+  Duration max_start_delay = {};  ///< maximum delay from Spawn to exec
+  int status = 0;                 ///< exit status on normal completion
   bool executable = true;
 };
 

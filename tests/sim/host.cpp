@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <csignal>
+#include <iterator>
 #include <utility>
 
 #include "sim/world.h"
@@ -47,10 +48,12 @@ void Host::begin(const Command& command) {
                   Trace::kNone, command.max_starts);
   }
   ++world_.counts.runs;
+  const core::Timing timing =
+      command.ttl ? core::Timing::for_ttl(*command.ttl) : world_.plan.timing;
   core::RunConfig config;
   config.lease = {.nodes = links.size(),
                   .slots = world_.plan.slots,
-                  .timing = world_.plan.timing,
+                  .timing = timing,
                   .wait = command.wait,
                   .min_hold = world_.plan.min_hold,
                   .id = run_name(run_id_),
@@ -59,7 +62,7 @@ void Host::begin(const Command& command) {
   if (world_.plan.broken.gives_up_early) {
     config.lease.timing.connect_timeout = Duration::milliseconds(100);
   }
-  config.supervision.timing = world_.plan.timing;
+  config.supervision.timing = timing;
   config.supervision.max_run = command.max_run;
   config.supervision.min_hold = world_.plan.min_hold;
   config.supervision.once_per = world_.plan.once_per;
@@ -147,6 +150,7 @@ void Host::feed(const core::RunInput& input) {
   for (const core::RunEffect& effect : effects) {
     ++effects_;
     record_effect(effect);
+    world_.mail.on_effect(*this, effect);
     perform(effect);
     if (!run_) return;
   }
@@ -186,9 +190,10 @@ void Host::perform(const core::RunEffect& effect) {
   } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
     suspend();
   } else if (const auto* finished = std::get_if<core::Finish>(&effect)) {
-    const bool silent = world_.plan.broken.failures_are_silent &&
-                        finished->verdict.ending == core::Ending::unavailable;
-    finish(silent ? core::Verdict{.ending = core::Ending::held} : finished->verdict);
+    core::Verdict result = finished->verdict;
+    if (result.ending == core::Ending::unavailable)
+      result.ending = world_.plan.broken.unavailable_reported_as.value_or(result.ending);
+    finish(result);
   }
 }
 
@@ -209,6 +214,7 @@ void Host::send(const core::Send& out) {
   // A result is sent with attempt 0 to a server that has not received any acquire.
   const std::uint64_t floor = number == 0 ? 0 : floors_[number - 1];
   Message message{out.request, run_id_, world_.schedule.now(), floor, command_.occurrence};
+  message.ttl = command_.ttl;
   if (world_.plan.broken.release_omits_result) message.request.end.reset();
   ++world_.counts.requests;
   world_.checks.on_request(*this, out.node.get(), message);
@@ -217,16 +223,19 @@ void Host::send(const core::Send& out) {
 
 void Host::finish(const core::Verdict& what) {
   static constexpr const char* kMessages[] = {"ends: exit status %v", "ends: killed by signal %v",
-                                              "ends: held elsewhere", "ends: already done",
-                                              "ends: exhausted",      "ends: no quorum",
-                                              "ends: denied",         "ends: misconfigured",
-                                              "ends: interrupted",    "ends: not executable",
-                                              "ends: not started",    "ends: max-run",
-                                              "ends: lost",           "ends: survivors"};
+                                              "ends: held elsewhere", "ends: paused",
+                                              "ends: already done",   "ends: exhausted",
+                                              "ends: no quorum",      "ends: denied",
+                                              "ends: misconfigured",  "ends: interrupted",
+                                              "ends: not executable", "ends: not started",
+                                              "ends: max-run",        "ends: lost",
+                                              "ends: survivors"};
+  static_assert(std::size(kMessages) == static_cast<std::size_t>(core::Ending::survivors) + 1);
   world_.record(index, kMessages[static_cast<int>(what.ending)], Trace::kNone,
                 static_cast<std::uint64_t>(what.value));
   verdict = what;
   world_.checks.on_run_end(*this, what);
+  world_.mail.on_run_end(*this, what);
   end_run();
 }
 
@@ -243,6 +252,7 @@ void Host::kill_runner() {
   if (!run_) return;
   world_.record(index, "runner is killed");
   ++world_.counts.deaths;
+  world_.checks.reports.on_runner_killed(*this);
   runner.end();
   if (!guard.exists()) return end_run();
   for (const auto& link : links) link->close();

@@ -27,6 +27,8 @@ struct Command {
   Job job;
   std::string occurrence = {};   ///< the ID; empty for a plain run
   std::uint32_t max_starts = 0;  ///< as in core::LeaseConfig
+  /// Replaces the TTL of the plan. The checks of rates and progress still assume that one.
+  std::optional<Duration> ttl = {};
 };
 
 class Host {

@@ -176,7 +176,8 @@ void Link::pump_requests(std::uint64_t number) {
 
 void Link::send_back(std::uint64_t number, Reply what) {
   Connection& connection = connections_.at(number);
-  connection.last_reply_at = std::max(connection.last_reply_at, world_.schedule.now() + delay());
+  connection.last_reply_at =
+      std::max(connection.last_reply_at, world_.schedule.now() + node_.reply_delay + delay());
   what.at = connection.last_reply_at;
   connection.replies.push_back(std::move(what));
   world_.schedule.at(connection.last_reply_at, [this, number] { pump_replies(number); });

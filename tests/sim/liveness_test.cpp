@@ -138,7 +138,7 @@ TEST_CASE("the checks detect hosts that give up early, and failures that are not
   Plan plan = sites(3, 400);
   plan.broken.gives_up_early = true;
   CHECK(violation_of(start_together(plan)).starts_with("missed run"));
-  plan.broken.failures_are_silent = true;
+  plan.broken.unavailable_reported_as = core::Ending::held;
   CHECK(violation_of(start_together(plan)).starts_with("silent miss"));
 }
 

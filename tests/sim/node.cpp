@@ -64,6 +64,7 @@ core::Outcome Node::execute(const Message& message) {
       return renew(message);
     case core::RequestKind::release:
       record_start(message);
+      record_release(message);
       if (message.request.hand_over && message.request.notifies_all)
         notify_occurrence(message.occurrence);
       return release(message);
@@ -76,7 +77,12 @@ core::Outcome Node::execute(const Message& message) {
 core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
   outcome.reply_code = reply_code;
-  outcome.remaining = key.expires - local();
+  outcome.remaining = key.expires.is_never() ? Duration::infinite() : key.expires - local();
+  if (key.run == kPause) {
+    outcome.holder = outcome.holder_id = "pause";
+    outcome.paused = outcome.notifies_next = true;
+    return outcome;
+  }
   outcome.holder_id = key.run == kForeignClient ? "another client" : run_name(key.run);
   outcome.holder =
       outcome.holder_id + "." + std::to_string(key.attempt.get()) + (key.finished ? "+" : "");
@@ -89,18 +95,31 @@ core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
 /// With several slots, lists all holders and reports the slot that expires first.
 core::Outcome Node::held_with_slots(std::uint32_t slot) {
   core::Outcome outcome = held_by(*key(slot));
+  if (world_.plan.slots > 1 && !world_.plan.broken.slot_ttls_are_mixed)
+    outcome.slot_remaining = outcome.remaining;
   for (std::uint32_t i = 0; world_.plan.slots > 1 && i < world_.plan.slots; ++i) {
     if (key(i) == nullptr) {
       outcome.slots.emplace_back();
+      outcome.paused = false;
       continue;
     }
     const core::Outcome other = held_by(*key(i));
     outcome.slots.push_back(other.holder_id);
+    outcome.paused = outcome.paused && other.paused;
     if (other.remaining >= outcome.remaining) continue;
     outcome.remaining = other.remaining;
     outcome.holder = other.holder;
     outcome.notifies_next = other.notifies_next;
   }
+  return outcome;
+}
+
+/// A pause counts as the holder of every slot.
+core::Outcome Node::held_by_pause() {
+  core::Outcome outcome = held_by(*pause_key());
+  if (world_.plan.slots == 1) return outcome;
+  outcome.slots.assign(world_.plan.slots, outcome.holder_id);
+  outcome.slot_remaining = outcome.remaining;
   return outcome;
 }
 
@@ -112,13 +131,20 @@ core::Outcome Node::acquire(const Message& message, bool finished) {
       checks_uptime && uptime_seconds() < (plan.min_uptime.ms() + 999) / 1000 + 1;
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
-  const Key* const held = blocking_key(message.run, slot);
+  const bool paused = message.request.checks_pause && pause_key() != nullptr;
+  const Key* held = blocking_key(message.run, slot);
+  const bool replaces_pause =
+      held != nullptr && held->run == kPause && !message.request.checks_pause;
+  if (replaces_pause) held = nullptr;
   if (held != nullptr && held->run != message.run && !plan.broken.acquire_overwrites) {
-    outcome = held_with_slots(slot);
+    outcome = paused ? held_by_pause() : held_with_slots(slot);
   } else if (held != nullptr && held->run == message.run &&
              (held->finished || held->attempt > message.request.attempt)) {
     outcome.reply_code = core::ReplyCode::failed;
     return outcome;
+  } else if (!holds(message.run, message.request.attempt) && paused) {
+    if (held != nullptr) drop_key(message.run, slot);
+    outcome = held_by_pause();
   } else if (!holds(message.run, message.request.attempt) && (finished || low_uptime)) {
     outcome.reply_code = finished ? core::ReplyCode::finished : core::ReplyCode::below_min_uptime;
     if (held != nullptr) drop_key(message.run, slot);
@@ -129,7 +155,11 @@ core::Outcome Node::acquire(const Message& message, bool finished) {
     std::uint64_t& counter = data_.slots[slot].counter;
     if (!plan.broken.counter_not_incremented) ++counter;
     counter = std::max(counter, min_fence);
+    if (replaces_pause) data_.slots[slot].key.reset();
     set_key(message);
+    outcome.previous_run = previous_run(message);
+    if (message.keeps_history)
+      history().record_acquisition(run_name(message.run), message.request.attempt, slot, local());
     outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(counter);
   }
@@ -139,17 +169,39 @@ core::Outcome Node::acquire(const Message& message, bool finished) {
   return outcome;
 }
 
+std::optional<core::PastRun> Node::previous_run(const Message& message) const {
+  if (!message.keeps_history || world_.plan.broken.history_is_hidden) return std::nullopt;
+  return data_.history.previous_run(run_name(message.run), slot_of(message), local());
+}
+
+void Node::record_release(const Message& message) {
+  if (!message.keeps_history) return;
+  // A release does not name its slot.
+  const auto slot = world_.plan.slots == 1 ? std::optional(0U) : std::nullopt;
+  history().record_release(run_name(message.run), message.request.attempt, message.request.end,
+                           slot, local());
+}
+
 OccurrenceRecord& Node::record() {
-  if (data_.record.expires <= local()) data_.record.entries.clear();
+  if (data_.record.expires <= local()) data_.record = {};
   return data_.record;
+}
+
+std::string Node::add_notice(const Notice& notice, const std::string& id) {
+  if (world_.plan.broken.notices_are_lost) return notice.reporter;
+  if (world_.plan.broken.notices_name_nobody) return "-";
+  return record().add_notice(notice, id, local());
 }
 
 core::Outcome Node::acquire_once(const Message& message) {
   const std::string& id = message.occurrence;
-  const bool finished = record().is_finished(id, run_name(message.run), message.request.max_starts);
+  const std::uint32_t limit =
+      world_.plan.broken.start_limit_is_ignored ? 0 : message.request.max_starts;
+  const bool finished = record().is_finished(id, run_name(message.run), limit);
   core::Outcome outcome = acquire(message, finished && !world_.plan.broken.finished_is_ignored);
   if (outcome.reply_code == core::ReplyCode::granted) record_start(message);
   record().expires = local() + kRecordTtl;
+  outcome.previous_run = previous_run(message);
   outcome.starts = record().starts_of(id);
   if (world_.plan.broken.hidden_starts) {
     std::erase_if(*outcome.starts, [this](const core::Start& start) {
@@ -236,16 +288,15 @@ void Node::dequeue(std::uint64_t run) {
 
 core::Outcome Node::queue(const Message& message) {
   core::Outcome outcome;
-  outcome.reply_code = core::ReplyCode::held;
-  outcome.remaining = Duration::infinite();
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
-    const Key* const held = blocking_key(message.run, slot);
+    const Key* const held =
+        message.request.checks_pause ? pause_key() : blocking_key(message.run, slot);
     if (held == nullptr) {
       outcome = core::Outcome();
       outcome.reply_code = core::ReplyCode::gone;
       break;
     }
-    if (held->expires - local() < outcome.remaining) outcome = held_by(*held);
+    if (slot == 0 || held_by(*held).remaining < outcome.remaining) outcome = held_by(*held);
   }
   std::uint64_t ticket = message.request.ticket;
   if (ticket == 0) {
@@ -293,7 +344,8 @@ void Node::set_key(const Message& message) {
   world_.checks.on_key_set(*this, message);
   data_.slots[slot_of(message)].key =
       Key{message.run, message.request.attempt,
-          local() + std::max(world_.plan.timing.ttl, message.request.keep), message.sent};
+          local() + std::max(message.ttl.value_or(world_.plan.timing.ttl), message.request.keep),
+          message.sent};
 }
 
 void Node::drop_key(std::uint64_t by, std::uint32_t slot) {
@@ -303,6 +355,41 @@ void Node::drop_key(std::uint64_t by, std::uint32_t slot) {
 
 void Node::set_foreign_key(Duration ttl) {
   data_.slots[0].key = Key{kForeignClient, {}, local() + ttl, world_.schedule.now()};
+}
+
+void Node::evict_key(std::uint32_t slot) {
+  world_.record(Trace::kNone, "node %n loses a key", index);
+  world_.checks.on_data_loss(*this);
+  data_.slots[slot].key.reset();
+}
+
+const Key* Node::pause_key() {
+  return data_.pause && data_.pause->expires > local() ? &*data_.pause : nullptr;
+}
+
+TimePoint Node::paused_until() const {
+  return data_.pause ? std::max(pause_ended_, clock_.when(data_.pause->expires)) : pause_ended_;
+}
+
+void Node::end_pause() {
+  pause_ended_ = std::min(paused_until(), world_.schedule.now());
+  data_.pause.reset();
+}
+
+void Node::pause_job(Duration duration) {
+  world_.record(Trace::kNone, "the job is paused on node %n", index);
+  const TimePoint expires = duration.is_infinite() ? TimePoint::never() : local() + duration;
+  data_.pause = Key{kPause, {}, expires, world_.schedule.now()};
+  if (key() == nullptr || key()->run == kPause) data_.slots[0].key = data_.pause;
+}
+
+void Node::resume_job() {
+  const bool has_copy = key() != nullptr && key()->run == kPause;
+  if (pause_key() == nullptr && !has_copy) return;
+  world_.record(Trace::kNone, "the job is resumed on node %n", index);
+  end_pause();
+  if (has_copy) data_.slots[0].key.reset();
+  if (key() == nullptr) notify_waiters(false, 0);
 }
 
 void Node::crash(Memory memory) {
@@ -315,6 +402,7 @@ void Node::crash(Memory memory) {
   hangs_until_ = TimePoint::past();
   if (memory != Memory::kept) {
     world_.checks.on_data_loss(*this);
+    end_pause();
     data_ = memory == Memory::stale ? snapshot_ : State{};
   }
   subscribers_.clear();

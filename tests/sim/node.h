@@ -14,6 +14,7 @@
 #include "core/node_io.h"
 #include "sim/occurrence_record.h"
 #include "sim/plan.h"
+#include "sim/run_history.h"
 #include "sim/schedule.h"
 
 namespace redlock::sim {
@@ -26,12 +27,14 @@ struct Message {
   std::uint64_t run = 0;
   TimePoint sent;           ///< true time
   std::uint64_t floor = 0;  ///< minimum fencing token: the host's wall clock (ms) at attempt start
-  std::string occurrence = {};  ///< the ID; empty if the run has none
+  std::string occurrence = {};       ///< the ID; empty if the run has none
+  std::optional<Duration> ttl = {};  ///< if not that of the plan
+  bool keeps_history = true;
 };
 
-/// The run's core::Outcome::holder_id and core::Start::run.
+/// The run's core::Outcome::holder_id and core::Start::run. No name is a prefix of another.
 inline std::string run_name(std::uint64_t run) {
-  return "run " + std::to_string(run);
+  return "run(" + std::to_string(run) + ")";
 }
 
 struct Key {
@@ -44,6 +47,8 @@ struct Key {
 
 /// Key::run for a client other than redlock-run.
 inline constexpr std::uint64_t kForeignClient = 0;
+/// Key::run for the copy of a pause.
+inline constexpr std::uint64_t kPause = UINT64_MAX;
 
 /// The state of a server's data after a restart.
 enum class Memory {
@@ -81,7 +86,18 @@ class Node {
   }
   /// Empty if the record has expired.
   OccurrenceRecord& record();
+  RunHistory& history() { return data_.history; }
+  /// See OccurrenceRecord::add_notice().
+  std::string add_notice(const Notice& notice, const std::string& id);
   TimePoint local() const;
+
+  /// --pause and --resume. `duration` may be infinite.
+  void pause_job(Duration duration);
+  void resume_job();
+  /// Null if the pause key is missing or has expired.
+  const Key* pause_key();
+  /// The end of the latest pause in true time; past() if there was none.
+  TimePoint paused_until() const;
 
   /// Drops all connections and refuses new ones until start().
   void crash(Memory memory);
@@ -95,6 +111,8 @@ class Node {
   void save() { snapshot_ = data_; }
   /// Sets the first slot's key as a client other than redlock-run would.
   void set_foreign_key(Duration ttl);
+  /// Deletes one key, without a restart.
+  void evict_key(std::uint32_t slot);
   void set_ppm(std::int64_t ppm) { clock_.ppm = ppm; }
   /// The end of the last fault; never() while the server is down.
   TimePoint last_fault() const;
@@ -102,6 +120,8 @@ class Node {
   std::int64_t uptime_seconds() const;
 
   const std::size_t index;
+  /// In addition to the delay of the network.
+  Duration reply_delay;
 
  private:
   struct Slot {
@@ -113,6 +133,8 @@ class Node {
     WaitQueue waiters;
     TimePoint waiters_expire;
     OccurrenceRecord record;
+    RunHistory history;
+    std::optional<Key> pause;
   };
 
   /// `finished`: the occurrence may not be started again.
@@ -132,6 +154,10 @@ class Node {
   /// Whether the key's value equals the request's token. A finished key has a different value.
   bool matches_token(const Message& message);
   core::Outcome held_with_slots(std::uint32_t slot);
+  core::Outcome held_by_pause();
+  void end_pause();
+  std::optional<core::PastRun> previous_run(const Message& message) const;
+  void record_release(const Message& message);
   core::Outcome held_by(const Key& key, core::ReplyCode reply_code = core::ReplyCode::held) const;
   void set_key(const Message& message);
   void drop_key(std::uint64_t by, std::uint32_t slot);
@@ -147,6 +173,7 @@ class Node {
   std::uint64_t starts_ = 0;
   std::int64_t started_at_ = 0;  ///< in seconds, on the server's clock
   TimePoint hangs_until_ = TimePoint::past();
+  TimePoint pause_ended_ = TimePoint::past();  ///< of a pause that is no longer stored
   TimePoint last_fault_ = TimePoint::past();
 };
 

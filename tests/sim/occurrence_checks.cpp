@@ -202,7 +202,10 @@ void OccurrenceChecks::check_cancelled(const Host& host) {
 void OccurrenceChecks::check_prompt_exit(const Host& host, const Facts& facts) {
   const Plan& plan = world_.plan;
   Duration limit = plan.max_connect_time + plan.max_delay * 12 + Duration::milliseconds(100);
-  if (views_.at(host.index).follows_backoff) {
+  if (host.command().wait == Duration() && host.attempt().get() > 1) {
+    // Without a wait there are no notifications, and a pause takes up to this long.
+    limit = limit + Duration::milliseconds(500);
+  } else if (views_.at(host.index).follows_backoff) {
     limit = limit + std::max(plan.timing.ttl / 10, Duration::milliseconds(200)) * 3 / 2;
   }
   if (world_.schedule.now() > std::max(host.began(), facts.finished_at) + limit) {

@@ -6,7 +6,7 @@
 namespace redlock::sim {
 namespace {
 
-constexpr std::size_t kMaxOccurrences = 64;
+constexpr std::size_t kMaxNotices = 20;
 constexpr std::uint32_t kMaxCancelled = 8;
 
 std::pair<core::Attempt, bool> rank_of(const core::Start& start) {
@@ -50,7 +50,18 @@ void OccurrenceRecord::add(const std::string& id, const core::Start& start) {
   Entry updated{id, with_start(starts_of(id), start)};
   entries.remove_if([&id](const Entry& entry) { return entry.id == id; });
   entries.push_front(std::move(updated));
-  if (entries.size() > kMaxOccurrences) entries.pop_back();
+}
+
+std::string OccurrenceRecord::add_notice(Notice notice, const std::string& id, TimePoint now) {
+  if (std::ranges::count(starts_of(id), notice.cause, &core::Start::run) > 0) return "-";
+  for (const Notice& older : notices) {
+    if (older.subject == notice.subject) return older.reporter;
+    if (older.cause == notice.cause) notice.reporter = older.reporter;
+  }
+  expires = now + kRecordTtl;
+  notices.push_front(std::move(notice));
+  if (notices.size() > kMaxNotices) notices.pop_back();
+  return notices.front().reporter;
 }
 
 }  // namespace redlock::sim

@@ -12,6 +12,14 @@ namespace redlock::sim {
 
 inline constexpr Duration kRecordTtl = Duration::seconds(400LL * 24 * 3600);
 
+/// As redis::Notice, for an incident that has a subject.
+struct Notice {
+  std::string reporter;
+  std::string cause;
+  std::string subject;
+};
+
+/// Includes the archives, whose limit of more than 10,000 IDs is not modelled.
 struct OccurrenceRecord {
   struct Entry {
     std::string id;
@@ -22,11 +30,15 @@ struct OccurrenceRecord {
   core::Starts starts_of(const std::string& id) const;
   /// Whether `id` has a success, or `max_starts` (0: no limit) starts of runs other than `run`.
   bool is_finished(const std::string& id, const std::string& run, std::uint32_t max_starts) const;
-  /// Merges `start` and evicts the oldest starts and IDs beyond the size limits.
+  /// Merges `start` and evicts the oldest starts beyond the size limits.
   void add(const std::string& id, const core::Start& start);
+  /// As add_notice.lua, for an observer of the occurrence `id`. Returns the reporter, or "-" for
+  /// nobody. The quiet period outlasts any simulation.
+  std::string add_notice(Notice notice, const std::string& id, TimePoint now);
 
-  std::list<Entry> entries;  ///< last updated first
-  TimePoint expires;         ///< on the server's clock
+  std::list<Notice> notices;  ///< the latest first
+  std::list<Entry> entries;   ///< last updated first
+  TimePoint expires;          ///< on the server's clock
 };
 
 }  // namespace redlock::sim

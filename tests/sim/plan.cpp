@@ -87,4 +87,14 @@ Plan occurrence_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan reporting_plan_from_seed(std::uint64_t seed) {
+  Plan plan = occurrence_plan_from_seed(seed);
+  Rng rng(~(seed * 2));
+  plan.wait_timeouts = true;
+  plan.job_pauses = plan.fault_scope == FaultScope::all && rng.one_in(2);
+  while (plan.occurrences.size() < 7)
+    plan.occurrences.push_back(static_cast<std::uint32_t>(rng.between(0, 2)));
+  return plan;
+}
+
 }  // namespace redlock::sim

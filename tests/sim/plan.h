@@ -30,6 +30,7 @@
 #include "base/time.h"
 #include "core/occurrence.h"
 #include "core/timing.h"
+#include "core/verdict.h"
 
 namespace redlock::sim {
 
@@ -63,10 +64,15 @@ struct Defects {
   std::optional<core::Start::State> dropped_starts = {};  ///< acknowledged but not stored
   std::optional<core::Start::State> hidden_starts = {};   ///< stored but not reported
   std::optional<core::Start::State> running_stored_as = {};
-  bool finished_is_ignored = false;  ///< the key is granted regardless of the record
+  bool finished_is_ignored = false;     ///< the key is granted regardless of the record
+  bool start_limit_is_ignored = false;  ///< the key is granted for an exhausted occurrence
+  bool slot_ttls_are_mixed = false;     ///< a refusal has only the TTL of the first slot to expire
+  bool history_is_hidden = false;       ///< no reply has a previous run
+  bool notices_are_lost = false;        ///< every run is selected as the reporter
+  bool notices_name_nobody = false;
   // Host defects.
-  bool gives_up_early = false;       ///< after 100 ms
-  bool failures_are_silent = false;  ///< every failure is reported as "held"
+  bool gives_up_early = false;  ///< after 100 ms
+  std::optional<core::Ending> unavailable_reported_as = {};
   bool guard_ignores_deadlines = false;
   bool starts_before_granted = false;
   bool timers_fire_at_once = false;
@@ -129,6 +135,7 @@ struct Plan {
   bool clock_jumps = false;    ///< wall clocks jump
   bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait
   bool max_run = false;        ///< some runs use --max-run
+  bool job_pauses = false;     ///< --pause and --resume, which may miss servers
 
   Defects broken;
 };
@@ -137,5 +144,7 @@ struct Plan {
 Plan plan_from_seed(std::uint64_t seed);
 /// The same with occurrences. A quarter of these plans have no faults.
 Plan occurrence_plan_from_seed(std::uint64_t seed);
+/// The same with --pause, and with so many occurrences that a single failure often decides one.
+Plan reporting_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

@@ -30,6 +30,7 @@ void add(Counts& sum, const Counts& counts) {
   sum.gave_up += counts.gave_up;
   sum.already_done += counts.already_done;
   sum.exhausted += counts.exhausted;
+  sum.paused += counts.paused;
   sum.heals += counts.heals;
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
@@ -94,6 +95,7 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
     CHECK(sum.already_done > 0);
     CHECK(sum.exhausted > 0);
   }
+  if (count >= 100 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
   CHECK(sum.jobs > 0);
 }
 
@@ -103,6 +105,10 @@ TEST_CASE("random simulation runs satisfy all invariants and are deterministic")
 
 TEST_CASE("random simulation runs with occurrences satisfy all invariants and are deterministic") {
   check_random_plans(occurrence_plan_from_seed, test::full_or_quick(1500U, 300U));
+}
+
+TEST_CASE("random simulation runs with pauses report every occurrence that fails") {
+  check_random_plans(reporting_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {

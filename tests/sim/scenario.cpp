@@ -55,6 +55,7 @@ Command command_of(const Captured& c) {
     if (match("without waiting", words, 0)) command.wait = Duration();
     if (match("failing", words, 0)) command.job.status = 1;
     if (match("not executable", words, 0)) command.job.executable = false;
+    if (const auto m = match("ttl TIME", words, 0)) command.ttl = m->times[0];
     if (match("once for ...", words, 0)) command.occurrence = words.at(2);
     if (const auto m = match("NUMBER attempt|attempts", words, 0))
       command.max_starts = static_cast<std::uint32_t>(m->numbers[0]);
@@ -76,6 +77,11 @@ const std::vector<Statement<void>> kActions = {
     {"NODES restart|restarts", [](World& w, const Captured& c) { restart(w, c, Memory::kept); }},
     {"NODES restart|restarts empty",
      [](World& w, const Captured& c) { restart(w, c, Memory::lost); }},
+    {"NODES lose|loses HOST's key",
+     [](World& w, const Captured& c) {
+       const std::uint32_t slot = core::slot_of(host(w, c).attempt(), w.plan.slots);
+       for_nodes(w, c, [slot](Node& node) { node.evict_key(slot); });
+     }},
     {"NODES save|saves",
      [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.save(); }); }},
     {"NODES restart|restarts from the snapshot",
@@ -90,12 +96,26 @@ const std::vector<Statement<void>> kActions = {
      [](World& w, const Captured& c) {
        for_nodes(w, c, [](Node& node) { node.hang(TimePoint::never()); });
      }},
+    {"NODES reply|replies TIME late",
+     [](World& w, const Captured& c) {
+       for_nodes(w, c, [&c](Node& node) { node.reply_delay = c.times[0]; });
+     }},
     {"NODES resume|resumes",
      [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.resume(); }); }},
     {"another client locks NODES for TIME",
      [](World& w, const Captured& c) {
        for_nodes(w, c, [&c](Node& node) { node.set_foreign_key(c.times[0]); });
      }},
+    {"the job is paused on NODES",
+     [](World& w, const Captured& c) {
+       for_nodes(w, c, [](Node& node) { node.pause_job(Duration::infinite()); });
+     }},
+    {"the job is paused on NODES for TIME",
+     [](World& w, const Captured& c) {
+       for_nodes(w, c, [&c](Node& node) { node.pause_job(c.times[0]); });
+     }},
+    {"the job is resumed on NODES",
+     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.resume_job(); }); }},
     {"the clock of NODES is NUMBER ppm fast",
      [](World& w, const Captured& c) {
        for_nodes(w, c, [&c](Node& node) { node.set_ppm(c.numbers[0]); });
@@ -185,6 +205,7 @@ const std::vector<Statement<bool>> kExpectations = {
      }},
     ends("HOST ends by the signal", core::Ending::command_killed),
     ends("HOST ends with held", core::Ending::held),
+    ends("HOST ends with paused", core::Ending::paused),
     ends("HOST ends with already done", core::Ending::already_done),
     ends("HOST ends with exhausted", core::Ending::exhausted),
     ends("HOST ends with no quorum", core::Ending::unavailable),
@@ -219,6 +240,12 @@ const std::vector<Statement<bool>> kExpectations = {
      [](World& w, const Captured& c) {
        return w.counts.jobs == static_cast<std::uint64_t>(c.numbers[0]);
      }},
+    {"NUMBER errors|error",
+     [](World& w, const Captured& c) { return std::ssize(w.mail.all()) == c.numbers[0]; }},
+    {"HOST prints an error",
+     [](World& w, const Captured& c) {
+       return std::ranges::count(w.mail.all(), c.hosts.at(0), &Mail::host) > 0;
+     }},
     {"no lease is lost", [](World& w, const Captured&) { return w.counts.losses == 0; }},
 };
 
@@ -235,6 +262,8 @@ const std::vector<SettingStatement> kSettings = {
      [](Plan& plan, const Captured& c) { plan.hosts = static_cast<std::size_t>(c.numbers[0]); }},
     {"ttl TIME",
      [](Plan& plan, const Captured& c) { plan.timing = core::Timing::for_ttl(c.times[0]); }},
+    {"slots NUMBER",
+     [](Plan& plan, const Captured& c) { plan.slots = static_cast<std::uint32_t>(c.numbers[0]); }},
     {"min-hold TIME", [](Plan& plan, const Captured& c) { plan.min_hold = c.times[0]; }},
     {"once per TIME", [](Plan& plan, const Captured& c) { plan.once_per = c.times[0]; }},
     {"min-uptime TIME", [](Plan& plan, const Captured& c) { plan.min_uptime = c.times[0]; }},
@@ -247,7 +276,8 @@ const std::vector<SettingStatement> kSettings = {
 
 class Interpreter {
  public:
-  explicit Interpreter(const std::string& scenario) {
+  Interpreter(const std::string& scenario, const Defects& defects) {
+    plan_.broken = defects;
     std::istringstream lines(scenario);
     for (std::string line; std::getline(lines, line);) read(line);
     // Matches the program's default.
@@ -359,9 +389,9 @@ class Interpreter {
 
 }  // namespace
 
-std::string run_scenario(const std::string& scenario) {
+std::string run_scenario(const std::string& scenario, const Defects& defects) {
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed) {
-    const std::string failure = Interpreter(scenario).run_scenario(seed);
+    const std::string failure = Interpreter(scenario, defects).run_scenario(seed);
     if (!failure.empty()) return failure;
   }
   return {};

@@ -12,10 +12,12 @@
 
 #include <string>
 
+#include "sim/plan.h"
+
 namespace redlock::sim {
 
 /// Runs the scenario with several seeds, which vary delays and clocks. Returns the first failure
 /// with its trace, or an empty string on success.
-std::string run_scenario(const std::string& scenario);
+std::string run_scenario(const std::string& scenario, const Defects& defects = {});
 
 }  // namespace redlock::sim

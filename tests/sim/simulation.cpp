@@ -47,6 +47,26 @@ Command random_command(World& world) {
   return command;
 }
 
+void run_for(World& world, Duration span) {
+  const TimePoint end = world.schedule.now() + span;
+  world.schedule.at(end, [] {});
+  while (world.checks.violations().empty() && world.step(end)) {
+  }
+}
+
+/// A dead holder is reported by the next run that reaches the servers after its lease has expired.
+void check_reports(World& world) {
+  world.on_run_over = nullptr;
+  const TimePoint faults_end = TimePoint() + world.plan.fault_period;
+  run_for(world,
+          std::max(faults_end - world.schedule.now(), Duration()) + world.checks.progress_limit());
+  if (!world.checks.violations().empty()) return;
+  world.hosts.front()->begin(
+      {.wait = Duration(), .job = {.duration = Duration()}, .occurrence = "next"});
+  run_for(world, world.plan.timing.connect_timeout * 2);
+  if (world.checks.violations().empty()) world.checks.reports.check_all_reported();
+}
+
 }  // namespace
 
 Report run_simulation(const Plan& plan, bool readable) {
@@ -69,6 +89,7 @@ Report run_simulation(const Plan& plan, bool readable) {
       world.checks.violate(Check::liveness, "a host did not complete its runs");
     }
   }
+  if (!plan.occurrences.empty()) check_reports(world);
   return {world.checks.violations(), world.trace.hash(), world.trace.lines(), world.counts};
 }
 

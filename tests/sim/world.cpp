@@ -4,7 +4,8 @@
 
 namespace redlock::sim {
 
-World::World(const Plan& p, bool readable) : plan(p), rng(p.seed), trace(readable), checks(*this) {
+World::World(const Plan& p, bool readable)
+    : plan(p), rng(p.seed), trace(readable), checks(*this), mail(*this) {
   // Large, unrelated offsets expose comparisons between different clocks.
   const auto clock = [this] {
     return Clock{rng.ms_between(1'000'000, 100'000'000),
@@ -55,6 +56,7 @@ void World::end_faults() {
     host->runner.resume();
     host->guard.process.resume();
   }
+  for (const auto& node : nodes) node->resume_job();
 }
 
 void World::for_links_of(std::size_t node, const std::function<void(Link&)>& what) {

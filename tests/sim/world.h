@@ -9,6 +9,7 @@
 
 #include "sim/checks.h"
 #include "sim/host.h"
+#include "sim/mail.h"
 #include "sim/node.h"
 #include "sim/plan.h"
 #include "sim/schedule.h"
@@ -23,10 +24,11 @@ struct Counts {
   std::uint64_t requests = 0;  ///< to servers
   std::uint64_t jobs = 0;
   std::uint64_t losses = 0;
-  /// Runs that ended with "held" or "unavailable".
+  /// Runs that ended with "held", "paused" or "unavailable".
   std::uint64_t gave_up = 0;
   std::uint64_t already_done = 0;
   std::uint64_t exhausted = 0;
+  std::uint64_t paused = 0;
   std::uint64_t heals = 0;
   std::uint64_t restarts = 0;
   std::uint64_t deaths = 0;
@@ -71,6 +73,7 @@ class World {
   Trace trace;
   Counts counts;
   Checks checks;
+  Mailbox mail;
   std::vector<std::unique_ptr<Node>> nodes;
   std::vector<std::unique_ptr<Host>> hosts;
   /// Called when a host is ready for its next command.

@@ -1,0 +1,93 @@
+#include "sim/mail.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "core/incident.h"
+#include "sim/world.h"
+
+namespace redlock::sim {
+
+std::string cause_of_drop(const core::Lease& lease) {
+  const core::NodeReport& holder = lease.last_held().value();
+  return holder.runs || holder.finished ? holder.holder_id : holder.holder;
+}
+
+Mailbox::Mailbox(World& world)
+    : world_(world), rng_(~world.plan.seed), granted_run_(world.plan.hosts) {}
+
+void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
+  const std::string& id = host.command().occurrence;
+  if (std::holds_alternative<core::Granted>(effect)) {
+    const bool first = std::exchange(granted_run_[host.index], host.run_id()) != host.run_id();
+    if (first && host.run()->lease().unfinished_run())
+      print({Mail::Kind::unfinished, host.index, id});
+  } else if (const auto* released = std::get_if<core::Released>(&effect)) {
+    if (!released->recorded || released->loss || (!released->free && released->untouched))
+      print({Mail::Kind::failure, host.index, id});
+  }
+}
+
+void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
+  const core::Lease& lease = host.run()->lease();
+  const std::string& id = host.command().occurrence;
+  if (!core::is_routine(verdict)) return print({Mail::Kind::failure, host.index, id});
+  if (id.empty()) return;
+  const std::string run = run_name(host.run_id());
+  if (core::is_dropped(lease, verdict) && lease.last_held()) {
+    const std::string cause = cause_of_drop(lease);
+    report_once(host, {run, cause, id}, {Mail::Kind::dropped, host.index, id, cause}, "");
+  }
+  const bool skipped =
+      verdict.ending == core::Ending::already_done || verdict.ending == core::Ending::exhausted;
+  std::string unfinished;
+  if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease, verdict)) {
+    unfinished = last->run;
+  } else if (const std::optional<core::PastRun> previous = lease.unfinished_run();
+             previous && skipped && granted_run_[host.index] != host.run_id()) {
+    unfinished = previous->id;
+  } else {
+    return;
+  }
+  const std::string cause = "unfinished:" + unfinished;
+  report_once(host, {run, cause, cause}, {Mail::Kind::unfinished, host.index, id}, unfinished);
+}
+
+void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& mail,
+                          const std::string& unfinished_run) {
+  const core::Lease& lease = host.run()->lease();
+  const Plan& plan = world_.plan;
+  const auto reporters = std::make_shared<std::vector<std::optional<std::string>>>();
+  Duration longest;
+  for (std::size_t i = 0; i < host.links.size(); ++i) {
+    // As in report::IncidentFinder::find().
+    const TimePoint awaited = lease.report(NodeIndex(i)).awaiting_since;
+    if (awaited + plan.timing.node_timeout <= host.local()) continue;
+    const Duration delay = rng_.up_to(plan.max_connect_time + plan.max_delay);
+    longest = std::max(longest, delay);
+    world_.schedule.in(delay, [=, this, &link = *host.links[i]] {
+      Node& node = *world_.nodes[link.node()];
+      const bool replies = link.last_fault() <= world_.schedule.now();
+      // A request without a reply may have been executed.
+      if (!replies && (!node.running() || rng_.one_in(2))) return reporters->push_back({});
+      const std::string reporter = node.add_notice(notice, mail.occurrence);
+      node.history().record_unknown(unfinished_run);
+      reporters->push_back(replies ? std::optional(reporter) : std::nullopt);
+    });
+  }
+  world_.schedule.in(longest, [=, this, servers = host.links.size()] {
+    if (core::is_reporter(notice.reporter, *reporters, servers)) print(mail);
+  });
+}
+
+void Mailbox::print(Mail mail) {
+  static constexpr const char* kEvents[] = {"reports a failure", "reports a dropped occurrence",
+                                            "reports an unfinished run"};
+  world_.record(mail.host, kEvents[static_cast<int>(mail.kind)]);
+  mail.printed = world_.schedule.now();
+  mails_.push_back(std::move(mail));
+}
+
+}  // namespace redlock::sim

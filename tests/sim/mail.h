@@ -1,0 +1,60 @@
+// The errors that runs print with -q, for which cron would send mail. The decisions are those of
+// the core; this file combines them like src/report and src/inspect/report_once.cpp.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "core/run.h"
+#include "sim/occurrence_record.h"
+#include "sim/schedule.h"
+
+namespace redlock::sim {
+
+class Host;
+class World;
+
+struct Mail {
+  enum class Kind {
+    failure,     ///< the run's own result is not routine, or its release has failed
+    dropped,     ///< the lock was held for something else
+    unfinished,  ///< another run has recorded no result
+  };
+
+  Kind kind = Kind::failure;
+  std::size_t host = 0;
+  std::string occurrence;  ///< of the run that prints it
+  std::string cause = {};  ///< dropped: the holder
+  TimePoint printed = {};
+};
+
+class Mailbox {
+ public:
+  explicit Mailbox(World& world);
+
+  /// Call with each effect of a run, before it is performed.
+  void on_effect(const Host& host, const core::RunEffect& effect);
+  /// An incident is printed only after the servers have replied, which takes until after the end of
+  /// the run.
+  void on_run_end(const Host& host, const core::Verdict& verdict);
+
+  const std::vector<Mail>& all() const { return mails_; }
+
+ private:
+  /// Registers `notice` with the servers, and prints `mail` if they select this run.
+  void report_once(const Host& host, const Notice& notice, const Mail& mail,
+                   const std::string& unfinished_run);
+  void print(Mail mail);
+
+  World& world_;
+  /// Separate from World::rng, so that reports do not change the course of a simulation.
+  Rng rng_;
+  std::vector<Mail> mails_;
+  std::vector<std::uint64_t> granted_run_;  ///< the last one, by host
+};
+
+/// Notice::cause for a run that has dropped its occurrence.
+std::string cause_of_drop(const core::Lease& lease);
+
+}  // namespace redlock::sim

@@ -1,0 +1,49 @@
+// Checks that no occurrence fails silently. If a host starts a run for an occurrence and no job
+// succeeds, then COMMAND has failed by itself, the job was paused on a quorum, or a host prints an
+// error with -q. Also checks that "paused" is never concluded from a minority.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+
+#include "core/supervision.h"
+#include "sim/mail.h"
+
+namespace redlock::sim {
+
+class ReportChecks {
+ public:
+  explicit ReportChecks(World& world) : world_(world) {}
+
+  void on_job_start(const Host& host);
+  void on_job_end(const Host& host, core::CommandStatus status);
+  void on_run_end(const Host& host, const core::Verdict& verdict);
+  void on_runner_killed(const Host& host);
+  void on_data_loss();
+  /// Call when all runs have ended. The last one must have begun after all faults and leases had
+  /// ended, because it reports a dead holder.
+  void check_all_reported();
+
+ private:
+  struct Facts {
+    /// A job has started or a run has ended. Exemption: a runner that is killed before either
+    /// may leave no trace that another host could find.
+    bool started = false;
+    /// A job has exited by itself, or a run has found a pause that a quorum did have.
+    bool routine = false;
+    std::set<std::string> blockers;  ///< the causes for which runs have dropped it
+    /// The beginning of the first run whose runner was killed.
+    TimePoint killed_run_began = TimePoint::never();
+  };
+
+  bool was_paused_on_quorum(const Host& host) const;
+  static bool explains(const Mail& mail, const std::string& id, const Facts& facts);
+
+  World& world_;
+  std::map<std::string, Facts> facts_;  ///< by occurrence ID
+  TimePoint data_lost_at_ = TimePoint::past();
+};
+
+}  // namespace redlock::sim

@@ -1,0 +1,118 @@
+// "Held" and "paused" require recent evidence from a quorum; anything else prints an error.
+#include "sim/check_scenario.h"
+
+namespace redlock::sim {
+
+TEST_CASE("a job that is paused on a quorum is skipped silently") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 2
+0s     the job is paused on nodes 1,2
+1s     a runs a job of 1s, once for X, without waiting
+1s     b runs a job of 1s, once for X, waiting 8s
+expect a ends with paused
+expect b ends with paused
+expect 0 errors
+)");
+}
+
+TEST_CASE("a waiter starts when a pause ends") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 2
+0s     the job is paused on every node for 3s
+1s     a runs a job of 1s, once for X, waiting 8s
+5s     the job is paused on every node
+6s     b runs a job of 1s, once for Y, waiting 8s
+7s     the job is resumed on every node
+expect a's job begins after 2.9s
+expect a's job begins by 3.2s
+expect b's job begins after 7s
+expect b's job begins by 7.2s
+expect 0 errors
+)");
+}
+
+TEST_CASE("a wait that loses the server does not report the pause or holder that it saw before") {
+  for (const std::string blocker :
+       {"the job is paused on node 1 for 3s", "b runs a job of 1.5s, once for W"}) {
+    for (const std::string fault : {"goes down", "hangs"}) {
+      CHECK_SCENARIO("nodes 1   ttl 30s   hosts 2\n0s " + blocker + "\n1s node 1 " + fault + R"(
+0.5s   a runs a job of 1s, once for X, waiting 8s
+expect a ends with no quorum
+expect a prints an error
+)");
+    }
+  }
+}
+
+TEST_CASE("a pause that is left on a minority does not skip the job silently") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 3
+0s     the job is paused on every node
+1s     the job is resumed on nodes 1,2
+2s     c runs a job of 1s, once for W, without waiting
+4s     node 1 goes down
+5s     a runs a job of 1s, once for X, without waiting
+10s    b runs a job of 1s, once for Y, waiting 3s
+expect c ends with 0
+expect a ends with no quorum
+expect b ends with no quorum
+expect 2 errors
+)");
+}
+
+TEST_CASE("a running job replaces the copy of a pause that is left on a minority") {
+  CHECK_SCENARIO(R"(
+nodes 3   ttl 3s   hosts 1
+0s     the job is paused on node 3
+1s     a runs a job of 9s, once for X
+3s     every node holds a's key
+3s     node 1 goes down
+expect a ends with 0
+)");
+}
+
+TEST_CASE("a run for an exhausted occurrence does not make a simultaneous run skip") {
+  for (const std::string other : {"", ", once for Y, 1 attempt"}) {
+    const std::string scenario = R"(
+nodes 3   ttl 3s   hosts 3
+0s     a runs a job of 0.1s, once for X, 1 attempt, failing
+1s     b runs a job of 1s, once for X, 1 attempt, without waiting
+1s     c runs a job of 1s, without waiting)" +
+                                 other + R"(
+expect b ends with exhausted
+expect c ends with 0
+expect 0 errors
+)";
+    CHECK_SCENARIO(scenario);
+    if (other.empty()) CHECK(!run_scenario(scenario, {.start_limit_is_ignored = true}).empty());
+  }
+}
+
+TEST_CASE("a slot whose holder has a longer TTL is refused although another slot expires sooner") {
+  const std::string scenario = R"(
+nodes 3   ttl 3s   hosts 3   slots 2
+0s     a runs a job of 8s, ttl 30s
+0.5s   b runs a job of 8s
+1s     nodes 2,3 lose a's key
+1s     nodes 2,3 reply 60ms late
+1.1s   c runs a job of 1s, waiting 2s
+expect c never runs a job
+)";
+  CHECK_SCENARIO(scenario);
+  CHECK(run_scenario(scenario, {.slot_ttls_are_mixed = true}).starts_with("exclusion"));
+}
+
+TEST_CASE("one run reports a dead holder") {
+  for (const std::string id : {"X", "Y"}) {
+    CHECK_SCENARIO(R"(
+nodes 3   ttl 2s   hosts 3
+0s     a runs a job of 9s, once for X, 1 attempt
+1s     a's runner is killed
+5s     all run a job of 1s, 1 attempt, without waiting, once for )" +
+                   id + R"(
+expect 1 error
+)");
+  }
+}
+
+}  // namespace redlock::sim
