@@ -190,7 +190,9 @@ void Lease::evaluate_attempt() {
   const bool grant_possible = grant_count() + outstanding >= quorum();
   const bool held_possible =
       max_held_by_other() < quorum() && max_held_by_other() + outstanding >= quorum();
-  if (outstanding > 0 && (grant_possible || held_possible)) return;
+  const bool exhausted_possible =
+      finished > 0 && records_read() < quorum() && records_read() + outstanding >= quorum();
+  if (outstanding > 0 && (grant_possible || held_possible || exhausted_possible)) return;
   // A waiter has to join each server's queue, so slow servers get the elapsed time once more.
   if (config_.use_queue && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();

@@ -64,9 +64,10 @@ void Lease::finish_rollback() {
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   const Refusal why = final ? last_refusal_ : conclude();
-  // A minority must not turn a holder into a pause, which would hide a dropped occurrence.
-  const bool held = why == Refusal::held || why == Refusal::contended;
-  if (held && confirmed_holder_ && !confirmed_holder_->paused && last_held_ && last_held_->paused)
+  // A dropped occurrence is reported with its holder, so that must be known even if the replies
+  // were late, and a minority must not turn it into a pause.
+  const bool held = (why == Refusal::held || why == Refusal::contended) && confirmed_holder_;
+  if (held && (!last_held_ || (last_held_->paused && !confirmed_holder_->paused)))
     last_held_ = confirmed_holder_;
   effects_.emplace_back(GaveUp{.why = why,
                                .seen_held = last_held_ && last_held_->may_be_held(now_),
