@@ -46,6 +46,7 @@ void Checks::on_run_start(const Host& host) {
 }
 
 void Checks::granted(const Host& host) {
+  reports.on_granted(host);
   state_of(host).granted = true;
   state_of(host).granted_at = world_.schedule.now();
 }
@@ -160,7 +161,9 @@ Duration Checks::progress_limit() const {
   const Duration uptime =
       plan.min_uptime > Duration() ? plan.min_uptime + Duration::seconds(2) : Duration();
   const Duration max_backoff = Duration::seconds(3);
-  return std::max(ttl, uptime) + max_backoff + Duration::milliseconds(1500);
+  // No notification is sent if a pause is replaced by a shorter one, so the waiters have to poll.
+  const Duration max_poll = Duration::seconds(plan.job_pauses ? 61 : 0);
+  return std::max(ttl, uptime) + max_poll + max_backoff + Duration::milliseconds(1500);
 }
 
 void Checks::check_progress() {

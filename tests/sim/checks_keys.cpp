@@ -104,6 +104,7 @@ void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
 // --- ownership and healing
 
 void Checks::on_execute(Node& node, const Message& message) {
+  if (message.request.kind == core::RequestKind::release) reports.on_release(node, message);
   const bool ours = node.holds(message.run, message.request.attempt);
   for (const auto& host : world_.hosts) {
     const bool current = host->attempt() == message.request.attempt;

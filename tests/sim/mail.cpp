@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/incident.h"
+#include "core/validity.h"
 #include "sim/world.h"
 
 namespace redlock::sim {
@@ -78,6 +79,11 @@ void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& ma
     });
   }
   world_.schedule.in(longest, [=, this, servers = host.links.size()] {
+    const auto has_quorum = [&](const std::optional<std::string>& reporter) {
+      const auto votes = static_cast<std::size_t>(std::ranges::count(*reporters, reporter));
+      return reporter && votes >= core::quorum_of(servers);
+    };
+    if (std::ranges::none_of(*reporters, has_quorum)) undecided_.insert(notice.cause);
     if (core::is_reporter(notice.reporter, *reporters, servers)) print(mail);
   });
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,8 @@ class Mailbox {
   void on_run_end(const Host& host, const core::Verdict& verdict);
 
   const std::vector<Mail>& all() const { return mails_; }
+  /// Whether a run has registered a notice for `cause` and found no reporter with a quorum.
+  bool was_undecided(const std::string& cause) const { return undecided_.contains(cause); }
 
  private:
   /// Registers `notice` with the servers, and prints `mail` if they select this run.
@@ -51,6 +54,7 @@ class Mailbox {
   /// Separate from World::rng, so that reports do not change the course of a simulation.
   Rng rng_;
   std::vector<Mail> mails_;
+  std::set<std::string> undecided_;
   std::vector<std::uint64_t> granted_run_;  ///< the last one, by host
 };
 

@@ -111,6 +111,17 @@ TEST_CASE("random simulation runs with pauses report every occurrence that fails
   check_random_plans(reporting_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
+TEST_CASE("a minority hides neither a holder behind a pause nor a dead holder") {
+  for (const Plan& plan :
+       {reporting_plan_from_seed(919615469), occurrence_plan_from_seed(1980584197)})
+    CHECK(passes(plan, run_simulation(plan)));
+}
+
+TEST_CASE("a dropped occurrence is reported if the replies arrive after the wait has expired") {
+  const Plan plan = reporting_plan_from_seed(12626);
+  CHECK(passes(plan, run_simulation(plan)));
+}
+
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
   for (const std::uint64_t seed : {4036251962U, 1255727888U}) {
     const Report report = run_simulation(plan_from_seed(seed));

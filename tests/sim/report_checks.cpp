@@ -9,11 +9,13 @@
 namespace redlock::sim {
 
 void ReportChecks::on_job_start(const Host& host) {
-  facts_[host.command().occurrence].started = true;
+  Facts& facts = facts_[host.command().occurrence];
+  facts.started = true;
+  facts.jobs.insert(host.run_id());
 }
 
 void ReportChecks::on_job_end(const Host& host, core::CommandStatus status) {
-  if (!status.signalled) facts_[host.command().occurrence].routine = true;
+  if (!status.signalled) facts_[host.command().occurrence].excused = true;
 }
 
 void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
@@ -24,7 +26,7 @@ void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
     facts.blockers.insert(cause_of_drop(lease));
   if (verdict.ending != core::Ending::paused) return;
   ++world_.counts.paused;
-  facts.routine = true;
+  facts.excused = true;
   if (!was_paused_on_quorum(host))
     world_.checks.violate(Check::false_paused, host_name(host.index) + " reports a minority");
 }
@@ -37,8 +39,48 @@ bool ReportChecks::was_paused_on_quorum(const Host& host) const {
 }
 
 void ReportChecks::on_runner_killed(const Host& host) {
-  TimePoint& began = facts_[host.command().occurrence].killed_run_began;
-  began = std::min(began, host.began());
+  Facts& facts = facts_[host.command().occurrence];
+  facts.killed_run_began = std::min(facts.killed_run_began, host.began());
+  if (facts.jobs.contains(host.run_id())) {
+    facts.killed_jobs.emplace(host.run_id(), host.attempt_began());
+    // Exemption: a run prints its own failure after the release, and others find a recorded result.
+    facts.excused |= host.run()->supervision().state() == core::Supervision::State::releasing;
+    return;
+  }
+  facts.killed_before_job.insert(run_name(host.run_id()));
+}
+
+/// Exemption: other runs rely on a recorded start. If its runner is killed before COMMAND starts,
+/// it may have rolled back its keys and its history entries.
+bool ReportChecks::has_abandoned_start(const std::string& id, const Facts& facts) const {
+  return std::ranges::any_of(world_.nodes, [&](const auto& node) {
+    return std::ranges::any_of(node->record().starts_of(id), [&facts](const core::Start& start) {
+      return facts.killed_before_job.contains(start.run);
+    });
+  });
+}
+
+void ReportChecks::on_granted(const Host& host) {
+  granted_at_[host.run_id()] = world_.schedule.now();
+}
+
+void ReportChecks::on_release(Node& node, const Message& message) {
+  const auto granted = granted_at_.find(message.run);
+  if (!message.request.end || granted == granted_at_.end()) return;
+  const TimePoint now = world_.schedule.now();
+  const TimePoint due =
+      granted->second + message.request.end->took + world_.plan.timing.node_timeout / 2;
+  if (now > due || !node.holds(message.run, message.request.attempt))
+    late_ends_.emplace(now, granted->second);
+}
+
+/// Exemption: a server reports only the last updated entry of its history. The late end of an
+/// earlier run can therefore hide a dead holder.
+bool ReportChecks::is_hidden(const Facts& facts) const {
+  return std::ranges::any_of(facts.killed_jobs, [this](const auto& job) {
+    return std::any_of(late_ends_.lower_bound(job.second), late_ends_.end(),
+                       [&](const auto& end) { return end.second < granted_at_.at(job.first); });
+  });
 }
 
 void ReportChecks::on_data_loss() {
@@ -55,7 +97,14 @@ bool ReportChecks::explains(const Mail& mail, const std::string& id, const Facts
 
 void ReportChecks::check_all_reported() {
   for (const auto& [id, facts] : facts_) {
-    if (id.empty() || !facts.started || facts.routine) continue;
+    if (id.empty() || !facts.started || facts.excused) continue;
+    if (is_hidden(facts) || has_abandoned_start(id, facts)) continue;
+    // Exemption: without a quorum for one reporter, a run defers to the smallest that is named. If
+    // the servers have different notices, that run may itself have deferred to another.
+    const auto undecided = [this](const std::string& cause) {
+      return world_.mail.was_undecided(cause);
+    };
+    if (std::ranges::any_of(facts.blockers, undecided)) continue;
     // Exemption: the only evidence of a dead holder is on the servers.
     if (data_lost_at_ >= facts.killed_run_began) continue;
     const auto matches = [&id = id, &facts = facts](const Mail& mail) {

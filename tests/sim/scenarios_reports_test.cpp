@@ -88,6 +88,17 @@ expect 0 errors
   }
 }
 
+TEST_CASE("an exhausted occurrence is recognized when half of the servers have refused it") {
+  CHECK_SCENARIO(R"(
+nodes 4   ttl 3s   hosts 2
+0s     a runs a job of 0.1s, once for X, 1 attempt, failing
+1s     nodes 3,4 reply 20ms late
+1s     b runs a job of 1s, once for X, 1 attempt, without waiting
+expect b ends with exhausted
+expect 0 errors
+)");
+}
+
 TEST_CASE("a slot whose holder has a longer TTL is refused although another slot expires sooner") {
   const std::string scenario = R"(
 nodes 3   ttl 3s   hosts 3   slots 2

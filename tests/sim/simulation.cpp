@@ -82,7 +82,8 @@ Report run_simulation(const Plan& plan, bool readable) {
                       [&world, &host] { host->begin(random_command(world)); });
   }
   injector.begin();
-  const TimePoint end = TimePoint() + plan.fault_period + plan.timing.ttl * 100;
+  const Duration polling = plan.job_pauses ? world.checks.progress_limit() : Duration();
+  const TimePoint end = TimePoint() + plan.fault_period + plan.timing.ttl * 100 + polling;
   while (world.checks.violations().empty() &&
          std::any_of(left.begin(), left.end(), [](int runs) { return runs > 0; })) {
     if (!world.step(end)) {
