@@ -24,8 +24,7 @@
 //     `max_starts` other starts, and after a quorum has recorded our start while holding our key.
 // (9) A server on which the job is paused (--pause) grants no attempt, but still renews and
 //     restores the key of a granted lease.
-// (10) GaveUp is `held` or `contended` only if a quorum has reported one holder, or a pause,
-// shortly
+// (10) GaveUp is `held` or `contended` only if a quorum has reported one holder, or a pause, just
 //     before the end of the wait, and no attempt has failed for lack of servers since.
 #pragma once
 
