@@ -90,6 +90,8 @@ void Lease::record_last_holder(NodeState& node, const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.empty()) return;
   node.report.received_at = now_;
   node.report.remaining = outcome.remaining;
+  // This reply has no starts, so a new holder would appear to be blocking the occurrence.
+  if (config_.once) return;
   NodeState scratch;
   record_reply(scratch, outcome);
   set_last_held(scratch.report);

@@ -76,7 +76,8 @@ Lease::Retry Lease::retry_for(Refusal why) const {
     if (!node.replied) {
       const bool timed_out = config_.timing.strict_node_timeout && report.overdue && node.up;
       if (!timed_out) ++expected;
-    } else if (report.reply_code == ReplyCode::granted || report.reply_code == ReplyCode::held) {
+    } else if (report.reply_code == ReplyCode::granted || report.reply_code == ReplyCode::held ||
+               report.reply_code == ReplyCode::finished) {
       ++expected;
     } else if (report.reply_code == ReplyCode::failed || report.reply_code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.

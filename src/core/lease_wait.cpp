@@ -167,7 +167,9 @@ void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
   if (!valid) return;
   node.queue_entry = outcome.queue_entry;
   ticket_ = std::max(ticket_, outcome.queue_entry.ticket);
-  if (outcome.reply_code == ReplyCode::held) set_last_held(node.report);
+  // Only the next attempt can tell whether a new holder also works on the occurrence.
+  if (outcome.reply_code == ReplyCode::held && !is_held_for_occurrence())
+    set_last_held(node.report);
   if (state_ == State::pausing) plan_next_attempt();
 }
 
