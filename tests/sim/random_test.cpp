@@ -122,6 +122,11 @@ TEST_CASE("a dropped occurrence is reported if the replies arrive after the wait
   CHECK(passes(plan, run_simulation(plan)));
 }
 
+TEST_CASE("a run retries if some servers refuse its exhausted occurrence and the others are slow") {
+  const Plan plan = reporting_plan_from_seed(115347);
+  CHECK(passes(plan, run_simulation(plan)));
+}
+
 TEST_CASE("a job stops if a server of its bare quorum loses the key before the first renewal") {
   for (const std::uint64_t seed : {4036251962U, 1255727888U}) {
     const Report report = run_simulation(plan_from_seed(seed));
