@@ -96,7 +96,9 @@ bool ReportChecks::explains(const Mail& mail, const std::string& id, const Facts
 }
 
 void ReportChecks::check_all_reported() {
-  for (const auto& [id, facts] : facts_) {
+  for (const auto& entry : facts_) {
+    const std::string& id = entry.first;
+    const Facts& facts = entry.second;
     if (id.empty() || !facts.started || facts.excused) continue;
     if (is_hidden(facts) || has_abandoned_start(id, facts)) continue;
     // Exemption: without a quorum for one reporter, a run defers to the smallest that is named. If
@@ -107,9 +109,7 @@ void ReportChecks::check_all_reported() {
     if (std::ranges::any_of(facts.blockers, undecided)) continue;
     // Exemption: the only evidence of a dead holder is on the servers.
     if (data_lost_at_ >= facts.killed_run_began) continue;
-    const auto matches = [&id = id, &facts = facts](const Mail& mail) {
-      return explains(mail, id, facts);
-    };
+    const auto matches = [&](const Mail& mail) { return explains(mail, id, facts); };
     if (std::ranges::none_of(world_.mail.all(), matches))
       world_.checks.violate(Check::unreported, "no host reports occurrence " + id);
   }
