@@ -13,8 +13,10 @@ namespace {
 
 void add_skipped(std::vector<redis::Notice>& skipped, const std::vector<redis::Notice>& notices) {
   for (const redis::Notice& notice : notices) {
-    if (notice.kind != redis::Notice::Kind::other &&
-        std::ranges::count(skipped, notice.subject, &redis::Notice::subject) == 0)
+    const auto is_same = [&notice](const redis::Notice& known) {
+      return known.subject == notice.subject && known.cause == notice.cause;
+    };
+    if (notice.kind != redis::Notice::Kind::other && std::ranges::none_of(skipped, is_same))
       skipped.push_back(notice);
   }
   std::ranges::stable_sort(skipped, std::greater(), &redis::Notice::time);

@@ -72,8 +72,9 @@ bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
   // While a fleet moves from --once-per to --schedule, some hosts run it without the occurrence.
   const std::optional<redis::Holder> holder = redis::parse_holder(lease.last_held()->holder);
-  return lock.once_per == Duration() || !holder ||
-         holder->since < lock.occurrence.details.due - schedule::kLookAheadSeconds;
+  const std::int64_t due = lock.occurrence.details.due;
+  return lock.once_per == Duration() || due == 0 || !holder ||
+         holder->since < due - schedule::kLookAheadSeconds;
 }
 
 void IncidentFinder::on_input(const core::RunInput& input) {

@@ -143,6 +143,8 @@ TEST_CASE("a plain lock, a pause and the cooldown of a host without --schedule a
   CHECK(mail_of(job.launch({"-q", "-E", "0"})) == Args());
   CHECK(mail_of(job.launch({"-q", "-E", "0", "--once-per", "1h", "--schedule", "@yearly"})) ==
         Args());
+  // Without a scheduled time, nothing links the cooldown to the occurrence.
+  check_one_mail(mail_of(job.launch(cron("v2", {"--once-per", "1h"}))), "was skipped");
   CHECK_EXIT(job.manage({"--pause", "1h"}), exit_with(0));
   CHECK(mail_of(job.launch(cron("x"))) == Args());
   CHECK(job.starts() == ";");

@@ -62,6 +62,9 @@ TEST_CASE("an ID that was started under a different schedule is reported once, a
       CHECK(contains(weekly.run().err, "under a different schedule, '" + daily() + "'"));
       CHECK(weekly.run().err == "");
       CHECK(skipped(job)[0]["reason"] == "other_schedule");
+      const Launch monthly = cron(job, time + std::to_string(due_time().tm_mday) + " * *");
+      CHECK(contains(monthly.run().err, "under a different schedule"));
+      CHECK(skipped(job).size() == 2);
       CHECK(job.starts() == starts);
     }
   }

@@ -12,6 +12,7 @@ local RECORD_KEY = KEYS[1]
 local RUN_ID = ARGV[1]
 -- In seconds since the epoch. Further notices with CAUSE are not reported before QUIET_UNTIL.
 local QUIET_UNTIL = ARGV[2]
+-- Contains ':' if it distinguishes jobs that share SUBJECT, as different schedules do.
 local CAUSE = ARGV[3]
 -- Each is stored and reported only once. With '-', only the latest notice for CAUSE is kept.
 local SUBJECT = ARGV[4]
@@ -35,7 +36,8 @@ if starts:find(' ' .. CAUSE .. '.', 1, true) then return {OK, '-'} end
 local kept, reporter, quiet_until = {''}, RUN_ID, QUIET_UNTIL
 for notice in notices:gmatch('\t[^\t]+') do
   local run, quiet, cause, subject = notice:match('@(%S+) (%d+) (%S+) (%S+)')
-  if subject == SUBJECT and subject ~= '-' then return {OK, run} end
+  local same_job = cause == CAUSE or not CAUSE:find(':', 1, true)
+  if subject == SUBJECT and subject ~= '-' and same_job then return {OK, run} end
   if cause == CAUSE and RUN_ID ~= '-' and tonumber(TIME) < tonumber(quiet) then
     if run == '-' or SUBJECT == '-' then return {OK, run} end
     reporter, quiet_until = run, quiet
