@@ -48,16 +48,18 @@ TEST_CASE("a suspended waiter does not block other runs, and resumes waiting on 
 
 TEST_CASE("the wait timeout keeps running while a waiter is stopped") {
   RedisServer server;
-  server.set_px(kJobKey, "holder", 60'000);
-  server.reset_counters();
-  Run waiter = redlock(server, {"-w", "2s", "job", "true"}).start();
-  REQUIRE(wait_until([&server] { return server.script_calls() > 0; }));
+  // A holder that notifies its waiters, so that no request is in flight after the second reply.
+  server.set_px(kJobKey, std::string(32, 'a') + ".1@host:1:1", 60'000);
+  Run waiter = redlock(server, {"-vv", "-w", "4s", "job", "true"}).start();
+  waiter.run_until([&waiter] { return contains(waiter.err(), "#2 held"); });
   waiter.signal(SIGSTOP);
   REQUIRE(wait_until([&waiter] { return is_stopped(waiter.pid()); }));
-  sleep_for(milliseconds(2'100));
+  sleep_for(milliseconds(4'100));
   const Stopwatch continued;
   waiter.signal(SIGCONT);
-  CHECK_EXIT(waiter.wait(), exit_with(75));
+  // The last reply is too old to show that the lock is still held.
+  CHECK_EXIT(waiter.wait(), exit_with(69));
+  CHECK(contains(waiter.err(), "this host was suspended"));
   CHECK(continued.elapsed() < milliseconds(1'500));
 }
 
