@@ -16,10 +16,12 @@ void add_skipped(std::vector<redis::Notice>& skipped, const std::vector<redis::N
     const auto is_same = [&notice](const redis::Notice& known) {
       return known.subject == notice.subject && known.cause == notice.cause;
     };
-    if (notice.kind != redis::Notice::Kind::other && std::ranges::none_of(skipped, is_same))
-      skipped.push_back(notice);
+    if (notice.kind == redis::Notice::Kind::other || std::ranges::any_of(skipped, is_same))
+      continue;
+    skipped.insert(
+        std::ranges::upper_bound(skipped, notice.time, std::greater(), &redis::Notice::time),
+        notice);
   }
-  std::ranges::stable_sort(skipped, std::greater(), &redis::Notice::time);
 }
 
 }  // namespace

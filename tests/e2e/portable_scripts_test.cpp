@@ -62,7 +62,9 @@ class Fleet {
     REQUIRE(wait_until([this] { return first().exists("{lock:job}:waiters"); }));
   }
   void forget() const {
-    run({"--forget", "--yes", "job"});
+    // A run exits when a quorum is free, and a reservation can outlive the last waiter.
+    const Launch forget = redlock(options).args({"--forget", "--yes", "job"});
+    REQUIRE(wait_until([&forget] { return forget.run().termination == exit_with(0); }));
     CHECK(outcomes("job").empty());
   }
 
