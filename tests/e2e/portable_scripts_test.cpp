@@ -69,7 +69,8 @@ class Fleet {
   }
 
   std::list<HostedServer> servers;
-  Args options{"--min-uptime", "0"};
+  /// A key that a lagging server retains expires within the timeout of wait_until().
+  Args options{"--min-uptime", "0", "--ttl", "15s"};
 };
 
 void use_history(Fleet& fleet) {
