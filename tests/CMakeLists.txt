@@ -106,7 +106,7 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/error_reply redis/lock_text base/printable
   redis/reply redis/server_info redis/lock_status redis/url redis/url_query redis/pause redis/occurrence_record
   schedule/cron schedule/cron_parse schedule/cron_text schedule/dialects schedule/occurrence schedule/posix_tz
-  schedule/readings redis/history redis/notice os/clock)
+  schedule/readings redis/history redis/notice core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)
