@@ -1,6 +1,6 @@
 // A static build (RR_STATIC=ON) must never load shared libraries, because they need the system's C
 // library. The linker warns about three functions that could do so:
-//   getaddrinfo     os/host_names.cpp restricts it to the built-in name services
+//   getaddrinfo     os/dns.cpp restricts it to the built-in name services
 //   gethostbyname   used only for connections that OpenSSL opens itself, and there are none
 //   dlopen          used for OpenSSL's configuration file, which redis/tls_openssl.cpp skips
 #pragma once

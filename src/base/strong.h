@@ -33,7 +33,7 @@ using LockKey = Strong<struct LockKeyTag, std::string>;
 /// Proof of ownership: the whole value stored under the key, unique to one attempt.
 using Token = Strong<struct TokenTag, std::string>;
 /// The zero-based index of a server in the quorum.
-using NodeIndex = Strong<struct NodeIndexTag, std::size_t>;
+using ServerIndex = Strong<struct ServerIndexTag, std::size_t>;
 /// Increases with each acquisition of a lock. 0 means none.
 using FencingToken = Strong<struct FencingTokenTag, std::uint64_t>;
 

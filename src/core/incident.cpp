@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::core {
 

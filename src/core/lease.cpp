@@ -37,8 +37,8 @@ void Lease::on(const Begin&) {
   begin_attempt();
 }
 
-void Lease::on(const NodeLink& link) {
-  NodeState& node = nodes_.at(link.node.get());
+void Lease::on(const ServerLink& link) {
+  ServerState& node = nodes_.at(link.node.get());
   node.up = link.up;
   node.suspect = link.suspect;
   if (!link.up) {
@@ -60,16 +60,16 @@ void Lease::on(const NodeLink& link) {
 }
 
 /// From now on the server may execute the request, even if no reply arrives.
-void Lease::record_written(NodeState& node, const PendingRequest& request) {
+void Lease::record_written(ServerState& node, const PendingRequest& request) {
   if (request.records == Start::State::running) node.may_have_start = true;
   if (!sets_key(request.kind)) return;
   node.may_have_key = true;
   node.key_attempt = request.attempt;
 }
 
-void Lease::on(const NodeReply& reply) {
+void Lease::on(const ServerReply& reply) {
   const std::size_t index = reply.node.get();
-  NodeState& node = nodes_.at(index);
+  ServerState& node = nodes_.at(index);
   if (node.pending_release && node.pending_release->id == reply.request) {
     const PendingRequest request = *std::exchange(node.pending_release, std::nullopt);
     handle_release_reply(node, request, reply.outcome);
@@ -124,7 +124,8 @@ void Lease::on(const Release& release) {
   const bool left_to_expire = release.keep_until.is_never();
   if (state_ == State::held || left_to_expire) keep_until_ = release.keep_until;
   // The key may have outlasted a lease that could not be renewed.
-  const bool expired = state_ == State::lost && std::ranges::none_of(nodes_, &NodeState::lost_key);
+  const bool expired =
+      state_ == State::lost && std::ranges::none_of(nodes_, &ServerState::lost_key);
   if (expired && !left_to_expire) keep_until_ = std::min(release.keep_until, hold_until_);
   end_ = release.end;
   if (end_) end_->lost_lock = state_ == State::lost && end_->verdict.ending != Ending::lost;
@@ -155,7 +156,7 @@ void Lease::on(const Abandon&) {
 /// Backdates the pending requests. A held lease is not shortened, because the clock may only have
 /// been set; an immediate renewal checks it against the servers instead.
 void Lease::on(const ClockJumped& jump) {
-  for (NodeState& node : nodes_) {
+  for (ServerState& node : nodes_) {
     if (node.pending) node.pending->sent = node.pending->sent - jump.missed;
     if (state_ == State::acquiring) node.lease_end = node.lease_end - jump.missed;
   }
@@ -234,12 +235,12 @@ void Lease::on(const Tick&) {
 TimePoint Lease::valid_until() const {
   std::vector<TimePoint> ends;
   ends.reserve(nodes_.size());
-  for (const NodeState& node : nodes_) ends.push_back(node.lease_end);
+  for (const ServerState& node : nodes_) ends.push_back(node.lease_end);
   return core::valid_until(std::move(ends));
 }
 
 void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
-  NodeState& node = nodes_[index];
+  ServerState& node = nodes_[index];
   // If a slow server executes our acquire late, the release that follows it must notify the next
   // waiter, because we may have exited by then.
   const bool follows_acquire = node.pending && sets_key(node.pending->kind);
@@ -271,7 +272,7 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   if (node.up) record_written(node, *pending);
   if (kind == RequestKind::queue) node.in_queue = node.queue_requested = true;
   if (!releases && node.report.awaiting_since.is_never()) node.report.awaiting_since = now_;
-  effects_.emplace_back(Send{NodeIndex(index), std::move(request)});
+  effects_.emplace_back(Send{ServerIndex(index), std::move(request)});
 }
 
 /// How much longer the lock stays taken after the release.
@@ -287,8 +288,8 @@ Duration Lease::min_key_life() const {
   return nodes_.size() == 1 ? config_.min_hold : Duration();
 }
 
-void Lease::record_reply(NodeState& node, const Outcome& outcome) const {
-  NodeReport& report = node.report;
+void Lease::record_reply(ServerState& node, const Outcome& outcome) const {
+  ServerReport& report = node.report;
   report.reply_code = outcome.reply_code;
   report.remaining = outcome.remaining;
   report.holder = outcome.holder;

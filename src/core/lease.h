@@ -1,7 +1,7 @@
 // Acquires, renews and releases one lock on N independent servers; N = 1 uses the same code. Lease
 // is a deterministic state machine: no clock, no I/O, and no randomness except the injected Random.
 // It implements the Redlock algorithm from the Redis documentation, refined by tracking a lease end
-// per server (core/validity.h). Q is the quorum size.
+// per server (core/deadlines.h). Q is the quorum size.
 //
 // Invariants
 // (1) Granted is emitted only while a quorum of servers holds our token of the same attempt, and
@@ -34,9 +34,9 @@
 #include <vector>
 
 #include "base/time.h"
+#include "core/deadlines.h"
 #include "core/lease_types.h"
 #include "core/random.h"
-#include "core/validity.h"
 
 namespace redlock::model {
 class LeaseText;  // the model checker in tests/model compares private state
@@ -74,10 +74,10 @@ class Lease {
   Duration connect_limit() const;
   /// past() unless a quorum holds our token.
   TimePoint valid_until() const;
-  const NodeReport& report(NodeIndex node) const { return nodes_.at(node.get()).report; }
-  bool may_have_key(NodeIndex node) const { return nodes_.at(node.get()).may_have_key; }
+  const ServerReport& report(ServerIndex node) const { return nodes_.at(node.get()).report; }
+  bool may_have_key(ServerIndex node) const { return nodes_.at(node.get()).may_have_key; }
   /// The latest report of another holder, if any.
-  const std::optional<NodeReport>& last_held() const { return last_held_; }
+  const std::optional<ServerReport>& last_held() const { return last_held_; }
   /// Whether the last failed attempt had enough replies, so that last_held() explains the wait.
   bool is_last_seen_held() const { return last_refusal_ != Refusal::unavailable; }
   /// The starts of the occurrence by other runs that count, merged from the last attempt's replies.
@@ -90,7 +90,7 @@ class Lease {
   /// histories show that this run ended without recording a result.
   std::optional<PastRun> unfinished_run() const;
   /// Whether the server has yet to store result(), or the cancellation of our start.
-  bool needs_record(NodeIndex node) const { return needs_record(nodes_.at(node.get())); }
+  bool needs_record(ServerIndex node) const { return needs_record(nodes_.at(node.get())); }
 
  private:
   /// How long a run without --wait retries after a failed attempt.
@@ -111,15 +111,15 @@ class Lease {
     std::optional<Start::State> records = {};  ///< the state of Request::start
   };
   /// The last known state of one server.
-  struct NodeState {
+  struct ServerState {
     // Connection and requests.
-    NodeReport report;
+    ServerReport report;
     std::string server;                     ///< see Outcome::server
     std::optional<PendingRequest> pending;  ///< an acquire, heal, renew or queue
     std::optional<PendingRequest> pending_release;
     TimePoint retry_at = TimePoint::never();  ///< of a failed request, or of a release
     bool up = false;
-    bool suspect = false;  ///< see NodeLink
+    bool suspect = false;  ///< see ServerLink
 
     // Stored data.
     bool holds = false;         ///< has our token of the current attempt
@@ -165,8 +165,8 @@ class Lease {
   };
 
   void on(const Begin&);
-  void on(const NodeLink& link);
-  void on(const NodeReply& reply);
+  void on(const ServerLink& link);
+  void on(const ServerReply& reply);
   void on(const Notified& notification);
   void on(const Release& release);
   void on(const TryAgain&);
@@ -181,11 +181,11 @@ class Lease {
   std::uint32_t choose_slot() const;
   std::size_t free_count(std::uint32_t slot) const;
   bool sees_free_slot() const;
-  bool has_other_slot(const NodeState& node) const;
+  bool has_other_slot(const ServerState& node) const;
   void send_acquire(std::size_t node);
   void handle_acquire_reply(std::size_t node, const PendingRequest& request,
                             const Outcome& outcome);
-  void record_grant(NodeState& node, const PendingRequest& request, const Outcome& outcome);
+  void record_grant(ServerState& node, const PendingRequest& request, const Outcome& outcome);
   void evaluate_attempt();
   bool detect_invalid_list();
   bool other_holder_outlasts_ttl() const;
@@ -200,30 +200,30 @@ class Lease {
   bool is_held() const;
   bool is_blocked_on_purpose() const;
   std::size_t paused_count() const;
-  void set_last_held(const NodeReport& report);
+  void set_last_held(const ServerReport& report);
   bool may_be_held_on_unreachable() const;
   std::size_t grant_count() const;
   TimePoint acquiring_wakeup() const;
 
   // The occurrence (lease_occurrence.cpp).
-  void add_occurrence(Request& request, const NodeState& node) const;
-  bool ends_occurrence(const NodeState& node) const;
-  void read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome);
+  void add_occurrence(Request& request, const ServerState& node) const;
+  bool ends_occurrence(const ServerState& node) const;
+  void read_starts(ServerState& node, const PendingRequest& request, const Outcome& outcome);
   std::size_t records_read() const;
   bool waits_for_records();
   TimePoint attempt_deadline() const;
   bool is_exhausted() const;
   bool awaits_start_of_holder() const;
-  bool lacks_start(const NodeState& node) const { return config_.once && !node.has_start; }
+  bool lacks_start(const ServerState& node) const { return config_.once && !node.has_start; }
   void set_own_result(const Verdict& verdict);
-  bool needs_record(const NodeState& node) const;
-  static void confirm_record(NodeState& node, const PendingRequest& request);
+  bool needs_record(const ServerState& node) const;
+  static void confirm_record(ServerState& node, const PendingRequest& request);
   bool is_result_recorded() const;
 
   // Timeouts and retries before the lock is granted (lease_retry.cpp).
   void start_budget();
   void mark_overdue();
-  TimePoint overdue_at(const NodeState& node) const;
+  TimePoint overdue_at(const ServerState& node) const;
   Retry retry_for(Refusal why) const;
   void plan_retry(Retry retry);
   bool breaks_tie() const;
@@ -241,8 +241,8 @@ class Lease {
   void begin_pause();
   void plan_next_attempt();
   void send_queue(std::size_t node);
-  void handle_queue_reply(NodeState& node, const Outcome& outcome);
-  void drop_queue_entry(NodeState& node);
+  void handle_queue_reply(ServerState& node, const Outcome& outcome);
+  void drop_queue_entry(ServerState& node);
   std::int64_t ahead() const;
   TimePoint quorum_free_at() const;
 
@@ -250,12 +250,12 @@ class Lease {
   void renew_and_heal();
   void begin_round();
   Duration min_round_interval() const;
-  void handle_renew_reply(NodeState& node, const PendingRequest& request, const Outcome& outcome);
+  void handle_renew_reply(ServerState& node, const PendingRequest& request, const Outcome& outcome);
   void handle_heal_reply(std::size_t node, const PendingRequest& request, const Outcome& outcome);
-  void schedule_retry(NodeState& node);
-  std::size_t confirmations(const NodeState& missing) const;
-  bool is_due_for_healing(const NodeState& node) const;
-  RequestKind restore_request_kind(const NodeState& node) const;
+  void schedule_retry(ServerState& node);
+  std::size_t confirmations(const ServerState& missing) const;
+  bool is_due_for_healing(const ServerState& node) const;
+  RequestKind restore_request_kind(const ServerState& node) const;
   void request_confirmations(const PendingRequest& found_missing);
   void evaluate_lease(TimePoint before);
   bool is_retaking() const { return retake_until_ > TimePoint::past(); }
@@ -266,11 +266,12 @@ class Lease {
   // Releasing (lease_release.cpp).
   void begin_releases(TimePoint end, Duration linger);
   void send_due_releases();
-  bool needs_release(const NodeState& node) const;
-  void record_last_holder(NodeState& node, const Outcome& outcome);
-  void handle_release_reply(NodeState& node, const PendingRequest& request, const Outcome& outcome);
+  bool needs_release(const ServerState& node) const;
+  void record_last_holder(ServerState& node, const Outcome& outcome);
+  void handle_release_reply(ServerState& node, const PendingRequest& request,
+                            const Outcome& outcome);
   bool releases_settled() const;
-  bool is_lagging(const NodeState& node) const;
+  bool is_lagging(const ServerState& node) const;
   Duration max_linger() const;
   void finish_releasing();
   std::optional<Loss> loss_found_on_release() const;
@@ -280,8 +281,8 @@ class Lease {
   void send(std::size_t node, RequestKind kind, Attempt attempt);
   Duration kept_for() const;
   Duration min_key_life() const;
-  static void record_written(NodeState& node, const PendingRequest& request);
-  void record_reply(NodeState& node, const Outcome& outcome) const;
+  static void record_written(ServerState& node, const PendingRequest& request);
+  void record_reply(ServerState& node, const Outcome& outcome) const;
   /// Another list entry that is known to be the same server as `node`.
   std::optional<std::size_t> find_duplicate(std::size_t node) const;
   Duration retry_pause() const;
@@ -292,7 +293,7 @@ class Lease {
   const Random& random_;
   State state_ = State::idle;
   TimePoint now_ = TimePoint::past();
-  std::vector<NodeState> nodes_;
+  std::vector<ServerState> nodes_;
   std::uint64_t next_request_ = 1;
   TimePoint phase_end_ = TimePoint::never();  ///< deadline of rolling_back, pausing or releasing
   LeaseEffects effects_;
@@ -319,9 +320,9 @@ class Lease {
   TimePoint retry_by_ = TimePoint::never();
   /// Start of the current series of Retry::briefly failures; never() outside such a series.
   TimePoint failing_since_ = TimePoint::never();
-  std::optional<NodeReport> last_held_;
+  std::optional<ServerReport> last_held_;
   /// The last holder, or pause, that a quorum has reported.
-  std::optional<NodeReport> confirmed_holder_;
+  std::optional<ServerReport> confirmed_holder_;
   /// When a quorum first and last reported one other holder; never() and past() until then.
   TimePoint first_held_at_ = TimePoint::never();
   TimePoint last_held_at_ = TimePoint::past();

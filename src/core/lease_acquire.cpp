@@ -37,7 +37,7 @@ void Lease::begin_attempt() {
   handing_over_ = false;
   fence_ = FencingToken();
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    NodeState& node = nodes_[i];
+    ServerState& node = nodes_[i];
     node.holds = false;
     node.replied = false;
     node.previous_run.reset();
@@ -77,7 +77,7 @@ std::uint32_t Lease::choose_slot() const {
 /// Counts the servers that reported this slot free in the current or just finished attempt.
 std::size_t Lease::free_count(std::uint32_t slot) const {
   return static_cast<std::size_t>(
-      std::count_if(nodes_.begin(), nodes_.end(), [slot](const NodeState& node) {
+      std::count_if(nodes_.begin(), nodes_.end(), [slot](const ServerState& node) {
         const bool reported = node.replied && slot < node.report.slots.size();
         return reported && node.report.slots[slot].empty();
       }));
@@ -89,16 +89,16 @@ bool Lease::sees_free_slot() const {
 
 /// Whether the server may still hold our key for another slot, which has to be released before the
 /// next acquire.
-bool Lease::has_other_slot(const NodeState& node) const {
+bool Lease::has_other_slot(const ServerState& node) const {
   return node.may_have_key &&
          slot_of(node.key_attempt, config_.slots) != slot_of(attempt_, config_.slots);
 }
 
 void Lease::send_acquire(std::size_t index) {
-  NodeState& node = nodes_[index];
+  ServerState& node = nodes_[index];
   if (node.pending || node.pending_release || node.replied) return;
   if (has_other_slot(node)) return send(index, RequestKind::release, node.key_attempt);
-  NodeReport previous = std::exchange(node.report, {});
+  ServerReport previous = std::exchange(node.report, {});
   node.report.uptime_hidden = previous.uptime_hidden;
   node.report.round_trip = previous.round_trip;
   node.report.latency = previous.latency;
@@ -109,7 +109,7 @@ void Lease::send_acquire(std::size_t index) {
 
 void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& request,
                                  const Outcome& outcome) {
-  NodeState& node = nodes_[index];
+  ServerState& node = nodes_[index];
   const bool denied =
       outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::below_min_uptime ||
       outcome.reply_code == ReplyCode::refused || outcome.reply_code == ReplyCode::misconfigured ||
@@ -141,7 +141,7 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   }
 }
 
-void Lease::record_grant(NodeState& node, const PendingRequest& request, const Outcome& outcome) {
+void Lease::record_grant(ServerState& node, const PendingRequest& request, const Outcome& outcome) {
   // A pending release would delete the key that was just granted.
   RR_ASSERT(!node.pending_release);
   node.holds = true;
@@ -159,7 +159,7 @@ void Lease::record_grant(NodeState& node, const PendingRequest& request, const O
 
 /// How many servers have granted this attempt.
 std::size_t Lease::grant_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::holds));
+  return static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::holds));
 }
 
 /// An attempt ends as soon as no pending reply can change its result.
@@ -174,7 +174,7 @@ void Lease::evaluate_attempt() {
   std::size_t held = 0;
   std::size_t finished = 0;
   std::size_t outstanding = 0;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.replied && node.report.reply_code == ReplyCode::held) ++held;
     if (node.replied && node.report.reply_code == ReplyCode::finished) ++finished;
     if (!node.replied && !node.report.overdue) ++outstanding;
@@ -211,10 +211,10 @@ void Lease::evaluate_attempt() {
 bool Lease::detect_invalid_list() {
   bool invalid = false;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    NodeState& node = nodes_[i];
+    ServerState& node = nodes_[i];
     if (!node.replied) continue;
     const std::optional<std::size_t> duplicate_of = find_duplicate(i);
-    if (duplicate_of) node.report.duplicate_of = NodeIndex(*duplicate_of);
+    if (duplicate_of) node.report.duplicate_of = ServerIndex(*duplicate_of);
     invalid = invalid || duplicate_of || node.report.reply_code == ReplyCode::is_sentinel;
   }
   return invalid;
@@ -223,7 +223,7 @@ bool Lease::detect_invalid_list() {
 /// Whether another running holder's remaining TTL exceeds our TTL. A restarted server may have lost
 /// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
-  return std::any_of(nodes_.begin(), nodes_.end(), [this](const NodeState& node) {
+  return std::any_of(nodes_.begin(), nodes_.end(), [this](const ServerState& node) {
     const bool held = node.replied && node.report.reply_code == ReplyCode::held && node.report.runs;
     const Duration remaining = node.report.slot_remaining.value_or(node.report.remaining);
     return held && !remaining.is_infinite() && remaining > config_.timing.ttl;
@@ -233,7 +233,7 @@ bool Lease::other_holder_outlasts_ttl() const {
 /// How many servers have reported this holder in the current attempt.
 std::size_t Lease::held_count(const std::string& holder_id) const {
   return static_cast<std::size_t>(
-      std::ranges::count_if(nodes_, [&holder_id](const NodeState& node) {
+      std::ranges::count_if(nodes_, [&holder_id](const ServerState& node) {
         return node.replied && node.report.reply_code == ReplyCode::held &&
                node.report.holder_id == holder_id;
       }));
@@ -242,7 +242,7 @@ std::size_t Lease::held_count(const std::string& holder_id) const {
 /// The largest number of servers held by any single other holder.
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
-  for (const NodeState& one : nodes_) {
+  for (const ServerState& one : nodes_) {
     if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
     max_count = std::max(max_count, held_count(one.report.holder_id));
   }
@@ -255,7 +255,7 @@ bool Lease::is_held() const {
   for (std::uint32_t slot = 0; config_.slots > 1 && slot < config_.slots; ++slot) {
     std::map<std::string, std::size_t> servers;
     std::size_t max_count = 0;
-    for (const NodeState& node : nodes_) {
+    for (const ServerState& node : nodes_) {
       const bool reported = node.replied && slot < node.report.slots.size();
       if (!reported || node.report.slots[slot].empty()) continue;
       max_count = std::max(max_count, ++servers[node.report.slots[slot]]);
@@ -268,7 +268,7 @@ bool Lease::is_held() const {
 Refusal Lease::refusal_of_votes() const {
   const auto count_replies = [this](ReplyCode reply_code) {
     return static_cast<std::size_t>(
-        std::count_if(nodes_.begin(), nodes_.end(), [reply_code](const NodeState& node) {
+        std::count_if(nodes_.begin(), nodes_.end(), [reply_code](const ServerState& node) {
           return node.replied && node.report.reply_code == reply_code;
         }));
   };
@@ -281,17 +281,17 @@ Refusal Lease::refusal_of_votes() const {
 
 std::size_t Lease::paused_count() const {
   return static_cast<std::size_t>(
-      std::ranges::count_if(nodes_, [](const NodeState& node) { return node.report.paused; }));
+      std::ranges::count_if(nodes_, [](const ServerState& node) { return node.report.paused; }));
 }
 
 /// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
-void Lease::set_last_held(const NodeReport& report) {
+void Lease::set_last_held(const ServerReport& report) {
   // The key of a contender must not hide the holder.
   const bool in_minority =
       report.reply_code == ReplyCode::held && held_count(report.holder_id) < quorum();
   if (in_minority && max_held_by_other() >= quorum()) return;
   const auto held = static_cast<std::size_t>(std::ranges::count_if(
-      nodes_, [](const NodeState& node) { return node.report.reply_code == ReplyCode::held; }));
+      nodes_, [](const ServerState& node) { return node.report.reply_code == ReplyCode::held; }));
   const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
   if (report.paused == paused) last_held_ = report;
 }
@@ -299,7 +299,7 @@ void Lease::set_last_held(const NodeReport& report) {
 /// Whether all blocking keys are pauses or were kept after a run. Unlike the key of a contender,
 /// even one such key is a reason not to run.
 bool Lease::is_blocked_on_purpose() const {
-  return std::ranges::all_of(nodes_, [](const NodeState& node) {
+  return std::ranges::all_of(nodes_, [](const ServerState& node) {
     return !node.replied || node.report.reply_code != ReplyCode::held || node.report.finished ||
            node.report.paused;
   });
@@ -309,8 +309,8 @@ bool Lease::is_blocked_on_purpose() const {
 /// stays the same, whereas that of a contender changes with each attempt.
 bool Lease::may_be_held_on_unreachable() const {
   std::size_t unknown = 0;
-  for (const NodeState& node : nodes_) {
-    const NodeReport& report = node.report;
+  for (const ServerState& node : nodes_) {
+    const ServerReport& report = node.report;
     if (node.replied && report.reply_code == ReplyCode::held) {
       if (report.holder.empty() || report.holder != report.previous_holder) return false;
     } else if (!node.holds) {
@@ -326,14 +326,14 @@ bool Lease::may_be_held_on_unreachable() const {
 /// key, would produce duplicate tokens.
 void Lease::grant_or_raise() {
   if (waits_for_stragglers(kStragglerFraction)) return;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.holds) fence_ = std::max(fence_, node.counter);
   }
   std::size_t agreeing = 0;
   std::size_t possible = 0;
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     send_raise(i);
-    const NodeState& node = nodes_[i];
+    const ServerState& node = nodes_[i];
     if (node.holds && node.counter >= fence_ && !lacks_start(node)) {
       ++agreeing;
       continue;
@@ -350,7 +350,7 @@ void Lease::grant_or_raise() {
 
 /// The same request records our start of the occurrence.
 void Lease::send_raise(std::size_t index) {
-  NodeState& node = nodes_[index];
+  ServerState& node = nodes_[index];
   if (!node.holds || node.pending || node.raise_target >= fence_) return;
   if (node.counter >= fence_ && !lacks_start(node)) return;
   node.raise_target = fence_;
@@ -365,7 +365,7 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
   }
   const bool within_timeout = now_ < stragglers_until_;
   // No reply is imminent from a server that is disconnected or has a release pending.
-  return std::any_of(nodes_.begin(), nodes_.end(), [within_timeout](const NodeState& node) {
+  return std::any_of(nodes_.begin(), nodes_.end(), [within_timeout](const ServerState& node) {
     return node.up && !node.pending_release && !node.replied && !node.report.overdue &&
            (within_timeout || node.suspect);
   });
@@ -374,9 +374,9 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
 /// A run's entry and its key are written and removed together, so an unfinished entry on a server
 /// without that key belongs to a run that has died, or whose release has missed this server.
 std::optional<PastRun> Lease::unfinished_run() const {
-  if (static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::was_free)) < quorum())
+  if (static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::was_free)) < quorum())
     return std::nullopt;
-  for (const NodeState& candidate : nodes_) {
+  for (const ServerState& candidate : nodes_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;
     // The servers on which it may have held the lock. Without a quorum it did not start COMMAND.
@@ -384,7 +384,7 @@ std::optional<PastRun> Lease::unfinished_run() const {
     std::size_t certain = 0;
     bool ended = false;
     bool superseded = false;
-    for (const NodeState& node : nodes_) {
+    for (const ServerState& node : nodes_) {
       const std::optional<PastRun>& other = node.previous_run;
       if (!node.was_free || (other && other->unfinished)) {
         ++possible;
@@ -412,7 +412,7 @@ void Lease::grant() {
   round_ = 0;
   round_began_ = attempt_began_;
   next_round_at_ = attempt_began_ + config_.timing.renew_interval;
-  for (NodeState& node : nodes_) {
+  for (ServerState& node : nodes_) {
     node.renewed_in = 0;
     node.healed_in = 0;
     node.retry_at = TimePoint::never();
@@ -462,7 +462,7 @@ TimePoint Lease::acquiring_wakeup() const {
   TimePoint when = attempt_deadline();
   if (stragglers_until_ > now_) when = std::min(when, stragglers_until_);
   if (records_until_ > now_) when = std::min(when, records_until_);
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     when = std::min(when, overdue_at(node));
   }
   return when;

@@ -19,7 +19,7 @@ Duration Lease::min_round_interval() const {
 void Lease::renew_and_heal() {
   if (next_round_at_ <= now_) begin_round();
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    NodeState& node = nodes_[i];
+    ServerState& node = nodes_[i];
     if (node.pending || node.pending_release || node.report.duplicate_of) continue;
     const bool retry_due = node.retry_at <= now_;
     if (node.holds && (node.renewed_in < round_ || retry_due)) {
@@ -35,7 +35,7 @@ void Lease::renew_and_heal() {
 }
 
 /// Once per round. A server that lost the key or is below minimum uptime needs confirmations first.
-bool Lease::is_due_for_healing(const NodeState& node) const {
+bool Lease::is_due_for_healing(const ServerState& node) const {
   if (node.healed_in >= round_) return false;
   return node.missing == TimePoint::past() || is_retaking() || confirmations(node) >= quorum();
 }
@@ -45,7 +45,7 @@ bool Lease::is_due_for_healing(const NodeState& node) const {
 /// long as that vote may count. If it lost the key: renew, which cannot create one. With
 /// confirmations, such a server or one below minimum uptime gets a heal, but only over an
 /// established connection, because it could restart again before the next connection.
-RequestKind Lease::restore_request_kind(const NodeState& node) const {
+RequestKind Lease::restore_request_kind(const ServerState& node) const {
   const bool confirmed = node.missing > TimePoint::past() && confirmations(node) >= quorum();
   const bool retakes = is_retaking() && node.lost_key;
   if ((confirmed || retakes) && node.up) return RequestKind::heal;
@@ -60,14 +60,14 @@ void Lease::begin_round() {
 
 /// Counts the servers that renewed the key in this round through requests sent no earlier than the
 /// one that found it absent on the server `missing`. That server is not counted.
-std::size_t Lease::confirmations(const NodeState& missing) const {
+std::size_t Lease::confirmations(const ServerState& missing) const {
   const TimePoint since = std::max(round_began_, missing.missing);
   return static_cast<std::size_t>(std::count_if(
       nodes_.begin(), nodes_.end(),
-      [since](const NodeState& node) { return node.holds && node.confirmed >= since; }));
+      [since](const ServerState& node) { return node.holds && node.confirmed >= since; }));
 }
 
-void Lease::handle_renew_reply(NodeState& node, const PendingRequest& request,
+void Lease::handle_renew_reply(ServerState& node, const PendingRequest& request,
                                const Outcome& outcome) {
   if (request.attempt != attempt_) return;  // stale reply for an aborted attempt
   const TimePoint before = valid_until();
@@ -123,12 +123,12 @@ void Lease::request_confirmations(const PendingRequest& found_missing) {
 
 void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
                               const Outcome& outcome) {
-  NodeState& node = nodes_[index];
+  ServerState& node = nodes_[index];
   switch (outcome.reply_code) {
     case ReplyCode::granted: {
       if (const std::optional<std::size_t> duplicate_of = find_duplicate(index)) {
         // Both entries are the same server, with one vote and one key; the other entry releases it.
-        node.report.duplicate_of = NodeIndex(*duplicate_of);
+        node.report.duplicate_of = ServerIndex(*duplicate_of);
         node.may_have_key = false;
         return;
       }
@@ -169,7 +169,7 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
 
 /// Retries quickly while the server may be needed for a quorum. Otherwise backs off exponentially,
 /// down to once per round, but less far if a contender's key is there, which may be released soon.
-void Lease::schedule_retry(NodeState& node) {
+void Lease::schedule_retry(ServerState& node) {
   const Duration pause = retry_pause();
   const int doublings = std::min(node.errors, node.report.reply_code == ReplyCode::held ? 2 : 8);
   ++node.errors;
@@ -187,7 +187,7 @@ void Lease::evaluate_lease(TimePoint before) {
   }
   // If the lease was valid until this reply, it ended through a lost key rather than by expiry.
   const bool key_lost = before > now_ || is_retaking();
-  const bool foreign = std::any_of(nodes_.begin(), nodes_.end(), [](const NodeState& node) {
+  const bool foreign = std::any_of(nodes_.begin(), nodes_.end(), [](const ServerState& node) {
     return node.lost_key && node.foreign;
   });
   if (key_lost && !foreign && config_.retakes) {
@@ -209,7 +209,7 @@ void Lease::begin_retaking(TimePoint until) {
 
 void Lease::finish_retaking() {
   retake_until_ = TimePoint::past();
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.holds) fence_ = std::max(fence_, node.counter);
   }
   effects_.emplace_back(Retaken{fence_});
@@ -217,7 +217,7 @@ void Lease::finish_retaking() {
 
 TimePoint Lease::held_wakeup() const {
   TimePoint when = is_retaking() ? retake_until_ : valid_until();
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.pending || node.pending_release || node.report.duplicate_of) continue;
     when = std::min({when, next_round_at_, node.retry_at});
   }

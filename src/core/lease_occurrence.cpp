@@ -12,7 +12,7 @@
 
 namespace redlock::core {
 
-void Lease::add_occurrence(Request& request, const NodeState& node) const {
+void Lease::add_occurrence(Request& request, const ServerState& node) const {
   Start own{.run = config_.id, .attempt = attempt_};
   if (request.kind == RequestKind::release) {
     request.notifies_all = ends_occurrence(node);
@@ -31,14 +31,14 @@ void Lease::add_occurrence(Request& request, const NodeState& node) const {
 
 /// Whether all waiters on this server have to be notified. Any other failure concerns only the
 /// next.
-bool Lease::ends_occurrence(const NodeState& node) const {
+bool Lease::ends_occurrence(const ServerState& node) const {
   // The last attempt may have died without notifying them.
   if (!result_) return last_refusal_ == Refusal::exhausted;
   if (result_->state == Start::State::succeeded) return !node.has_result;
   return other_starts().size() + 1 == config_.max_starts;
 }
 
-void Lease::read_starts(NodeState& node, const PendingRequest& request, const Outcome& outcome) {
+void Lease::read_starts(ServerState& node, const PendingRequest& request, const Outcome& outcome) {
   const bool granted_or_ending =
       state_ == State::held || state_ == State::lost || state_ == State::releasing;
   if (!outcome.starts || granted_or_ending) return;
@@ -60,7 +60,7 @@ void Lease::read_starts(NodeState& node, const PendingRequest& request, const Ou
 Starts Lease::other_starts() const {
   Starts all;
   if (result_) all.push_back(*result_);
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.starts) merge(all, *node.starts);
   }
   std::erase_if(all,
@@ -69,8 +69,8 @@ Starts Lease::other_starts() const {
 }
 
 std::size_t Lease::records_read() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(nodes_, [](const NodeState& node) { return node.starts.has_value(); }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      nodes_, [](const ServerState& node) { return node.starts.has_value(); }));
 }
 
 /// Servers that have lost their data can form a quorum, so the others get the node timeout to
@@ -82,7 +82,7 @@ bool Lease::waits_for_records() {
   records_until_ = std::min(records_until_, now_ + limit);
   return now_ < records_until_ &&
          std::ranges::any_of(
-             nodes_, [](const NodeState& node) { return !node.replied && !node.report.overdue; });
+             nodes_, [](const ServerState& node) { return !node.replied && !node.report.overdue; });
 }
 
 /// An attempt that has won the vote may exceed --wait, to read the remaining records and then
@@ -100,7 +100,7 @@ bool Lease::is_exhausted() const {
   if (records_read() < quorum()) return false;
   // A pause hides the holder.
   if (paused_count() > 0) return false;
-  return std::ranges::none_of(nodes_, [&starts](const NodeState& node) {
+  return std::ranges::none_of(nodes_, [&starts](const ServerState& node) {
     const auto holder = std::ranges::find(starts, node.report.holder_id, &Start::run);
     return node.replied && holder != starts.end() && holder->state == Start::State::running;
   });
@@ -114,7 +114,7 @@ bool Lease::is_held_for_occurrence() const {
 /// without one. Until then it is unknown whether giving up would drop the occurrence.
 bool Lease::awaits_start_of_holder() const {
   if (!config_.once || !last_held_ || is_held_for_occurrence()) return false;
-  const NodeReport& holder = *last_held_;
+  const ServerReport& holder = *last_held_;
   const bool reserved = holder.notifies_next && !holder.runs && !holder.finished && !holder.paused;
   // A single server records the start together with the key.
   if (!reserved && !(holder.runs && nodes_.size() > 1)) return false;
@@ -123,7 +123,7 @@ bool Lease::awaits_start_of_holder() const {
   return now_ < first_held_at_ + limit &&
          std::ranges::none_of(
              nodes_,
-             [&holder, limit](const NodeState& node) {
+             [&holder, limit](const ServerState& node) {
                const std::optional<PastRun>& run = node.previous_run;
                return run && holder.holder_id.starts_with(run->id) && run->age >= limit;
              });
@@ -140,12 +140,12 @@ void Lease::set_own_result(const Verdict& verdict) {
 }
 
 /// A result goes to all servers, which also repairs those that have lost or missed a success.
-bool Lease::needs_record(const NodeState& node) const {
+bool Lease::needs_record(const ServerState& node) const {
   return result_ ? !node.has_result : node.may_have_start;
 }
 
 /// The server has executed a request, and stored its start if it had one.
-void Lease::confirm_record(NodeState& node, const PendingRequest& request) {
+void Lease::confirm_record(ServerState& node, const PendingRequest& request) {
   if (request.records == Start::State::running) {
     node.has_start = true;
   } else if (request.records == Start::State::cancelled) {
@@ -157,7 +157,7 @@ void Lease::confirm_record(NodeState& node, const PendingRequest& request) {
 
 bool Lease::is_result_recorded() const {
   const auto count =
-      static_cast<std::size_t>(std::ranges::count_if(nodes_, &NodeState::has_result));
+      static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::has_result));
   return !end_ || !result_ || count >= quorum();
 }
 

@@ -9,8 +9,8 @@ void Lease::begin_releases(TimePoint end, Duration linger) {
   phase_end_ = end;
   linger_until_ = now_ + linger;
   // Any one copy of a start counts, so every quorum has to find its cancellation.
-  const bool started = std::ranges::any_of(nodes_, &NodeState::may_have_start);
-  for (NodeState& node : nodes_) {
+  const bool started = std::ranges::any_of(nodes_, &ServerState::may_have_start);
+  for (ServerState& node : nodes_) {
     node.may_have_start = started;
     node.retry_at = now_;
     node.release_failed = false;
@@ -20,14 +20,14 @@ void Lease::begin_releases(TimePoint end, Duration linger) {
 
 /// Whether the server may have our key, has a pending request that sets it, still needs the run's
 /// result, or has a wait queue entry to remove.
-bool Lease::needs_release(const NodeState& node) const {
+bool Lease::needs_release(const ServerState& node) const {
   return node.may_have_key || (node.pending && sets_key(node.pending->kind)) ||
          (end_ && node.in_history) || needs_record(node) || (handing_over_ && node.in_queue);
 }
 
 void Lease::send_due_releases() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    const NodeState& node = nodes_[i];
+    const ServerState& node = nodes_[i];
     if (!needs_release(node) || node.release_refused || node.pending_release) continue;
     const bool follows_acquire = node.pending && sets_key(node.pending->kind);
     const Attempt attempt = follows_acquire ? node.pending->attempt : node.key_attempt;
@@ -35,7 +35,7 @@ void Lease::send_due_releases() {
   }
 }
 
-void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
+void Lease::handle_release_reply(ServerState& node, const PendingRequest& request,
                                  const Outcome& outcome) {
   // Leaving the queue is not retried: the server skips a waiter that is no longer subscribed.
   if (request.hand_over) node.in_queue = false;
@@ -86,13 +86,13 @@ void Lease::handle_release_reply(NodeState& node, const PendingRequest& request,
 }
 
 /// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
-void Lease::record_last_holder(NodeState& node, const Outcome& outcome) {
+void Lease::record_last_holder(ServerState& node, const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.empty()) return;
   node.report.received_at = now_;
   node.report.remaining = outcome.remaining;
   // This reply has no starts, so a new holder would appear to be blocking the occurrence.
   if (config_.once) return;
-  NodeState scratch;
+  ServerState scratch;
   record_reply(scratch, outcome);
   set_last_held(scratch.report);
 }
@@ -104,7 +104,7 @@ Duration Lease::max_linger() const {
 
 /// Whether the server can be ignored once the lock is free: its release failed or timed out, or
 /// follows a pending request and will execute after we exit, or it never received a request.
-bool Lease::is_lagging(const NodeState& node) const {
+bool Lease::is_lagging(const ServerState& node) const {
   if (!node.pending_release) return node.release_failed;
   if (node.pending_release->sent + max_linger() <= now_) return true;
   return node.pending_release->written_at.is_never() ? !node.may_have_key
@@ -115,7 +115,7 @@ bool Lease::releases_settled() const {
   std::size_t free = 0;
   bool all_lagging = true;
   bool waiting = false;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     // Only a server that has the key can keep the lock taken.
     if (!node.may_have_key && (node.holds || kept_for() == Duration())) ++free;
     if (!needs_release(node) || node.release_refused) continue;
@@ -129,7 +129,7 @@ bool Lease::releases_settled() const {
 void Lease::finish_releasing() {
   state_ = State::ended;
   const auto free = static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [](const NodeState& node) { return !node.may_have_key; }));
+      nodes_.begin(), nodes_.end(), [](const ServerState& node) { return !node.may_have_key; }));
   effects_.emplace_back(Released{.everywhere = free == nodes_.size(),
                                  .free = free >= quorum(),
                                  .untouched = untouched_,
@@ -142,17 +142,17 @@ std::optional<Loss> Lease::loss_found_on_release() const {
   const auto count = [this](const auto& predicate) {
     return static_cast<std::size_t>(std::count_if(nodes_.begin(), nodes_.end(), predicate));
   };
-  const std::size_t holding = count([](const NodeState& node) { return node.holds; });
+  const std::size_t holding = count([](const ServerState& node) { return node.holds; });
   if (untouched_ || fence_ == FencingToken() || holding >= quorum()) return std::nullopt;
   const bool foreign =
-      count([](const NodeState& node) { return node.lost_key && node.foreign; }) > 0;
+      count([](const ServerState& node) { return node.lost_key && node.foreign; }) > 0;
   return foreign ? Loss::foreign : Loss::gone;
 }
 
 TimePoint Lease::release_wakeup() const {
   TimePoint when = phase_end_;
   if (linger_until_ > now_) when = std::min(when, linger_until_);
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (!needs_release(node) || node.release_refused) continue;
     if (!node.pending_release) {
       when = std::min(when, node.retry_at);

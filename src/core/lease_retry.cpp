@@ -37,18 +37,18 @@ Duration Lease::connect_limit() const {
 }
 
 void Lease::mark_overdue() {
-  for (NodeState& node : nodes_) {
+  for (ServerState& node : nodes_) {
     if (overdue_at(node) <= now_) node.report.overdue = true;
   }
 }
 
 /// When the server's reply becomes overdue; never() if none is expected. The default timeout adapts
 /// to the observed latency, up to the renewal interval.
-TimePoint Lease::overdue_at(const NodeState& node) const {
+TimePoint Lease::overdue_at(const ServerState& node) const {
   const std::optional<PendingRequest>& awaited = node.pending ? node.pending : node.pending_release;
   if (!awaited || node.report.overdue) return TimePoint::never();
   const Timing& timing = config_.timing;
-  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &NodeState::replied)) {
+  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &ServerState::replied)) {
     // A new attempt could not do better. This one ends just before the connection is replaced, so
     // that the release follows the acquire on it.
     return awaited->written_at + connect_limit() * 19 / 20;
@@ -71,8 +71,8 @@ Lease::Retry Lease::retry_for(Refusal why) const {
   if (why != Refusal::unavailable) return Retry::never;
   std::size_t expected = 0;
   std::size_t failing = 0;
-  for (const NodeState& node : nodes_) {
-    const NodeReport& report = node.report;
+  for (const ServerState& node : nodes_) {
+    const ServerReport& report = node.report;
     if (!node.replied) {
       const bool timed_out = config_.timing.strict_node_timeout && report.overdue && node.up;
       if (!timed_out) ++expected;
@@ -110,7 +110,7 @@ bool Lease::breaks_tie() const {
 
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
-  return grant_count() > 0 && std::ranges::none_of(nodes_, [this](const NodeState& node) {
+  return grant_count() > 0 && std::ranges::none_of(nodes_, [this](const ServerState& node) {
            return node.replied && node.report.reply_code == ReplyCode::held &&
                   node.report.holder_id < config_.id;
          });
@@ -124,7 +124,7 @@ Duration Lease::next_pause() {
   }
   if (!breaks_tie() || wins_tie()) return pause;
   Duration round_trip = kMinTieRoundTrip;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     round_trip = std::clamp(node.report.round_trip, round_trip, kMaxTieRoundTrip);
   }
   // The winner's requests arrive after half a round trip, and it cannot release before a whole one.

@@ -9,7 +9,7 @@
 
 #include "base/strong.h"
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "core/timing.h"
 
 namespace redlock::core {
@@ -60,22 +60,22 @@ enum class Loss {
 // Inputs. Begin comes first and once.
 struct Begin {};
 /// The connection to a server was established (`up`), which sends the buffered requests, or lost.
-struct NodeLink {
-  NodeIndex node;
+struct ServerLink {
+  ServerIndex node;
   bool up = false;
   /// This list entry may be a duplicate or otherwise invalid, so the attempt waits for its reply
   /// even after a quorum has granted.
   bool suspect = false;
 };
-struct NodeReply {
-  NodeIndex node;
+struct ServerReply {
+  ServerIndex node;
   RequestId request;
   Outcome outcome;
 };
 /// A server's notification that `slot` is free. `turns` waiters were notified ahead of us; each
 /// gets one turn to acquire it before we try.
 struct Notified {
-  NodeIndex node;
+  ServerIndex node;
   std::uint32_t turns = 0;
   std::uint32_t slot = 0;
 };
@@ -106,12 +106,12 @@ struct Suspend {
 /// Only time has passed.
 struct Tick {};
 
-using LeaseInput = std::variant<Begin, NodeLink, NodeReply, Notified, Release, TryAgain, Abandon,
-                                ClockJumped, RenewNow, Suspend, Tick>;
+using LeaseInput = std::variant<Begin, ServerLink, ServerReply, Notified, Release, TryAgain,
+                                Abandon, ClockJumped, RenewNow, Suspend, Tick>;
 
 // Effects.
 struct Send {
-  NodeIndex node;
+  ServerIndex node;
   Request request;
 };
 /// The lease is held, with at least one renewal interval left before the stop deadline.
@@ -155,7 +155,7 @@ using LeaseEffect =
 using LeaseEffects = std::vector<LeaseEffect>;
 
 /// The latest reply of one server (see Outcome), for counting votes and for diagnostics.
-struct NodeReport {
+struct ServerReport {
   ReplyCode reply_code = ReplyCode::unknown;
   Duration remaining;
   std::string holder;
@@ -181,7 +181,7 @@ struct NodeReport {
   /// if there is no such request.
   TimePoint awaiting_since = TimePoint::never();
   /// Another entry of the list that is the same server.
-  std::optional<NodeIndex> duplicate_of;
+  std::optional<ServerIndex> duplicate_of;
 
   /// Whether the holder's lease may still be valid, according to the reported TTL.
   bool may_be_held(TimePoint now) const { return received_at + remaining > now; }

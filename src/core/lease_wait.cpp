@@ -60,7 +60,7 @@ void Lease::finish_rollback() {
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_pause();
   const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(),
-                                    [](const NodeState& node) { return node.in_queue; });
+                                    [](const ServerState& node) { return node.in_queue; });
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   const Refusal why = final ? last_refusal_ : conclude();
@@ -78,7 +78,7 @@ void Lease::finish_rollback() {
 void Lease::confirm_holder() {
   if (max_held_by_other() < quorum()) return;
   std::vector<TimePoint> times;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (!node.replied || node.report.reply_code != ReplyCode::held) continue;
     times.push_back(node.report.received_at);
     if (held_count(node.report.holder_id) >= quorum()) confirmed_holder_ = node.report;
@@ -92,7 +92,7 @@ void Lease::confirm_holder() {
 /// for an attempt.
 Duration Lease::max_evidence_age() const {
   Duration round_trip;
-  for (const NodeState& node : nodes_) round_trip = std::max(round_trip, node.report.round_trip);
+  for (const ServerState& node : nodes_) round_trip = std::max(round_trip, node.report.round_trip);
   return std::max(kMinEvidenceAge, config_.timing.node_timeout) + round_trip * 4;
 }
 
@@ -151,13 +151,13 @@ void Lease::begin_pause() {
 /// Joins the server's wait queue, once per pause, if it reported another holder. A server that is
 /// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
-  const NodeState& node = nodes_[index];
+  const ServerState& node = nodes_[index];
   const bool held = node.replied && node.report.reply_code == ReplyCode::held;
   if (!config_.use_queue || config_.wait == Duration() || !held || node.queue_requested) return;
   if (node.up && !node.pending && !node.pending_release) send(index, RequestKind::queue, attempt_);
 }
 
-void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
+void Lease::handle_queue_reply(ServerState& node, const Outcome& outcome) {
   // The previous holder may have completed the occurrence before we subscribed.
   const bool replaced =
       outcome.reply_code == ReplyCode::held && outcome.holder != node.report.holder;
@@ -174,7 +174,7 @@ void Lease::handle_queue_reply(NodeState& node, const Outcome& outcome) {
 }
 
 /// A server does not notify disconnected waiters.
-void Lease::drop_queue_entry(NodeState& node) {
+void Lease::drop_queue_entry(ServerState& node) {
   node.in_queue = false;
   if (!std::exchange(node.queue_entry, {}).subscribed || state_ != State::pausing) return;
   // All waiters on this server see the disconnect at once; a random delay spreads their retries.
@@ -187,14 +187,14 @@ void Lease::on(const Notified& notification) {
   // A notification received during an attempt is superseded by the attempt's replies.
   if (state_ != State::pausing) return;
   notified_slot_ = notification.slot;
-  NodeState& node = nodes_.at(notification.node.get());
+  ServerState& node = nodes_.at(notification.node.get());
   if (notification.turns > 0) {
     // By then the waiters notified ahead of us have had their turns.
     standby_until_ = now_ + kTurnDuration * notification.turns;
   } else {
     node.notified = true;
     const auto notifications = static_cast<std::size_t>(std::count_if(
-        nodes_.begin(), nodes_.end(), [](const NodeState& one) { return one.notified; }));
+        nodes_.begin(), nodes_.end(), [](const ServerState& one) { return one.notified; }));
     const Duration others = std::clamp(vote_duration_, kMinNotificationWait, kMaxNotificationWait);
     notified_attempt_at_ =
         std::min(notified_attempt_at_, notifications >= quorum() ? now_ : now_ + others);
@@ -205,7 +205,7 @@ void Lease::on(const Notified& notification) {
 void Lease::plan_next_attempt() {
   std::size_t notifiers = 0;
   std::size_t awaited = 0;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     if (node.queue_entry.subscribed && node.report.notifies_next) ++notifiers;
     if (node.up && node.pending && node.pending->kind == RequestKind::queue) ++awaited;
   }
@@ -239,7 +239,7 @@ void Lease::plan_next_attempt() {
 /// How many waiters are ahead of us: a quorum of the servers reports no more than this.
 std::int64_t Lease::ahead() const {
   std::vector<std::int64_t> all;
-  for (const NodeState& node : nodes_) {
+  for (const ServerState& node : nodes_) {
     const std::uint64_t ahead = node.queue_entry.ahead;
     all.push_back(static_cast<std::int64_t>(std::min<std::uint64_t>(ahead, kMaxAhead)));
   }
@@ -251,8 +251,8 @@ std::int64_t Lease::ahead() const {
 /// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
-  for (const NodeState& node : nodes_) {
-    const NodeReport& report = node.report;
+  for (const ServerState& node : nodes_) {
+    const ServerReport& report = node.report;
     const bool blocking = node.replied && report.reply_code == ReplyCode::held;
     free.push_back(blocking ? report.received_at + report.remaining + kExpiryMargin
                             : report.received_at);

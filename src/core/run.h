@@ -16,7 +16,7 @@ struct RunConfig {
   SupervisionConfig supervision;
 };
 
-using RunInput = std::variant<Begin, NodeLink, NodeReply, Notified, ClockJumped, Started,
+using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started,
                               ExecFailed, StartDeclined, StartFailed, CommandEnded, JobEnded,
                               StopDeadlineReached, Unkillable, GuardDied, CommandStopped,
                               CommandContinued, Resumed, SignalArrived, Tick>;

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::core {
 

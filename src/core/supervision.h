@@ -16,9 +16,9 @@
 #include <vector>
 
 #include "base/time.h"
+#include "core/deadlines.h"
 #include "core/lease.h"
 #include "core/stop_schedule.h"
-#include "core/validity.h"
 #include "core/verdict.h"
 
 namespace redlock::core {

@@ -11,7 +11,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "config/exit_code.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "inspect/check_report.h"
 #include "inspect/failover.h"
 #include "inspect/findings.h"
@@ -327,8 +327,8 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Quer
   }
 }
 
-ServerReport evaluate_master(const config::Config& config, const MasterCheck& node) {
-  ServerReport entry{.server = node.server};
+ServerFindings evaluate_master(const config::Config& config, const MasterCheck& node) {
+  ServerFindings entry{.server = node.server};
   if (node.failure) {
     const bool refused = node.failure->reply_code == core::ReplyCode::refused;
     entry.findings.push_back(
@@ -357,8 +357,8 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
           .value_or(Finding{report::Severity::good, "scripts", "trial runs succeeded"}));
 }
 
-ServerReport evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
-  ServerReport entry{.server = node.server, .summary = "Sentinel"};
+ServerFindings evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
+  ServerFindings entry{.server = node.server, .summary = "Sentinel"};
   if (node.failure) {
     entry.findings.push_back({report::Severity::warning, "reachable", node.failure->reason});
     return entry;
@@ -434,8 +434,8 @@ std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& c
 }
 
 /// A definite failure takes precedence over an incomplete check.
-int findings_status(const std::vector<ServerReport>& servers, std::vector<Finding> findings) {
-  for (const ServerReport& entry : servers) {
+int findings_status(const std::vector<ServerFindings>& servers, std::vector<Finding> findings) {
+  for (const ServerFindings& entry : servers) {
     findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());
   }
   int code = 0;
@@ -452,7 +452,7 @@ int findings_status(const std::vector<ServerReport>& servers, std::vector<Findin
 int check_servers(const config::Config& config, redis::QueryClient& client, Log& log) {
   std::list<MasterCheck> masters = check_masters(config, client);
   const auto sentinels = client.query<SentinelCheck>(redis::Scope::sentinels, config);
-  std::vector<ServerReport> servers;
+  std::vector<ServerFindings> servers;
   servers.reserve(masters.size() + sentinels.size());
   for (MasterCheck& node : masters) check_replicas(config, node, client);
   for (const MasterCheck& node : masters) {

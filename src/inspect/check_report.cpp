@@ -43,7 +43,7 @@ std::string json_of(const std::vector<Finding>& findings) {
   return json_array(all);
 }
 
-std::string json_of(const ServerReport& one) {
+std::string json_of(const ServerFindings& one) {
   return JsonObject()
       .text("server", one.server)
       .text("summary", one.summary)
@@ -66,13 +66,13 @@ std::string path_json(const std::string& path) {
 
 }  // namespace
 
-void print_findings(const config::Config& config, const std::vector<ServerReport>& servers,
+void print_findings(const config::Config& config, const std::vector<ServerFindings>& servers,
                     const std::vector<Finding>& list) {
   std::string text;
   if (config.output.json) {
     std::vector<std::string> all;
     all.reserve(servers.size());
-    for (const ServerReport& one : servers) all.push_back(json_of(one));
+    for (const ServerFindings& one : servers) all.push_back(json_of(one));
     text = JsonObject()
                .json("servers", json_array(all))
                .json("findings", json_of(list))
@@ -82,7 +82,7 @@ void print_findings(const config::Config& config, const std::vector<ServerReport
                .done() +
            '\n';
   } else {
-    for (const ServerReport& one : servers) {
+    for (const ServerFindings& one : servers) {
       text += one.server + (one.summary.empty() ? "" : ": " + one.summary) + '\n';
       text += text_of(one.findings);
     }

@@ -10,14 +10,14 @@
 namespace redlock::inspect {
 
 /// The findings about one server.
-struct ServerReport {
+struct ServerFindings {
   std::string server;
   std::string summary = {};
   std::vector<Finding> findings = {};
 };
 
 /// Writes to stdout. `list`: the findings about the list of servers as a whole.
-void print_findings(const config::Config& config, const std::vector<ServerReport>& servers,
+void print_findings(const config::Config& config, const std::vector<ServerFindings>& servers,
                     const std::vector<Finding>& list);
 
 }  // namespace redlock::inspect

@@ -7,7 +7,7 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::inspect {
 namespace {

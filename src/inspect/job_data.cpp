@@ -4,7 +4,7 @@
 #include <functional>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "inspect/lock_view.h"
 #include "os/clock.h"
 

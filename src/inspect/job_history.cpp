@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "redis/lock_text.h"
 
 namespace redlock::inspect {

@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "inspect/job_query.h"
 #include "inspect/lock_query.h"
 #include "redis/lock_text.h"

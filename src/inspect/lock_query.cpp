@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "config/exit_code.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "inspect/job_query.h"
 #include "redis/lock_status.h"
 

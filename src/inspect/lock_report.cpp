@@ -20,7 +20,7 @@ using Row = std::vector<std::string>;
 
 std::string describe(const redis::LockStatus& status, const LockKey& key, TimePoint now) {
   if (!status.exists) return status.pause ? "paused" : "free";
-  core::NodeReport report;
+  core::ServerReport report;
   report.holder = status.holder;
   report.remaining = status.remaining;
   report.received_at = now;

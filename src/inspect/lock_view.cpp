@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::inspect {
 

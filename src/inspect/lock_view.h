@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/strong.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {

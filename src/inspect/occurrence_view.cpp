@@ -6,7 +6,7 @@
 #include <tuple>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "inspect/record_problem.h"
 #include "redis/lock_text.h"
 #include "report/occurrence_text.h"

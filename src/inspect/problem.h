@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 
 namespace redlock::inspect {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/lock_text.h"
 
 namespace redlock::redis {

@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/reply.h"
 
 namespace redlock::redis {

@@ -15,7 +15,7 @@
 
 #include "base/unique_fd.h"
 #include "os/descriptors.h"
-#include "os/host_names.h"
+#include "os/dns.h"
 
 namespace redlock::redis {
 namespace {

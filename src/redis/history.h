@@ -8,7 +8,7 @@
 
 #include "base/strong.h"
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/commands.h"
 #include "redis/lock_text.h"
 #include "redis/reply.h"

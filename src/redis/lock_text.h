@@ -13,7 +13,7 @@
 #include "base/result.h"
 #include "base/strong.h"
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 
 namespace redlock::redis {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "os/host_names.h"
+#include "os/dns.h"
 
 namespace redlock::redis {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/commands.h"
 #include "redis/lock_text.h"
 #include "redis/peer.h"

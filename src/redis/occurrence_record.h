@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "redis/commands.h"
 #include "redis/notice.h"
 #include "redis/reply.h"

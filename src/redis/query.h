@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "os/event_loop.h"
 #include "redis/commands.h"
 #include "redis/endpoint.h"

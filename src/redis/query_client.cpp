@@ -4,7 +4,7 @@
 #include <deque>
 #include <utility>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "redis/error_reply.h"
 
 namespace redlock::redis {

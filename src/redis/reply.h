@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 
 namespace redlock::redis {
 

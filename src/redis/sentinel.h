@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/query.h"

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "os/event_loop.h"
 #include "redis/connection.h"
 #include "redis/endpoint.h"

@@ -11,7 +11,7 @@ void ClockCheck::on_request(const core::Send& send, std::int64_t now) {
   if (send.request.reads_starts) sent_[send.node.get()] = now;
 }
 
-void ClockCheck::on_reply(const core::NodeReply& reply, std::int64_t now) {
+void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
   const core::Outcome& outcome = reply.outcome;
   if (!outcome.starts) return;
   // The server has executed the request at some time in this interval. The time that gives the

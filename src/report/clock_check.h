@@ -18,7 +18,7 @@ class ClockCheck {
  public:
   /// `now` is this host's wall clock.
   void on_request(const core::Send& send, std::int64_t now);
-  void on_reply(const core::NodeReply& reply, std::int64_t now);
+  void on_reply(const core::ServerReply& reply, std::int64_t now);
 
   /// How far this host is ahead of the server that is closest to it; nullopt if none has reported
   /// its time.

@@ -6,13 +6,13 @@
 #include <algorithm>
 
 #include "base/duration.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "report/format.h"
 
 namespace redlock::report {
 namespace {
 
-std::string too_slow(const core::NodeReport& report) {
+std::string too_slow(const core::ServerReport& report) {
   return fmt::format("answered too late: its reply took {}, too long for this --ttl",
                      format_duration(report.round_trip));
 }
@@ -21,7 +21,7 @@ std::string too_slow(const core::NodeReport& report) {
 
 /// Empty if no problem is known for this server.
 std::string FailureReasons::of_server(std::size_t server, bool include_held, TimePoint now) const {
-  const core::NodeReport& report = lease_.report(NodeIndex(server));
+  const core::ServerReport& report = lease_.report(ServerIndex(server));
   if (report.duplicate_of) {
     return fmt::format("it is the same server as {}; list each server once",
                        servers_[report.duplicate_of->get()]);
@@ -54,7 +54,7 @@ std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
   for (std::size_t i = 0; i < servers_.size(); ++i) {
     const std::string reason = of_server(i, include_held, now);
     if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
-    const bool awaits_reply = !lease_.report(NodeIndex(i)).awaiting_since.is_never();
+    const bool awaits_reply = !lease_.report(ServerIndex(i)).awaiting_since.is_never();
     if (!reason.empty() || !awaits_reply) continue;
     const std::string pending = pending_(i);
     open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
@@ -75,7 +75,7 @@ std::string FailureReasons::of_refusal(bool include_held, TimePoint now) const {
 std::string FailureReasons::of_renewal(TimePoint now) const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
     std::string reason = strip_trailing_period(report.reason);
     if (report.reply_code == core::ReplyCode::gone) {
       reason = "key not found";
@@ -99,8 +99,8 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
 std::string FailureReasons::of_release() const {
   std::vector<std::string> all;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
-    if (!lease_.may_have_key(NodeIndex(i)) && !lease_.needs_record(NodeIndex(i))) continue;
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
+    if (!lease_.may_have_key(ServerIndex(i)) && !lease_.needs_record(ServerIndex(i))) continue;
     const std::string reason =
         report.reason.empty() ? pending_(i) : strip_trailing_period(report.reason);
     all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 
 namespace redlock::report {
 

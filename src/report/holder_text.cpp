@@ -53,7 +53,7 @@ std::string pause_json(const redis::Holder& origin, Duration remaining) {
       .done();
 }
 
-std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now) {
+std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now) {
   if (redis::is_reservation(report.holder)) return "just released and reserved for the next waiter";
   const Duration left = std::max(report.received_at + report.remaining - now, Duration());
   if (const auto origin = redis::parse_pause(report.holder))
@@ -86,7 +86,7 @@ std::string holder_text(const core::NodeReport& report, const LockKey& key, Time
 }
 
 std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now) {
-  const std::optional<core::NodeReport>& report = lease.last_held();
+  const std::optional<core::ServerReport>& report = lease.last_held();
   if (!report) return "held elsewhere";
   const std::uint32_t slots = lease.config().slots;
   const std::string text = holder_text(*report, key, now);

@@ -14,7 +14,7 @@ namespace redlock::report {
 /// ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now);
 /// The same for the reply of one server.
-std::string holder_text(const core::NodeReport& report, const LockKey& key, TimePoint now);
+std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now);
 
 /// "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 /// `remaining` may be infinite.

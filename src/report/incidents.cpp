@@ -78,7 +78,7 @@ bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
 }
 
 void IncidentFinder::on_input(const core::RunInput& input) {
-  const auto* const reply = std::get_if<core::NodeReply>(&input);
+  const auto* const reply = std::get_if<core::ServerReply>(&input);
   if (reply == nullptr) return;
   if (!occurrence_.details.schedule.empty()) clocks_.on_reply(*reply, wall_seconds());
   if (!reply->outcome.evicted.empty()) evicted_ = reply->outcome.evicted;
@@ -104,7 +104,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   // After any other result there is output anyway, and the servers may be the cause.
   if (!core::is_routine(verdict)) return found;
   for (std::size_t i = 0; i < lease_.config().nodes; ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
     const bool failing = !report.awaiting_since.is_never() &&
                          !(report.reason.empty() && report.previous_reason.empty());
@@ -121,7 +121,7 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
-  const core::NodeReport& holder = *lease_.last_held();
+  const core::ServerReport& holder = *lease_.last_held();
   // The value of another program's lock may be long, or a secret.
   const bool is_run = holder.runs || holder.finished;
   return dropped(Kind::held, is_run ? holder.holder_id : hash_of(holder.holder),

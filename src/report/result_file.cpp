@@ -113,7 +113,7 @@ RunRecord Recorder::record(TimePoint now) const {
   if (!granted_) record.unfinished_run = run_.lease().unfinished_run();
   record.other_starts = run_.lease().other_starts();
   for (std::size_t i = 0; i < servers_.size(); ++i) {
-    const core::NodeReport& report = run_.lease().report(NodeIndex(i));
+    const core::ServerReport& report = run_.lease().report(ServerIndex(i));
     record.servers.push_back({servers_[i], report.reply_code, report.reason});
   }
   return record;

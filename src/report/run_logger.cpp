@@ -115,7 +115,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     if (config_.lock.wait > Duration() || ::isatty(STDERR_FILENO) == 1) schedule_progress(now);
   } else if (std::holds_alternative<core::Tick>(input)) {
     if (due_at_ + kHostDelay < now) delayed_at_ = now;
-  } else if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
+  } else if (const auto* reply = std::get_if<core::ServerReply>(&input)) {
     if (log_.is_enabled(LogLevel::debug)) log_reply(*reply);
     if (waiting()) log_polling_fallback(*reply);
     log_hidden_pause(*reply);
@@ -172,7 +172,7 @@ void RunLogger::log_request(const core::Send& send) {
                          send.request.id.get()));
 }
 
-void RunLogger::log_reply(const core::NodeReply& reply) {
+void RunLogger::log_reply(const core::ServerReply& reply) {
   log_.debug(fmt::format("{}: #{} {}{}{}", servers_[reply.node.get()], reply.request.get(),
                          name_of(reply.outcome.reply_code),
                          reply.outcome.reason.empty() ? "" : ": ", reply.outcome.reason));

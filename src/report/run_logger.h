@@ -56,7 +56,7 @@ class RunLogger {
   static constexpr Duration kHostDelay = Duration::milliseconds(500);
 
   void log_request(const core::Send& send);
-  void log_reply(const core::NodeReply& reply);
+  void log_reply(const core::ServerReply& reply);
   std::uint32_t slots() const { return run_.lease().config().slots; }
   bool waiting() const;
   bool holds_lease() const;
@@ -71,8 +71,8 @@ class RunLogger {
   void log_gave_up(const core::GaveUp& gave_up, TimePoint now);
   void log_unavailable(TimePoint now);
   void log_unlocked();
-  void log_polling_fallback(const core::NodeReply& reply);
-  void log_hidden_pause(const core::NodeReply& reply);
+  void log_polling_fallback(const core::ServerReply& reply);
+  void log_hidden_pause(const core::ServerReply& reply);
   void schedule_progress(TimePoint now);
   void log_progress(TimePoint now);
 

@@ -31,7 +31,7 @@ bool in_foreground() {
 std::string RunLogger::describe_holder(TimePoint now) const {
   if (slots() == 1) {
     // "ran on HOST" alone would suggest that this occurrence is done.
-    const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+    const std::optional<core::ServerReport>& holder = run_.lease().last_held();
     const bool retained = config_.lock.occurrence.exists() && holder && holder->finished;
     return (retained ? "the lock is retained after an earlier start, which " : "") +
            holder_text(run_.lease(), config_.lock.key, now);
@@ -106,7 +106,7 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       }
       const std::string text = timeout_prefix(now) + describe_holder(now);
       // A key without a TTL blocks the job indefinitely.
-      const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+      const std::optional<core::ServerReport>& holder = run_.lease().last_held();
       if (holder && !holder->paused && holder->remaining.is_infinite()) {
         log_.error(text);
       } else {
@@ -165,7 +165,7 @@ void RunLogger::log_unavailable(TimePoint now) {
         fmt::join(servers_, ", "));
   } else if (servers_.size() == 1) {
     text = "cannot get the lock: " + reasons_.of_refusal(false, now);
-    if (run_.lease().report(NodeIndex(0)).reply_code != core::ReplyCode::invalid_record) {
+    if (run_.lease().report(ServerIndex(0)).reply_code != core::ReplyCode::invalid_record) {
       text += "; see --check, or specify another server with -r or REDLOCK_RUN_REDIS";
     }
   } else {
@@ -173,7 +173,7 @@ void RunLogger::log_unavailable(TimePoint now) {
                        core::quorum_of(servers_.size()), servers_.size(),
                        reasons_.of_refusal(true, now));
   }
-  if (servers_.size() == 1 && run_.lease().may_have_key(NodeIndex(0)) &&
+  if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
       !config_.lock.outer_lease) {
     text +=
         fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
@@ -190,7 +190,7 @@ void RunLogger::log_unlocked() {
 }
 
 /// Not a warning: without notifications the wait is slower but still correct.
-void RunLogger::log_polling_fallback(const core::NodeReply& reply) {
+void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
   const core::Outcome& outcome = reply.outcome;
   const bool held =
       outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
@@ -202,7 +202,7 @@ void RunLogger::log_polling_fallback(const core::NodeReply& reply) {
 }
 
 /// Not a warning, which every run with an ACL from before the upgrade would print.
-void RunLogger::log_hidden_pause(const core::NodeReply& reply) {
+void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
                         servers_[reply.node.get()], printable(redis::pause_key(config_.lock.key))));
@@ -224,7 +224,7 @@ void RunLogger::log_progress(TimePoint now) {
   const Duration timeout =
       config_.lock.wait > Duration() ? config_.lock.wait : config_.lock.timing.connect_timeout;
   const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
-  const std::optional<core::NodeReport>& holder = run_.lease().last_held();
+  const std::optional<core::ServerReport>& holder = run_.lease().last_held();
   const bool held = holder && holder->may_be_held(now) && run_.lease().is_last_seen_held();
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);

@@ -6,7 +6,7 @@
 #include <algorithm>
 
 #include "base/duration.h"
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "report/format.h"
 
 namespace redlock::report {
@@ -21,13 +21,13 @@ std::string server_count_warning(std::size_t servers) {
       servers - core::quorum_of(servers), servers - 1);
 }
 
-bool ServerWarnings::is_overdue(const core::NodeReport& report, TimePoint now) const {
+bool ServerWarnings::is_overdue(const core::ServerReport& report, TimePoint now) const {
   return !report.duplicate_of && report.awaiting_since + lease_.config().timing.node_timeout <= now;
 }
 
 bool ServerWarnings::all_replied(TimePoint now) const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
     if (!report.awaiting_since.is_never() && !is_overdue(report, now)) return false;
   }
   return true;
@@ -37,7 +37,7 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
   std::vector<std::string> all;
   bool due = last;
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool overdue = is_overdue(report, now);
     due = due || overdue;
     // Include known errors before their timeout, because the warning is logged only once.
@@ -60,7 +60,7 @@ std::string ServerWarnings::unavailable_warning(TimePoint now, bool last) const 
 
 std::string ServerWarnings::duplicate_warning() const {
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    const auto duplicate_of = lease_.report(NodeIndex(i)).duplicate_of;
+    const auto duplicate_of = lease_.report(ServerIndex(i)).duplicate_of;
     if (!duplicate_of) continue;
     return fmt::format(
         "{} and {} are the same server, which counts once in the quorum; list each server once",
@@ -72,7 +72,7 @@ std::string ServerWarnings::duplicate_warning() const {
 std::string ServerWarnings::uptime_warning() const {
   std::string list;
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    if (!lease_.report(NodeIndex(i)).uptime_hidden) continue;
+    if (!lease_.report(ServerIndex(i)).uptime_hidden) continue;
     list += (list.empty() ? "" : ", ") + names_[i];
   }
   if (list.empty()) return {};
@@ -100,7 +100,7 @@ TimePoint ServerWarnings::wakeup() const {
   TimePoint when = TimePoint::never();
   if (unavailable_reported_ || names_.size() == 1) return when;
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    const core::NodeReport& report = lease_.report(NodeIndex(i));
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
     if (report.duplicate_of) continue;
     when = std::min(when, report.awaiting_since + lease_.config().timing.node_timeout);
   }

@@ -35,7 +35,7 @@ class ServerWarnings {
  private:
   /// Whether every server has replied or timed out.
   bool all_replied(TimePoint now) const;
-  bool is_overdue(const core::NodeReport& report, TimePoint now) const;
+  bool is_overdue(const core::ServerReport& report, TimePoint now) const;
   std::string unavailable_warning(TimePoint now, bool last) const;
   std::string duplicate_warning() const;
   std::string uptime_warning() const;

@@ -143,7 +143,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   identity_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
   std::vector<std::string> names;
   for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
-    add_node(NodeIndex(i), config.servers.urls[i]);
+    add_node(ServerIndex(i), config.servers.urls[i]);
     names.push_back(nodes_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
@@ -161,19 +161,19 @@ redis::NodeTimeouts Runtime::node_limits() const {
   return {.connect = limit, .reply = limit};
 }
 
-void Runtime::add_node(NodeIndex node, const redis::Url& server) {
+void Runtime::add_node(ServerIndex node, const redis::Url& server) {
   const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
   const redis::Node::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
-            node_events_.emplace_back(core::NodeReply{node, request, std::move(outcome)});
+            node_events_.emplace_back(core::ServerReply{node, request, std::move(outcome)});
           },
       .link =
           [this, node](redis::Node::Link link) {
             const bool up = link != redis::Node::Link::down;
             const bool suspect =
                 link == redis::Node::Link::suspect || (up && may_be_duplicate(node));
-            node_events_.emplace_back(core::NodeLink{node, up, suspect});
+            node_events_.emplace_back(core::ServerLink{node, up, suspect});
           },
       .notification =
           [this, node](const redis::Node::Notification& notification) {
@@ -211,7 +211,7 @@ Token Runtime::token(core::Attempt attempt) {
 }
 
 /// Whether this node may be connected to the same server as another node.
-bool Runtime::may_be_duplicate(NodeIndex node) const {
+bool Runtime::may_be_duplicate(ServerIndex node) const {
   const std::optional<redis::Peer>& peer = nodes_.at(node.get())->peer();
   return peer && std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
            return other != nodes_[node.get()] && other->peer() &&
@@ -295,7 +295,7 @@ void Runtime::feed(const core::RunInput& input) {
 void Runtime::feed_connection_events() {
   for (std::size_t i = 0; i < node_events_.size();) {
     const core::RunInput input = node_events_[i];
-    if (!std::holds_alternative<core::NodeLink>(input)) {
+    if (!std::holds_alternative<core::ServerLink>(input)) {
       ++i;
       continue;
     }

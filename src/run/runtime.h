@@ -63,9 +63,9 @@ class Runtime {
   /// The start of an attempt in ms since the epoch; cached, so that all servers get the same value.
   std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
-  void add_node(NodeIndex node, const redis::Url& server);
+  void add_node(ServerIndex node, const redis::Url& server);
   redis::NodeTimeouts node_limits() const;
-  bool may_be_duplicate(NodeIndex node) const;
+  bool may_be_duplicate(ServerIndex node) const;
   void process_events();
   void detect_clock_jump();
   void feed(const core::RunInput& input);

@@ -126,7 +126,7 @@ void ServiceManager::tick(TimePoint now) {
     std::string fields;
     if (!ready_) {
       fields = fmt::format("STATUS=waiting for the lock {}", name_);
-      const std::optional<core::NodeReport>& held = run_.lease().last_held();
+      const std::optional<core::ServerReport>& held = run_.lease().last_held();
       const auto holder =
           held && held->may_be_held(now) ? redis::parse_holder(held->holder) : std::nullopt;
       if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);

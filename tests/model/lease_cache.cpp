@@ -78,7 +78,7 @@ LeaseCache::LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bit
 core::Lease LeaseCache::concrete() const {
   core::Lease lease(config_, random_);
   for (std::size_t i = 0; i < config_.nodes; ++i) {
-    RR_ASSERT(lease.step(TimePoint(), core::NodeLink{NodeIndex(i), true}).empty());
+    RR_ASSERT(lease.step(TimePoint(), core::ServerLink{ServerIndex(i), true}).empty());
   }
   return lease;
 }
@@ -111,17 +111,17 @@ LeaseId LeaseCache::intern(const core::Lease& lease) {
 }
 
 core::LeaseInput LeaseCache::input_of(const core::Lease& lease, const Input& input) {
-  const NodeIndex node(input.node);
+  const ServerIndex node(input.node);
   switch (input.kind) {
     case Input::begin:
       return core::Begin{};
     case Input::tick:
       return core::Tick{};
     case Input::link:
-      return core::NodeLink{node, input.up != 0};
+      return core::ServerLink{node, input.up != 0};
     case Input::reply:
-      return core::NodeReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
-                             outcome_of(input)};
+      return core::ServerReply{node, LeaseText::request(lease, input.node, input.to_release != 0),
+                               outcome_of(input)};
     case Input::release:
       return core::Release{.limit = kReleaseTimeout, .end = end_of(input.exit)};
     case Input::try_again:

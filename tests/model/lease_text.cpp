@@ -237,7 +237,7 @@ Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool
 }
 
 bool LeaseText::agrees(const core::Lease& lease, std::size_t node) {
-  const core::Lease::NodeState& server = lease.nodes_[node];
+  const core::Lease::ServerState& server = lease.nodes_[node];
   return server.holds && server.counter >= lease.fence_;
 }
 

@@ -78,7 +78,7 @@ class Checks {
   void on_job_end(const Host& host, core::CommandStatus status);
   void on_wakeup(const Host& host, std::uint64_t inputs, std::uint64_t effects);
   void on_request(const Host& host, std::size_t entry, const Message& message);
-  void on_reply(const Host& host, const core::NodeReply& reply);
+  void on_reply(const Host& host, const core::ServerReply& reply);
 
   // Called by servers before they act.
   void on_execute(Node& node, const Message& message);

@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <set>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "sim/checks.h"
 #include "sim/host.h"
 #include "sim/world.h"
@@ -73,7 +73,7 @@ void Checks::check_validity(const Host& host) {
   violate(Check::validity, host_name(host.index) + " considers its lease valid without a quorum");
 }
 
-void Checks::on_reply(const Host& host, const core::NodeReply& reply) {
+void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
   const std::size_t node = host.links[reply.node.get()]->node();
   record_rejection(host, reply.outcome);
   occurrences.on_reply(host, reply.outcome);

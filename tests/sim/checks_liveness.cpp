@@ -1,7 +1,7 @@
 // Checks that the job does run, as redlock-run-limits(7) guarantees under LIVENESS.
 #include <algorithm>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "sim/checks.h"
 #include "sim/host.h"
 #include "sim/world.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <csignal>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::sim {
 

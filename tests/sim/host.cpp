@@ -115,7 +115,7 @@ void Host::turn() {
   const std::uint64_t inputs = inbox_.size();
   effects_ = 0;
   const auto is_link = [](const core::RunInput& input) {
-    return std::holds_alternative<core::NodeLink>(input);
+    return std::holds_alternative<core::ServerLink>(input);
   };
   const auto others = std::stable_partition(inbox_.begin(), inbox_.end(), is_link);
   const std::vector<core::RunInput> up_or_down(inbox_.begin(), others);
@@ -138,7 +138,7 @@ void Host::turn() {
 }
 
 void Host::feed(const core::RunInput& input) {
-  if (const auto* reply = std::get_if<core::NodeReply>(&input)) {
+  if (const auto* reply = std::get_if<core::ServerReply>(&input)) {
     world_.checks.on_reply(*this, *reply);
   }
   ++world_.counts.steps;

@@ -63,7 +63,7 @@ void Link::try_connect(std::uint64_t number) {
   connecting_ = false;
   up_ = true;
   connections_[number];
-  host_.post(core::NodeLink{NodeIndex(entry_), true, host_.is_duplicate(entry_)});
+  host_.post(core::ServerLink{ServerIndex(entry_), true, host_.is_duplicate(entry_)});
   for (const Message& message : std::exchange(waiting_, {})) transmit(message);
 }
 
@@ -94,12 +94,12 @@ void Link::disconnect(bool refused) {
   const bool was_up = std::exchange(up_, false);
   connecting_ = watching_ = false;
   for (const Pending& pending : std::exchange(pending_, {})) {
-    host_.post(core::NodeReply{NodeIndex(entry_), pending.request, outcome});
+    host_.post(core::ServerReply{ServerIndex(entry_), pending.request, outcome});
   }
   for (const Message& message : std::exchange(waiting_, {})) {
-    host_.post(core::NodeReply{NodeIndex(entry_), message.request.id, outcome});
+    host_.post(core::ServerReply{ServerIndex(entry_), message.request.id, outcome});
   }
-  if (was_up) host_.post(core::NodeLink{NodeIndex(entry_), false});
+  if (was_up) host_.post(core::ServerLink{ServerIndex(entry_), false});
 }
 
 void Link::transmit(const Message& message) {
@@ -132,7 +132,7 @@ void Link::watch(std::uint64_t number) {
 
 void Link::deliver_reply(const Reply& reply) {
   if (!pending_.empty()) pending_.pop_front();
-  host_.post(core::NodeReply{NodeIndex(entry_), reply.request, reply.outcome});
+  host_.post(core::ServerReply{ServerIndex(entry_), reply.request, reply.outcome});
 }
 
 // --- the network
@@ -188,7 +188,7 @@ bool Link::notify(std::uint64_t number, std::uint32_t turns, std::uint32_t slot)
   if (it == connections_.end() || !it->second.open)
     return requests_blocked_until_ > world_.schedule.now();
   if (world_.plan.broken.notifications_are_lost) return true;
-  send_back(number, {.notify = core::Notified{NodeIndex(entry_), turns, slot}});
+  send_back(number, {.notify = core::Notified{ServerIndex(entry_), turns, slot}});
   return true;
 }
 

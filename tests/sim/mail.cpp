@@ -5,14 +5,14 @@
 #include <optional>
 #include <utility>
 
+#include "core/deadlines.h"
 #include "core/incident.h"
-#include "core/validity.h"
 #include "sim/world.h"
 
 namespace redlock::sim {
 
 std::string cause_of_drop(const core::Lease& lease) {
-  const core::NodeReport& holder = lease.last_held().value();
+  const core::ServerReport& holder = lease.last_held().value();
   return holder.runs || holder.finished ? holder.holder_id : holder.holder;
 }
 
@@ -64,7 +64,7 @@ void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& ma
   Duration longest;
   for (std::size_t i = 0; i < host.links.size(); ++i) {
     // As in report::IncidentFinder::find().
-    const TimePoint awaited = lease.report(NodeIndex(i)).awaiting_since;
+    const TimePoint awaited = lease.report(ServerIndex(i)).awaiting_since;
     if (awaited + plan.timing.node_timeout <= host.local()) continue;
     const Duration delay = rng_.up_to(plan.max_connect_time + plan.max_delay);
     longest = std::max(longest, delay);

@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "core/node_io.h"
+#include "core/requests.h"
 #include "sim/occurrence_record.h"
 #include "sim/plan.h"
 #include "sim/run_history.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 #include "sim/world.h"
 
 namespace redlock::sim {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "core/deadlines.h"
 #include "core/incident.h"
-#include "core/validity.h"
 #include "sim/world.h"
 
 namespace redlock::sim {

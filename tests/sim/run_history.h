@@ -7,7 +7,7 @@
 #include <string>
 
 #include "base/time.h"
-#include "core/node_io.h"
+#include "core/requests.h"
 
 namespace redlock::sim {
 

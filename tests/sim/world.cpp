@@ -1,6 +1,6 @@
 #include "sim/world.h"
 
-#include "core/validity.h"
+#include "core/deadlines.h"
 
 namespace redlock::sim {
 

@@ -57,7 +57,7 @@ class LeaseDriver {
   core::LeaseEffects begin() { return step(core::Begin{}); }
   core::LeaseEffects tick() { return step(core::Tick{}); }
   core::LeaseEffects link(std::size_t node, bool up) {
-    return step(core::NodeLink{NodeIndex(node), up});
+    return step(core::ServerLink{ServerIndex(node), up});
   }
   core::LeaseEffects after(Duration span) {
     now = now + span;
@@ -87,7 +87,7 @@ class LeaseDriver {
     REQUIRE(pending(node));
     const core::Request request = pending_[node].front();
     pending_[node].erase(pending_[node].begin());
-    return step(core::NodeReply{NodeIndex(node), request.id, std::move(outcome)});
+    return step(core::ServerReply{ServerIndex(node), request.id, std::move(outcome)});
   }
   core::LeaseEffects grant(std::size_t node, std::uint64_t fence = 7, bool raised = true) {
     core::Outcome outcome;
@@ -121,7 +121,7 @@ class LeaseDriver {
     return reply(node, outcome);
   }
   core::LeaseEffects notify(std::size_t node, std::uint32_t turns = 0) {
-    step(core::Notified{NodeIndex(node), turns});
+    step(core::Notified{ServerIndex(node), turns});
     return tick();
   }
 

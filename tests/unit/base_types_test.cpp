@@ -24,7 +24,7 @@ static_assert(!std::is_convertible_v<Token, LockKey>);
 static_assert(!std::is_convertible_v<std::string, Token>);
 static_assert(!std::is_assignable_v<Token&, LockName>);
 static_assert(!std::is_constructible_v<Token, LockKey>);
-static_assert(!std::is_convertible_v<NodeIndex, FencingToken>);
+static_assert(!std::is_convertible_v<ServerIndex, FencingToken>);
 static_assert(!std::is_copy_constructible_v<UniqueFd>);
 static_assert(!std::is_copy_assignable_v<UniqueFd>);
 static_assert(!std::is_convertible_v<Result<int>, bool>);

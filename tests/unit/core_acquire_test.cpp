@@ -105,7 +105,7 @@ TEST_CASE("a timed-out acquire is followed by a release before the lease gives u
   const auto gave_up = only<GaveUp>(d.after(ms(150)));
   REQUIRE(gave_up);
   CHECK(gave_up->why == Refusal::unavailable);
-  CHECK(d.lease.report(NodeIndex(0)).overdue);
+  CHECK(d.lease.report(ServerIndex(0)).overdue);
 }
 
 TEST_CASE("the reply timeout starts when the connection is established") {
@@ -310,7 +310,7 @@ TEST_CASE("the fencing token is the largest counter, and the others are raised b
   d.grant(1, 9);
   const auto raise = only<core::Send>(d.after_stragglers());
   REQUIRE(raise);
-  CHECK(raise->node == NodeIndex(0));
+  CHECK(raise->node == ServerIndex(0));
   CHECK(raise->request.kind == RequestKind::renew);
   CHECK(raise->request.fence == FencingToken(9));
   const auto granted = only<Granted>(d.grant(0));

@@ -5,9 +5,9 @@
 #include <random>
 #include <vector>
 
+#include "core/deadlines.h"
 #include "core/random.h"
 #include "core/timing.h"
-#include "core/validity.h"
 #include "support/ms.h"
 
 namespace redlock::core {

@@ -28,7 +28,7 @@ TEST_CASE("the majority decides whether a pause or a holder is reported") {
     driver.reply(0, blocked_by(paused ? "pause" : "run"));
     driver.reply(1, blocked_by(paused ? "pause" : "run"));
     driver.reply(2, blocked_by(paused ? "run" : "pause"));
-    CHECK(driver.lease.last_held().value_or(core::NodeReport()).holder ==
+    CHECK(driver.lease.last_held().value_or(core::ServerReport()).holder ==
           (paused ? "pause" : "run"));
     REQUIRE(driver.sent.back().request.kind == core::RequestKind::queue);
     CHECK(driver.sent.back().request.checks_pause == !paused);

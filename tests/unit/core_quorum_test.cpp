@@ -112,9 +112,9 @@ TEST_CASE("a duplicate server ends a wait, regardless of the order of the replie
     d.reply(0, granted_by("one"));
     if (!duplicate_first) d.reply(1, granted_by("two"));
     static_cast<void>(d.reply(4, granted_by("one")));
-    REQUIRE(d.lease.report(NodeIndex(0)).duplicate_of);
-    CHECK(*d.lease.report(NodeIndex(0)).duplicate_of == NodeIndex(4));
-    CHECK(*d.lease.report(NodeIndex(4)).duplicate_of == NodeIndex(0));
+    REQUIRE(d.lease.report(ServerIndex(0)).duplicate_of);
+    CHECK(*d.lease.report(ServerIndex(0)).duplicate_of == ServerIndex(4));
+    CHECK(*d.lease.report(ServerIndex(4)).duplicate_of == ServerIndex(0));
     const auto gave_up = until_given_up(d, 5, [](std::size_t) { return granted_by(""); });
     REQUIRE(gave_up);
     CHECK(gave_up->why == Refusal::misconfigured);
@@ -129,7 +129,7 @@ TEST_CASE("a duplicate detected while the lease is held gets no vote and no sepa
   REQUIRE(only<Granted>(d.after_stragglers()));
   const TimePoint until = d.lease.valid_until();
   d.reply(2, granted_by("one"));
-  CHECK(d.lease.report(NodeIndex(2)).duplicate_of);
+  CHECK(d.lease.report(ServerIndex(2)).duplicate_of);
   CHECK(d.lease.valid_until() == until);
   d.wake();
   CHECK_FALSE(d.pending(2));
@@ -214,7 +214,7 @@ TEST_CASE("a disconnected server is not awaited") {
 
 TEST_CASE("a possible duplicate is awaited until its reply is overdue") {
   LeaseDriver d(lease_config(3));
-  d.step(core::NodeLink{NodeIndex(2), true, true});
+  d.step(core::ServerLink{ServerIndex(2), true, true});
   d.begin();
   d.grant(0);
   CHECK_FALSE(only<Granted>(d.grant(1)));
@@ -357,7 +357,7 @@ TEST_CASE("a renewal reply for an earlier attempt does not affect a later attemp
   d.after_stragglers();
   REQUIRE(d.lease.state() == Lease::State::held);
   d.reply(0, ReplyCode::gone);
-  CHECK(d.lease.report(NodeIndex(0)).reply_code != ReplyCode::gone);
+  CHECK(d.lease.report(ServerIndex(0)).reply_code != ReplyCode::gone);
   CHECK(d.lease.state() == Lease::State::held);
 }
 

@@ -46,7 +46,7 @@ std::int64_t requests(const LeaseConfig& config, const ReplyPolicy& policy) {
   std::int64_t count = 0;
   std::vector<LeaseInput> inputs;
   for (std::size_t i = 0; i < config.nodes; ++i) {
-    inputs.emplace_back(NodeLink{.node = NodeIndex(i), .up = true});
+    inputs.emplace_back(ServerLink{.node = ServerIndex(i), .up = true});
   }
   inputs.emplace_back(Begin{});
   while (now < end && lease.state() != Lease::State::ended && count < max_requests) {
@@ -59,7 +59,7 @@ std::int64_t requests(const LeaseConfig& config, const ReplyPolicy& policy) {
         if (send == nullptr) continue;
         ++count;
         const ReplyCode reply_code = policy(send->request.kind);
-        inputs.emplace_back(NodeReply{send->node, send->request.id, outcome_of(reply_code)});
+        inputs.emplace_back(ServerReply{send->node, send->request.id, outcome_of(reply_code)});
       }
     }
     inputs = {Tick{}};

@@ -113,7 +113,7 @@ TEST_CASE("a notification selects the slot of the next attempt") {
     d.begin();
     taken_by(d, 0, {"a", "b", "c"});
     d.queue(0, ms(5000));
-    d.step(core::Notified{NodeIndex(0), 0, slot});
+    d.step(core::Notified{ServerIndex(0), 0, slot});
     d.tick();
     CHECK(requested_slot(d) == slot);
   }

@@ -1,4 +1,4 @@
-#include "os/host_names.h"
+#include "os/dns.h"
 
 #include <netdb.h>
 #include <nss.h>

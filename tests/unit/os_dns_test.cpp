@@ -2,9 +2,9 @@
 
 #include <string>
 
-#include "os/host_names.h"
+#include "os/dns.h"
 
-TEST_SUITE_BEGIN("os.host_names");
+TEST_SUITE_BEGIN("os.dns");
 
 namespace redlock::os {
 namespace {
