@@ -12,7 +12,7 @@
 #include "inspect/lock_report.h"
 #include "inspect/pipeline.h"
 #include "os/clock.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/history.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
@@ -40,8 +40,7 @@ bool any_server(const std::vector<NamedView>& slots, bool (*predicate)(const Loc
 /// Whether the script was not executed, but may be accepted without the wait queue.
 bool rejects_notification(const redis::Reply& reply) {
   return redis::needs_fewer_keys(reply) || redis::is_key_denied(reply.text) ||
-         redis::is_cross_slot(reply.text) ||
-         redis::classify_error(reply.text).follow_up == redis::FollowUp::simplify_script;
+         redis::is_cross_slot(reply.text) || redis::is_script_rejected(reply.text);
 }
 
 /// Deletes each slot on one server, unless its holder there differs from the one in `slots`, which
@@ -54,7 +53,7 @@ class BreakQuery : public Pipeline {
       const LockView& lock = slots[i].lock;
       const LockView::Server& view = lock.servers[index];
       // A server that could not be read keeps its key, so it must not count in the quorum.
-      if (!view.status) failure = redis::with_reason(view.error_code, view.error);
+      if (!view.status) failure = redis::Failure{view.error_code, view.error};
       if (!has_holder(view)) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
       send_break(redis::break_command(lock.key, base_key, view.status->holder, slot), lock.key,

@@ -19,7 +19,7 @@
 #include "inspect/pipeline.h"
 #include "inspect/trial_run.h"
 #include "os/clock.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/lock_text.h"
 #include "redis/scripts.h"
 #include "report/server_warnings.h"
@@ -99,7 +99,7 @@ class ReplicaCheck : public redis::QueryHandler {
     return {{"TIME"}};
   }
   std::optional<Duration> ahead;
-  std::optional<core::Outcome> denial;
+  std::optional<redis::Failure> denial;
   bool denies_pause = false;
   std::string request_error;
   std::string clock_error;
@@ -107,7 +107,7 @@ class ReplicaCheck : public redis::QueryHandler {
  private:
   void check_error(const std::string& error) {
     if (redis::is_denied_by_acl(error) || redis::requires_authentication(error)) {
-      denial = redis::classify_error(error).outcome;
+      denial = redis::classify_error(error);
     }
   }
 
@@ -330,7 +330,7 @@ void check_replicas(const config::Config& config, MasterCheck& node, redis::Quer
 ServerFindings evaluate_master(const config::Config& config, const MasterCheck& node) {
   ServerFindings entry{.server = node.server};
   if (node.failure) {
-    const bool refused = node.failure->reply_code == core::ReplyCode::refused;
+    const bool refused = node.failure->kind == redis::Failure::Kind::refused;
     entry.findings.push_back(
         {report::Severity::bad, refused ? "access" : "reachable", node.failure->reason});
     return entry;
@@ -473,7 +473,7 @@ int check_servers(const config::Config& config, redis::QueryClient& client, Log&
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {
     const bool refused = std::any_of(masters.begin(), masters.end(), [](const MasterCheck& node) {
-      return node.failure && node.failure->reply_code == core::ReplyCode::refused;
+      return node.failure && node.failure->kind == redis::Failure::Kind::refused;
     });
     log.error("too few servers are usable to acquire a lock");
     return refused ? config::kExitDenied : config::kExitUnavailable;

@@ -10,7 +10,7 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/lock_text.h"
 #include "redis/query.h"
 #include "report/format.h"
@@ -180,11 +180,10 @@ class ServerChecks {
     for (const std::string_view command : kRequiredCommands) {
       const auto failure = facts_.failures.find(std::string(command));
       if (failure == facts_.failures.end()) continue;
-      const redis::ParsedReply parsed = redis::classify_error(failure->second);
-      if (parsed.follow_up == redis::FollowUp::simplify_script) {
+      if (redis::is_script_rejected(failure->second)) {
         add(report::Severity::warning, "scripts",
             fmt::format("--slots does not work on this server, and waiters poll: {}",
-                        parsed.outcome.reason));
+                        redis::classify_error(failure->second).reason));
         return;
       }
       if (redis::is_denied_by_acl(failure->second)) {
@@ -213,7 +212,7 @@ class ServerChecks {
   void check_keys() {
     if (std::ranges::any_of(key_errors(), is_request_failure)) return;
     if (!facts_.keys_error.empty()) {
-      add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).outcome.reason);
+      add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
     } else if (!facts_.history_error.empty()) {
       add(report::Severity::warning, "history",
           fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
@@ -226,7 +225,7 @@ class ServerChecks {
       add(report::Severity::warning, "occurrences",
           fmt::format("only the last 128 IDs of a job stay done: {}; allow its archives with ACL "
                       "SETUSER {} ~{{{}}}:archive/*",
-                      redis::classify_error(facts_.archive_error).outcome.reason, user(),
+                      redis::classify_error(facts_.archive_error).reason, user(),
                       lock_pattern().get()));
     }
     check_pause_key();
@@ -240,7 +239,7 @@ class ServerChecks {
         fmt::format("; allow it with ACL SETUSER {} ~{}", user(), redis::pause_key(lock_pattern()));
     if (!facts_.pause_error.empty()) {
       add(report::Severity::warning, "pause",
-          fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).outcome.reason,
+          fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
                       redis::is_denied_by_acl(facts_.pause_error) ? remedy : ""));
     }
     for (const std::string& replica : facts_.replicas_without_pause) {
@@ -252,7 +251,7 @@ class ServerChecks {
 
   void report_record_error() {
     std::string text = "--schedule and --once-for cannot access their record: " +
-                       redis::classify_error(facts_.record_error).outcome.reason;
+                       redis::classify_error(facts_.record_error).reason;
     if (redis::is_denied_by_acl(facts_.record_error)) {
       text += fmt::format("; allow it with ACL SETUSER {} ~{}", user(),
                           redis::occurrence_key(lock_pattern()));
@@ -404,7 +403,7 @@ class ServerChecks {
                       report::strip_trailing_period(reason)));
     }
     for (const auto& [replica, failure] : facts_.unusable_replicas) {
-      const char* const remedy = failure.reply_code == core::ReplyCode::refused
+      const char* const remedy = failure.kind == redis::Failure::Kind::refused
                                      ? "ACLs are not replicated, so set up the user, password and "
                                        "certificates on every node"
                                      : "make it reachable from this host";
@@ -473,7 +472,7 @@ class ServerChecks {
 
 bool is_request_failure(std::string_view error) {
   return !error.empty() && !redis::is_command_unavailable(error) &&
-         redis::classify_error(error).outcome.reply_code != core::ReplyCode::misconfigured;
+         redis::classify_error(error).kind != redis::Failure::Kind::misconfigured;
 }
 
 bool is_required(std::string_view command) {

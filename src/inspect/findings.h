@@ -48,7 +48,7 @@ struct ServerFacts {
   /// Its replicas, and how far their clocks are ahead of its own.
   std::vector<std::pair<std::string, Duration>> replica_offsets;
   /// The replicas that could not be used after a failover, and why.
-  std::vector<std::pair<std::string, core::Outcome>> unusable_replicas;
+  std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
   /// The other replicas whose checks could not be completed, and why.
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
   /// The replicas that deny access to the pause key.

@@ -106,8 +106,8 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
   for (const ForgetUpdate& update : updates) {
     if (update.failure) {
       log.error(update.server + ": " + update.failure->reason);
-      code = update.failure->reply_code == core::ReplyCode::refused ? config::kExitDenied
-                                                                    : config::kExitUnavailable;
+      code = update.failure->kind == redis::Failure::Kind::refused ? config::kExitDenied
+                                                                   : config::kExitUnavailable;
     } else if (update.started) {
       log.error(update.server + ": the job has just started");
       code = config::kExitHeld;

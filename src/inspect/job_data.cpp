@@ -29,7 +29,7 @@ void add_skipped(std::vector<redis::Notice>& skipped, const std::vector<redis::N
 std::vector<Problem> problems_of(const JobCopies& copies) {
   std::vector<Problem> problems;
   for (const JobData& copy : copies) {
-    const std::optional<core::Outcome>& error =
+    const std::optional<redis::Failure>& error =
         copy.lock_error ? copy.lock_error : copy.detail_error;
     if (error) problems.emplace_back(copy.server, *error);
   }

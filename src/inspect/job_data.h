@@ -37,11 +37,11 @@ struct JobData {
   bool is_slot = false;
 
   /// Why `locks` and `pause` are unreliable.
-  std::optional<core::Outcome> lock_error = {};
+  std::optional<redis::Failure> lock_error = {};
   /// Why the history, the record, a counter or the wait queue is unknown.
-  std::optional<core::Outcome> detail_error = {};
+  std::optional<redis::Failure> detail_error = {};
   /// The ACL does not cover the history, which is optional for all actions except --history.
-  std::optional<core::Outcome> history_denial = {};
+  std::optional<redis::Failure> history_denial = {};
   /// The ACL does not cover the pause key, so `pause` comes only from the lock key.
   bool pause_denied = false;
 };

@@ -9,7 +9,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "os/clock.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
 #include "redis/scripts.h"
@@ -21,16 +21,14 @@ namespace {
 constexpr std::uint32_t kLastSlot = 1000;
 
 /// Keeps the first error. `content` is what `key` should hold.
-void set_read_error(std::optional<core::Outcome>& error, const std::string& key,
+void set_read_error(std::optional<redis::Failure>& error, const std::string& key,
                     const char* content, const redis::Reply& reply) {
   if (error) return;
   error = redis::classify_unexpected(reply);
   error->reason = fmt::format("cannot read '{}': {}", printable(key), error->reason);
   if (reply.text.find("WRONGTYPE") == std::string::npos && reply.elements.empty()) return;
-  error = redis::with_reason(
-      core::ReplyCode::failed,
-      fmt::format("the key '{}' does not contain a valid {}; delete or rename it", printable(key),
-                  content));
+  error = redis::failed(fmt::format("the key '{}' does not contain a valid {}; delete or rename it",
+                                    printable(key), content));
 }
 
 /// Like redis::parse_history(), but nullopt if any line is malformed: it may have been a run.
@@ -258,7 +256,7 @@ void JobQuery::read_lock(JobData& job, const LockKey& key, std::uint32_t slot,
     // Permissions for the wait queue are optional.
     const redis::Reply queue_error{.kind = redis::Reply::Kind::error, .text = status->queue_error};
     if (shows_waiters && !status->waiting &&
-        redis::classify_unexpected(queue_error).reply_code != core::ReplyCode::refused)
+        redis::classify_unexpected(queue_error).kind != redis::Failure::Kind::refused)
       set_read_error(job.detail_error, redis::waiters_key(job.key), "wait queue", queue_error);
     if (slot == 0 && !job.pause) job.pause = status->pause;
     status->slot = slot;
@@ -272,20 +270,19 @@ void JobQuery::find_slots(JobData& job) {
   std::vector<std::string> counters;
   for (std::uint32_t slot = 1; slot <= kLastSlot; ++slot)
     counters.push_back(redis::fence_key(key_of_slot(config_, job.key, slot)));
-  send(redis::eval_command(redis::scripts::kFindKeys, counters),
-       [this, &job](const redis::Reply& reply) {
-         for (const redis::Reply& slot : reply.elements)
-           read_possible_slot(
-               job, key_of_slot(config_, job.key, static_cast<std::uint32_t>(slot.integer)));
-         if (reply.kind == redis::Reply::Kind::array) return;
-         // These errors also prevent runs with slots, unless the history shows otherwise.
-         const bool rejected =
-             redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
-             redis::classify_error(reply.text).follow_up == redis::FollowUp::simplify_script;
-         if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(job.history)))
-           return probe_slots(job);
-         if (!rejected && !job.lock_error) job.lock_error = redis::classify_unexpected(reply);
-       });
+  send(redis::eval_command(redis::scripts::kFindKeys, counters), [this,
+                                                                  &job](const redis::Reply& reply) {
+    for (const redis::Reply& slot : reply.elements)
+      read_possible_slot(job,
+                         key_of_slot(config_, job.key, static_cast<std::uint32_t>(slot.integer)));
+    if (reply.kind == redis::Reply::Kind::array) return;
+    // These errors also prevent runs with slots, unless the history shows otherwise.
+    const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
+                          redis::is_script_rejected(reply.text);
+    if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(job.history)))
+      return probe_slots(job);
+    if (!rejected && !job.lock_error) job.lock_error = redis::classify_unexpected(reply);
+  });
 }
 
 /// Like find_slots(), with one command for each slot.

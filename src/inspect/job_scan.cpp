@@ -7,7 +7,7 @@
 
 #include "base/text.h"
 #include "os/clock.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/history.h"
 #include "redis/lock_text.h"
 
@@ -94,8 +94,7 @@ void JobScan::on_counter(const LockKey& lock, const redis::Reply& reply) {
 
 void JobScan::add(const LockKey& lock, Found entry) {
   if (bytes_ > kMaxResultBytes) {
-    return abort(redis::with_reason(core::ReplyCode::failed,
-                                    "too many locks to list; use a pattern, as in --list 'a*'"));
+    return abort(redis::failed("too many locks to list; use a pattern, as in --list 'a*'"));
   }
   if (!found.contains(lock.get())) bytes_ += 3 * lock.get().size() + kEntryOverhead;
   const auto slot = redis::split_slot(lock);

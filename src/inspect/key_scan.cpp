@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "inspect/trial_run.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
 
@@ -61,9 +61,9 @@ void KeyScan::detect_cluster() {
 void KeyScan::check_only_master() {
   send({"CLUSTER", "SLOTS"}, [this](const redis::Reply& reply) {
     if (redis::parse_masters(reply, endpoint).size() == 1) return check_hash_slots(reply);
-    error = redis::with_reason(core::ReplyCode::failed,
-                               "only the locks on this Redis Cluster node are listed; use "
-                               "redis+cluster://HOST:PORT to list all");
+    error = redis::failed(
+        "only the locks on this Redis Cluster node are listed; use "
+        "redis+cluster://HOST:PORT to list all");
   });
 }
 
@@ -82,8 +82,7 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
     missing -= bound(1) - bound(0) + 1;
   }
   if (missing <= 0) return;
-  error = redis::with_reason(
-      core::ReplyCode::failed,
+  error = redis::failed(
       fmt::format("no master serves {} of the {} hash slots; see redis-cli --cluster check",
                   missing, kHashSlots));
 }
@@ -94,10 +93,9 @@ void KeyScan::check_migrations() {
     nodes_after_ = reply;
     // The ACL that released versions documented omits this command, and must keep working.
     if (redis::is_denied_by_acl(reply.text)) {
-      warning =
-          redis::with_reason(core::ReplyCode::failed,
-                             "CLUSTER NODES is denied, so keys that are migrating to a new, empty "
-                             "master would be missing; allow it in the ACL (+cluster|nodes)");
+      warning = redis::failed(
+          "CLUSTER NODES is denied, so keys that are migrating to a new, empty "
+          "master would be missing; allow it in the ACL (+cluster|nodes)");
     } else if (reply.kind != redis::Reply::Kind::text) {
       set_error(reply, "CLUSTER NODES", "+cluster|nodes");
     }
@@ -112,15 +110,15 @@ void KeyScan::set_error(const redis::Reply& reply, const char* command, const ch
   if (error) return;
   error = redis::classify_unexpected(reply);
   if (redis::requires_authentication(reply.text)) return;
-  if (error->reply_code == core::ReplyCode::refused) {
+  if (error->kind == redis::Failure::Kind::refused) {
     error->reason += fmt::format(" ({} needs {})", option_, permission);
   } else {
     error->reason += fmt::format(" (for {})", command);
   }
 }
 
-void KeyScan::abort(core::Outcome outcome) {
-  error = std::move(outcome);
+void KeyScan::abort(redis::Failure reason) {
+  error = std::move(reason);
   finished_ = true;
 }
 
@@ -150,9 +148,9 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
   if (finished_) {
     if (!slots_before_.elements.empty()) check_migrations();
   } else if (!cursors_.insert(cursor_).second || cursors_.size() > kMaxScans) {
-    abort(redis::with_reason(core::ReplyCode::failed, "SCAN does not terminate"));
+    abort(redis::failed("SCAN does not terminate"));
   } else if (cursors_.size() == max_scans_) {
-    abort(redis::with_reason(core::ReplyCode::failed, "the server has too many keys"));
+    abort(redis::failed("the server has too many keys"));
   }
 }
 

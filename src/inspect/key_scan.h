@@ -20,9 +20,9 @@ class KeyScan : public Pipeline {
                         std::vector<redis::Endpoint>& nodes) const;
 
   /// Why keys may be missing although the connection has not failed.
-  std::optional<core::Outcome> error;
+  std::optional<redis::Failure> error;
   /// A limitation that does not affect the exit status.
-  std::optional<core::Outcome> warning;
+  std::optional<redis::Failure> warning;
 
  protected:
   /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. `in_cluster` is set if the
@@ -35,7 +35,7 @@ class KeyScan : public Pipeline {
   /// Makes the scan end with an error if it needs more than this many SCAN calls.
   void limit_scans(std::size_t calls) { max_scans_ = calls; }
   /// Ends the scan with an error.
-  void abort(core::Outcome outcome);
+  void abort(redis::Failure reason);
 
  private:
   void finish_batch() final;

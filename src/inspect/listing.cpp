@@ -21,7 +21,7 @@ constexpr std::size_t kLocksPerPage = 4000;
 /// One cause can affect every job.
 constexpr std::size_t kMaxLoggedProblems = 20;
 
-const std::optional<core::Outcome>& error_of(const JobScan& scan) {
+const std::optional<redis::Failure>& error_of(const JobScan& scan) {
   return scan.failure ? scan.failure : scan.error;
 }
 

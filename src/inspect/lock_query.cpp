@@ -55,9 +55,8 @@ void print(const std::string& text) {
 
 LockView::Server server_view(const JobData& job, std::uint32_t slot) {
   if (job.lock_error) {
-    return {.name = job.server,
-            .error = job.lock_error->reason,
-            .error_code = job.lock_error->reply_code};
+    return {
+        .name = job.server, .error = job.lock_error->reason, .error_code = job.lock_error->kind};
   }
   const auto found = job.locks.find(slot);
   redis::LockStatus status = found == job.locks.end() ? redis::LockStatus() : found->second;
@@ -98,12 +97,12 @@ const LockView& first_unknown(const std::vector<NamedView>& slots) {
 
 int unknown_code(const std::vector<NamedView>& slots) {
   const std::vector<LockView::Server>& servers = first_unknown(slots).servers;
-  const auto all_errors_are = [&servers](core::ReplyCode code) {
+  const auto all_errors_are = [&servers](redis::Failure::Kind code) {
     return std::ranges::all_of(
         servers, [code](const auto& server) { return server.status || server.error_code == code; });
   };
-  if (all_errors_are(core::ReplyCode::refused)) return config::kExitDenied;
-  if (all_errors_are(core::ReplyCode::misconfigured)) return config::kExitConfig;
+  if (all_errors_are(redis::Failure::Kind::refused)) return config::kExitDenied;
+  if (all_errors_are(redis::Failure::Kind::misconfigured)) return config::kExitConfig;
   return config::kExitUnavailable;
 }
 

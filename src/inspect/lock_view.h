@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/strong.h"
-#include "core/requests.h"
+#include "redis/errors.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {
@@ -43,7 +43,7 @@ struct LockView {
     /// nullopt if the query failed; see `error`.
     std::optional<redis::LockStatus> status = {};
     std::string error = {};
-    core::ReplyCode error_code = core::ReplyCode::failed;
+    redis::Failure::Kind error_code = redis::Failure::Kind::failed;
   };
 
   LockKey key;

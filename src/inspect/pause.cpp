@@ -13,7 +13,7 @@
 #include "inspect/update.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/pause.h"
 #include "report/holder_text.h"
 
@@ -33,10 +33,8 @@ class PauseUpdate : public Update {
     update(redis::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
       replaced = code == Code::ok;
       if (code != Code::held) return update(copy);
-      failure = redis::with_reason(
-          core::ReplyCode::misconfigured,
-          fmt::format("the key '{}' does not contain a pause; delete or rename it",
-                      printable(key)));
+      failure = redis::misconfigured(fmt::format(
+          "the key '{}' does not contain a pause; delete or rename it", printable(key)));
     });
   }
 

@@ -60,7 +60,7 @@ class PauseRead : public Pipeline {
 
   /// By name; omits the jobs that could not be read.
   std::map<std::string, bool> is_paused;
-  std::optional<core::Outcome> error;
+  std::optional<redis::Failure> error;
 };
 
 }  // namespace
@@ -71,7 +71,7 @@ std::vector<Finding> check_pauses(const config::Config& config, redis::QueryClie
   if (masters.size() == 1) return {};
   std::vector<Finding> findings;
   const auto report_failure = [&findings](const auto& query) {
-    const std::optional<core::Outcome>& error = query.failure ? query.failure : query.error;
+    const std::optional<redis::Failure>& error = query.failure ? query.failure : query.error;
     if (!error) return;
     findings.push_back({report::Severity::warning, kIncomplete,
                         fmt::format("{}: the search for leftover pauses did not finish: {}; use "

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/lock_status.h"
 
 namespace redlock::inspect {

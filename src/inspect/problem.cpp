@@ -7,8 +7,8 @@ namespace redlock::inspect {
 int exit_status_of(const std::vector<Problem>& problems) {
   int code = config::kExitUnavailable;
   for (const Problem& problem : problems) {
-    if (problem.code == core::ReplyCode::refused) code = config::kExitDenied;
-    if (problem.code == core::ReplyCode::misconfigured) code = config::kExitConfig;
+    if (problem.code == redis::Failure::Kind::refused) code = config::kExitDenied;
+    if (problem.code == redis::Failure::Kind::misconfigured) code = config::kExitConfig;
   }
   return code;
 }

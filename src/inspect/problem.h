@@ -4,17 +4,17 @@
 #include <string>
 #include <vector>
 
-#include "core/requests.h"
+#include "redis/errors.h"
 
 namespace redlock::inspect {
 
 struct Problem {
-  Problem(const std::string& server, const core::Outcome& error)
-      : text(server + ": " + error.reason), code(error.reply_code) {}
+  Problem(const std::string& server, const redis::Failure& error)
+      : text(server + ": " + error.reason), code(error.kind) {}
 
   /// "SERVER: REASON", printable.
   std::string text;
-  core::ReplyCode code;
+  redis::Failure::Kind code;
 };
 
 /// The exit status of a result that is incomplete because of `problems`: 69, 77 or 78.

@@ -16,7 +16,7 @@
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/history.h"
 
 namespace redlock::inspect {
@@ -52,7 +52,7 @@ LockKey unique_key_beside(const LockKey& key) {
 bool is_rejected(const redis::Reply& reply) {
   return reply.kind == redis::Reply::Kind::error &&
          (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
-          redis::classify_error(reply.text).follow_up == redis::FollowUp::simplify_script);
+          redis::is_script_rejected(reply.text));
 }
 
 class KeyRemoval : public Pipeline {
@@ -243,7 +243,7 @@ class Trial : public KeyRemoval {
   void report(const std::string& step, const redis::Reply& reply) {
     if (finding) return;
     const bool is_error = reply.kind == redis::Reply::Kind::error;
-    const core::Outcome error = redis::classify_unexpected(reply);
+    const redis::Failure error = redis::classify_unexpected(reply);
     const std::string text = step + " failed: " + (is_error ? error.reason : "unexpected result");
     if (is_error && redis::is_key_denied(reply.text)) {
       // The ACL covers the name kScratchName, so it lists the locks one by one.

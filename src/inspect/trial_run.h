@@ -8,6 +8,7 @@
 #include "base/strong.h"
 #include "config/config.h"
 #include "inspect/findings.h"
+#include "redis/lease_scripts.h"
 #include "redis/query_client.h"
 
 namespace redlock::inspect {

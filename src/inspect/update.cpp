@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/reply.h"
 
 namespace redlock::inspect {
@@ -30,7 +30,7 @@ void Update::finish_batch() {
   send({"WAIT", std::to_string(replicas), std::to_string(timeout.ms() + 1)},
        [this, replicas](const redis::Reply& reply) {
          if (!failure && reply.integer < replicas)
-           failure = redis::check_wait_reply({}, replicas, reply).outcome;
+           failure = redis::check_wait_reply(reply, replicas);
        });
 }
 

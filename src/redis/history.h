@@ -9,7 +9,6 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/requests.h"
-#include "redis/commands.h"
 #include "redis/lock_text.h"
 #include "redis/reply.h"
 

@@ -8,7 +8,6 @@
 
 #include "base/strong.h"
 #include "base/time.h"
-#include "redis/commands.h"
 #include "redis/lock_text.h"
 #include "redis/reply.h"
 

@@ -77,7 +77,7 @@ void Node::send(const core::Request& request) {
     const PendingReply waiting = pending_replies_.front();
     pending_replies_.clear();
     complete(waiting.request,
-             check_wait_reply(waiting.provisional, identity_.wait_replicas, waiting.last_reply));
+             confirm_replication(waiting.provisional, identity_.wait_replicas, waiting.last_reply));
     disconnect();
   }
   // Requests behind a redirected one follow it to the other node.
@@ -167,10 +167,10 @@ void Node::on_events(const Session::Events& events) {
   } else if (events.end && state_ != State::ready) {
     on_connect_failed(*events.end);
   } else if (events.end) {
-    core::Outcome outcome = *events.end;
+    Failure failure = *events.end;
     const Endpoint& endpoint = session_->endpoint();
-    if (!is_listed(url_, endpoint)) outcome.reason = endpoint.display() + ": " + outcome.reason;
-    fail_all(outcome);
+    if (!is_listed(url_, endpoint)) failure.reason = endpoint.display() + ": " + failure.reason;
+    fail_all(failure);
   } else if (state_ == State::ready && pending_replies_.empty() && (redirect_ || follows_ask_)) {
     follow_redirect();
   } else if (state_ == State::ready) {
@@ -203,7 +203,7 @@ void Node::on_reply(const Reply& reply) {
         return send_wait(std::move(pending_reply));
       }
       ParsedReply parsed =
-          check_wait_reply(pending_reply.provisional, identity_.wait_replicas, reply);
+          confirm_replication(pending_reply.provisional, identity_.wait_replicas, reply);
       parsed.outcome.transient = !enough && !identity_.explicit_replica_timeout;
       complete(pending_reply.request, std::move(parsed));
       return;
@@ -264,8 +264,9 @@ void Node::report_unconfirmed() {
 
 void Node::disconnect() {
   for (const auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
-    sinks_.outcome(id,
-                   transient("the connection was lost before the Sentinels confirmed the master"));
+    sinks_.outcome(
+        id,
+        to_outcome(transient("the connection was lost before the Sentinels confirmed the master")));
   }
   const bool was_ready = std::exchange(state_, State::idle) == State::ready;
   session_.reset();
@@ -279,8 +280,9 @@ void Node::disconnect() {
   if (was_ready && sinks_.link) sinks_.link(Link::down);
 }
 
-/// Completes all pending requests with `outcome`. The next send() reconnects.
-void Node::fail_all(const core::Outcome& outcome) {
+/// Completes all pending requests with `failure`. The next send() reconnects.
+void Node::fail_all(const Failure& failure) {
+  const core::Outcome outcome = to_outcome(failure);
   for (const PendingReply& one : std::exchange(pending_replies_, {})) {
     if (one.completes_request()) sinks_.outcome(one.request.id, outcome);
   }

@@ -12,7 +12,7 @@
 
 #include "base/time.h"
 #include "core/requests.h"
-#include "redis/commands.h"
+#include "redis/lease_scripts.h"
 #include "redis/lock_text.h"
 #include "redis/peer.h"
 #include "redis/reply.h"
@@ -126,7 +126,7 @@ class Node {
   Sentinels::Need required_sentinels() const;
   void confirm_master(const Sentinels::Found& found);
   void on_found(const Sentinels::Found& found);
-  void on_connect_failed(core::Outcome failure);
+  void on_connect_failed(Failure failure);
   SessionOptions make_options() const;
   void on_ready();
   void become_ready();
@@ -139,7 +139,7 @@ class Node {
   void on_events(const Session::Events& events);
   void warn_if_denied(const Reply& reply, const char* what) const;
   void on_reply(const Reply& reply);
-  bool simplify(Request& request, const ParsedReply& parsed, const Reply& reply);
+  bool simplify(Request& request, const Reply& reply);
   void on_script_reply(const Request& request, const Reply& reply);
   void send_wait(PendingReply pending_reply);
   bool is_redirected(Request request, const Reply& reply);
@@ -149,7 +149,7 @@ class Node {
   void report_unconfirmed();
   void follow_redirect();
   void disconnect();
-  void fail_all(const core::Outcome& outcome);
+  void fail_all(const Failure& failure);
   void set_alarm();
   void on_alarm();
 
@@ -165,9 +165,9 @@ class Node {
   State state_ = State::idle;
   /// The servers not yet tried, and the first failure.
   std::deque<Endpoint> candidates_;
-  core::Outcome failure_;
+  Failure failure_;
   /// Why the target of a redirect was unreachable; cleared when a request completes.
-  core::Outcome unreachable_;
+  Failure unreachable_;
   TimePoint opened_at_;
   /// By when the server must be ready; never() while no request needs a connection.
   TimePoint deadline_ = TimePoint::never();

@@ -60,11 +60,11 @@ void Node::on_found(const Sentinels::Found& found) {
   if (found.masters.empty()) return fail_all(found.failure);
   if (!found.agreed && wants_new_lock()) {
     const std::string& why = found.failure.reason;
-    core::Outcome outcome =
-        unknown("a new lock requires a majority of the Sentinels to report the same master, but " +
-                (why.empty() ? "they disagree" : why));
-    outcome.transient = found.failure.transient || found.masters.size() > 1;
-    return fail_all(outcome);
+    Failure failure =
+        no_reply("a new lock requires a majority of the Sentinels to report the same master, but " +
+                 (why.empty() ? "they disagree" : why));
+    failure.transient = found.failure.transient || found.masters.size() > 1;
+    return fail_all(failure);
   }
   if (state_ == State::verifying && found.masters.front() == session_->endpoint()) {
     return become_ready();
@@ -109,10 +109,9 @@ void Node::on_ready() {
 }
 
 /// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
-void Node::on_connect_failed(core::Outcome failure) {
+void Node::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
-  const bool permanent = failure.reply_code != core::ReplyCode::unknown &&
-                         failure.reply_code != core::ReplyCode::failed;
+  const bool permanent = !failure.is_retryable();
   router_.cluster().avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
   // Unless a node of the cluster has redirected a request, there is no failover to wait for.

@@ -1,7 +1,7 @@
 // Resends the requests that a Redis Cluster node did not execute, preserving their order.
 #include <utility>
 
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/node.h"
 
 namespace redlock::redis {
@@ -53,10 +53,10 @@ void Node::follow_redirect() {
   if (redirect && !router_.follow(*redirect, redirects_)) {
     redirects_ = 0;
     follows_ask_ = false;
-    core::Outcome disagreement = with_reason(core::ReplyCode::failed, kTooManyRedirects);
+    Failure disagreement = failed(kTooManyRedirects);
     disagreement.transient = true;
     const core::Outcome outcome =
-        unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {});
+        to_outcome(unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {}));
     for (const Request& request : std::exchange(redirected_, {})) {
       sinks_.outcome(request.id, outcome);
     }

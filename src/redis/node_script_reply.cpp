@@ -5,7 +5,7 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/node.h"
 #include "redis/occurrence_record.h"
 #include "redis/scripts.h"
@@ -41,10 +41,9 @@ void Node::send_wait(PendingReply pending_reply) {
 
 /// Replaces or removes the optional part of `request` that the server may have rejected. Returns
 /// whether the request is to be sent again.
-bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& reply) {
+bool Node::simplify(Request& request, const Reply& reply) {
   const bool cross_slot = is_cross_slot(reply.text);
-  const bool helps =
-      cross_slot || parsed.follow_up == FollowUp::simplify_script || is_key_denied(reply.text);
+  const bool helps = cross_slot || is_script_rejected(reply.text) || is_key_denied(reply.text);
   if (!helps || identity_.outer_fence) return false;
   const HistoryKey fallback =
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
@@ -85,8 +84,7 @@ bool Node::simplify(Request& request, const ParsedReply& parsed, const Reply& re
 ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply) const {
   // AUTH succeeded earlier, so the credentials have expired.
   if (url_.has_password() && requires_authentication(reply.text)) {
-    return {with_reason(core::ReplyCode::failed, server_error_text(reply.text)),
-            FollowUp::reconnect};
+    return {to_outcome(failed(server_error_text(reply.text))), FollowUp::reconnect};
   }
   const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
                                                request.kind == core::RequestKind::heal);
@@ -114,7 +112,7 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
     pending_replies_.front().provisional = std::move(parsed);
     return;
   }
-  if (Request simple = request; simplify(simple, parsed, reply)) {
+  if (Request simple = request; simplify(simple, reply)) {
     send_script(simple);
     return session_->flush();
   }

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
+#include "base/strong.h"
 #include "base/time.h"
-#include "redis/commands.h"
 #include "redis/reply.h"
 
 namespace redlock::redis {

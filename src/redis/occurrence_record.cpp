@@ -8,6 +8,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
+#include "redis/errors.h"
 #include "redis/lock_text.h"
 #include "redis/scripts.h"
 
@@ -182,8 +183,8 @@ Command record_command(const std::string& key) {
 OccurrenceRecord parse_record(const Reply& reply, std::string_view key, std::string_view id) {
   if (reply.text.find("WRONGTYPE") != std::string::npos) return invalid_record(key);
   if (reply.elements.size() != 2) {
-    const core::Outcome error = classify_unexpected(reply);
-    return {.error = RecordError{error.reason, error.reply_code == core::ReplyCode::refused}};
+    const Failure error = classify_unexpected(reply);
+    return {.error = RecordError{error.reason, error.kind == Failure::Kind::refused}};
   }
   if (reply.elements[1].integer == scripts::kPttlNoKey) return {};
   std::string_view text = reply.elements[0].text;

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "core/requests.h"
-#include "redis/commands.h"
+#include "redis/lock_text.h"
 #include "redis/notice.h"
 #include "redis/reply.h"
 

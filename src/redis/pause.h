@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "base/time.h"
-#include "redis/commands.h"
 #include "redis/lock_text.h"
+#include "redis/reply.h"
 
 namespace redlock::redis {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "base/printable.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 
 namespace redlock::redis {
 
@@ -68,7 +68,7 @@ void Query::send_batch() {
   session_->flush();
 }
 
-void Query::end(std::optional<core::Outcome> failure) {
+void Query::end(std::optional<Failure> failure) {
   failure_ = std::move(failure);
   session_.reset();
   alarm_.set(TimePoint::past());

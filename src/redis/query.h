@@ -10,9 +10,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/requests.h"
 #include "os/event_loop.h"
-#include "redis/commands.h"
 #include "redis/endpoint.h"
 #include "redis/reply.h"
 #include "redis/session.h"
@@ -37,7 +35,7 @@ class Query {
   /// The timeout message for the current step.
   std::string pending() const;
   /// Why it ended early, if it did.
-  const std::optional<core::Outcome>& failure() const { return failure_; }
+  const std::optional<Failure>& failure() const { return failure_; }
   const Endpoint& server() const { return server_; }
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
@@ -47,7 +45,7 @@ class Query {
   void on_alarm();
   void next_batch(const std::vector<Reply>& replies);
   void send_batch();
-  void end(std::optional<core::Outcome> failure);
+  void end(std::optional<Failure> failure);
 
   const Endpoint server_;
   const Next next_;
@@ -61,7 +59,7 @@ class Query {
   /// The commands whose replies are due.
   Batch batch_;
   std::vector<Reply> replies_;
-  std::optional<core::Outcome> failure_;
+  std::optional<Failure> failure_;
   std::optional<std::int64_t> certificate_ends_;
 };
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/deadlines.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 
 namespace redlock::redis {
 
@@ -130,7 +130,7 @@ class QueryClient::Deployment {
   Router router_;
   std::deque<Endpoint> seeds_;
   std::unique_ptr<Query> seed_query_;
-  std::optional<core::Outcome> first_failure_;
+  std::optional<Failure> first_failure_;
   std::list<RoutedQuery> queries_;
 };
 

@@ -87,7 +87,7 @@ void RoutedQuery::resend(Pending request) {
 
 void RoutedQuery::on_closed() {
   const std::unique_ptr<Query> closed = std::exchange(query_, nullptr);
-  std::optional<core::Outcome> failure = closed->failure();
+  std::optional<Failure> failure = closed->failure();
   if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
   handler_.server = handler_.endpoint.display();
   handler_.certificate_expiry = closed->certificate_expiry();

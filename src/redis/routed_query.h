@@ -21,7 +21,7 @@ struct ServerResult {
   /// The name for messages; that of the URL if no server was found.
   std::string server;
   /// Why the query did not complete.
-  std::optional<core::Outcome> failure;
+  std::optional<Failure> failure;
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
 };

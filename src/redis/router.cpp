@@ -64,35 +64,6 @@ bool needs_fewer_keys(const Reply& reply) {
   return reply.text.starts_with("TRYAGAIN");
 }
 
-bool drop_optional_key(Request& request) {
-  if (request.kind == core::RequestKind::renew) {
-    return !request.start && std::exchange(request.fence, {}) != FencingToken();
-  }
-  if (std::exchange(request.hand_over, false)) return true;
-  if (request.kind == core::RequestKind::release && request.start) {
-    return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
-  }
-  if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
-      request.reads_pause()) {
-    request.pause = PauseCheck::migrating;
-    request.archives = false;
-    return true;
-  }
-  if (request.pause == PauseCheck::migrating) {
-    // The lock cannot be acquired now, but a pause must still prevent --on-error run.
-    request.pause = PauseCheck::alone;
-    request.reads_starts = false;
-    return true;
-  }
-  if (request.history == HistoryKey::none || request.history_only) return false;
-  if (request.kind == core::RequestKind::release) {
-    request.history_only = true;
-  } else {
-    request.history = HistoryKey::none;
-  }
-  return true;
-}
-
 Command with_single_key(Command eval, std::size_t index) {
   // EVAL SCRIPT NUMKEYS KEY...
   const std::string key = eval[3 + index];

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "redis/cluster.h"
-#include "redis/commands.h"
+#include "redis/reply.h"
 #include "redis/sentinel.h"
 
 namespace redlock::redis {
@@ -55,8 +55,6 @@ void resolve_address(Redirect& redirect, const Reply& reply, const Endpoint& fro
 /// one node. A migration can stall indefinitely, so the request is retried with fewer keys, not
 /// later.
 bool needs_fewer_keys(const Reply& reply);
-/// Removes an optional key from `request`; returns false if it has none.
-bool drop_optional_key(Request& request);
 /// The EVAL command with all its keys replaced by the one at `index`, counted from 0.
 Command with_single_key(Command eval, std::size_t index);
 

@@ -7,7 +7,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 
 namespace redlock::redis {
 namespace {
@@ -103,9 +103,6 @@ void Sentinels::stop() {
 }
 
 void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
-  const auto misconfigured = [](const std::string& reason) {
-    return with_reason(core::ReplyCode::misconfigured, reason);
-  };
   vote.master = parse_master_address(reply);
   if (vote.master) return;
   if (reply.kind == Reply::Kind::nil) {
@@ -116,7 +113,7 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   } else if (reply.text.starts_with("ERR unknown command")) {
     vote.failure = misconfigured("not a Sentinel; for a Redis server, use redis://HOST:PORT");
   } else {
-    vote.failure = classify_error(reply.text).outcome;
+    vote.failure = classify_error(reply.text);
   }
 }
 
@@ -145,12 +142,9 @@ Sentinels::Found Sentinels::found() const {
   for (const auto& vote : votes_) {
     if (!vote->master) {
       // One retryable failure makes the whole result retryable.
-      const core::ReplyCode reply_code = vote->failure.reply_code;
-      const bool retryable =
-          reply_code == core::ReplyCode::unknown || reply_code == core::ReplyCode::failed;
       std::string& all = found.failure.reason;
-      if (all.empty()) found.failure.reply_code = reply_code;
-      if (retryable) found.failure.reply_code = core::ReplyCode::unknown;
+      if (all.empty()) found.failure.kind = vote->failure.kind;
+      if (vote->failure.is_retryable()) found.failure.kind = Failure::Kind::no_reply;
       if (vote->failure.transient) found.failure.transient = true;
       const std::string& reason = vote->failure.reason;
       all +=

@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/requests.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
 #include "redis/query.h"
@@ -52,7 +51,7 @@ class Sentinels {
     bool agreed = false;
     /// Some Sentinel is replacing the first one, or has replaced it. Not read for Need::any.
     bool superseded = false;
-    core::Outcome failure = {};
+    Failure failure = {};
   };
   /// Called from the event loop, after the query has been reset.
   using Done = std::function<void(const Found&)>;
@@ -80,7 +79,7 @@ class Sentinels {
     std::uint64_t epoch = 0;
     bool promotes = false;
     /// Why `master` is not set.
-    core::Outcome failure = {};
+    Failure failure = {};
   };
 
   void parse_address(Vote& vote, const Reply& reply) const;

@@ -7,7 +7,7 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 
 namespace redlock::redis {
 namespace {
@@ -58,7 +58,7 @@ void Session::resolve() {
     if (found.ok()) return connect_to(found.value());
     if (stale_) return connect_to(*stale_);
     const Error& error = found.error();
-    end(error.transient ? transient(error.message) : unknown(error.message));
+    end(error.transient ? transient(error.message) : no_reply(error.message));
   });
 }
 
@@ -89,12 +89,12 @@ void Session::connect_next() {
       alarm_.set(now + (deadline_ - now) / shares);
       return;
     }
-    if (!failure_) failure_ = unknown(opened.error().message);
+    if (!failure_) failure_ = no_reply(opened.error().message);
   }
   end(*failure_);
 }
 
-void Session::fail_address(core::Outcome failure) {
+void Session::fail_address(Failure failure) {
   if (!failure_) failure_ = std::move(failure);
   connection_.reset();
   connect_next();
@@ -139,8 +139,8 @@ void Session::on_password(const Result<std::string>& password) {
   connect_next();
 }
 
-void Session::on_setup_failed(SetupStep setup, core::Outcome failure) {
-  const bool rejected = setup == SetupStep::auth && failure.reply_code == core::ReplyCode::refused;
+void Session::on_setup_failed(SetupStep setup, Failure failure) {
+  const bool rejected = setup == SetupStep::auth && failure.kind == Failure::Kind::refused;
   if (!rejected || !options_.password_changes || password_is_current_)
     return end(std::move(failure));
   // Some servers close the connection after a failed AUTH, so the next one uses a new connection.
@@ -195,11 +195,11 @@ void Session::become_ready() {
   alarm_.set(TimePoint::never());
 }
 
-std::optional<core::Outcome> Session::check_setup_reply(SetupStep setup, const Reply& reply) const {
+std::optional<Failure> Session::check_setup_reply(SetupStep setup, const Reply& reply) const {
   switch (setup) {
     case SetupStep::auth: {
-      std::optional<core::Outcome> failure = check_auth_reply(reply);
-      if (failure && failure->reply_code == core::ReplyCode::refused) {
+      std::optional<Failure> failure = check_auth_reply(reply);
+      if (failure && failure->kind == Failure::Kind::refused) {
         const std::string_view hint = rejected_password_hint(options_.password.value_or(""));
         if (!hint.empty()) failure->reason.append(" (").append(hint).append(")");
       }
@@ -239,20 +239,20 @@ void Session::on_events(const Connection::Events& events) {
   }
   if (events.error) {
     if (events.error->kind == Connection::ErrorKind::refused) {
-      return fail_address(unknown(events.error->reason));
+      return fail_address(no_reply(events.error->reason));
     }
-    session_events.end = outcome_of(*events.error);
+    session_events.end = failure_of(*events.error);
   }
   if (state_ == State::ready || session_events.end) report(session_events);
 }
 
-core::Outcome Session::outcome_of(const Connection::Failure& error) const {
+Failure Session::failure_of(const Connection::Failure& error) const {
   const std::string& reason = error.reason;
   switch (error.kind) {
     case Connection::ErrorKind::certificate_rejected:
       return refused(reason);
     case Connection::ErrorKind::server_error:
-      return classify_error(reason).outcome;
+      return classify_error(reason);
     case Connection::ErrorKind::not_redis:
       return not_redis(reason);
     case Connection::ErrorKind::refused:
@@ -269,10 +269,10 @@ void Session::report(const Events& events) {
   listener(events);  // may destroy this
 }
 
-void Session::end(core::Outcome outcome) {
+void Session::end(Failure failure) {
   connection_.reset();
   lookup_.reset();
-  report({.end = std::move(outcome)});
+  report({.end = std::move(failure)});
 }
 
 void Session::limit_to(TimePoint deadline) {
@@ -298,7 +298,7 @@ std::string Session::timeout_text(Duration waited) const {
 void Session::on_alarm() {
   if (state_ == State::resolving && stale_) return connect_to(*stale_);
   if (state_ == State::fetching_password) return send_setup();
-  core::Outcome timeout = transient(timeout_text(timeout_));
+  Failure timeout = transient(timeout_text(timeout_));
   if (state_ == State::connecting && !addresses_.empty()) return fail_address(std::move(timeout));
   end(std::move(timeout));
 }

@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "base/time.h"
-#include "core/requests.h"
 #include "os/event_loop.h"
 #include "redis/connection.h"
 #include "redis/endpoint.h"
+#include "redis/errors.h"
 #include "redis/lookup_cache.h"
 #include "redis/reply.h"
 #include "redis/tls.h"
@@ -68,8 +68,8 @@ class Session {
     std::vector<std::string> messages = {};
     /// With `ready`: ROLE was denied, so the server may be a replica.
     bool role_denied = false;
-    /// The outcome of all pending commands. This is the last event.
-    std::optional<core::Outcome> end = {};
+    /// The failure of all pending commands. This is the last event.
+    std::optional<Failure> end = {};
   };
   using Listener = std::function<void(const Events&)>;
 
@@ -112,20 +112,20 @@ class Session {
   void resolve();
   void connect_to(const std::vector<Address>& addresses);
   void connect_next();
-  void fail_address(core::Outcome failure);
+  void fail_address(Failure failure);
   void on_events(const Connection::Events& events);
   void on_connected();
   void on_alarm();
   void fetch_password();
   void on_password(const Result<std::string>& password);
-  void on_setup_failed(SetupStep setup, core::Outcome failure);
+  void on_setup_failed(SetupStep setup, Failure failure);
   void send_setup();
   void become_ready();
-  std::optional<core::Outcome> check_setup_reply(SetupStep setup, const Reply& reply) const;
-  core::Outcome outcome_of(const Connection::Failure& error) const;
+  std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
+  Failure failure_of(const Connection::Failure& error) const;
   std::string timeout_text(Duration waited) const;
   void report(const Events& events);
-  void end(core::Outcome outcome);
+  void end(Failure failure);
 
   const IoContext io_;
   const Endpoint endpoint_;
@@ -137,13 +137,13 @@ class Session {
   /// Addresses not yet tried, and the first failure of the others.
   std::deque<Address> addresses_;
   Address address_;
-  std::optional<core::Outcome> failure_;
+  std::optional<Failure> failure_;
   /// resolving: the addresses to fall back on.
   std::optional<std::vector<Address>> stale_;
   /// options_.password was fetched for this session.
   bool password_is_current_ = false;
   /// Why the server rejected an older password.
-  std::optional<core::Outcome> rejection_;
+  std::optional<Failure> rejection_;
   std::unique_ptr<Connection> connection_;
   std::deque<SetupStep> setup_steps_;
   bool has_replied_ = false;

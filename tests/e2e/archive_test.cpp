@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "redis/commands.h"
+#include "redis/lease_scripts.h"
 #include "redis/lock_text.h"
 #include "support/quorum.h"
 

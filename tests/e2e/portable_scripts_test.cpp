@@ -1,14 +1,14 @@
 // Every script gives the same results on the server's Lua 5.1 and on a strict Lua 5.4.
 #include <doctest/doctest.h>
+#include <nlohmann/json.hpp>
 
 #include <list>
-#include <nlohmann/json.hpp>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "redis/commands.h"
+#include "redis/lease_scripts.h"
 #include "support/script_host.h"
 
 TEST_SUITE_BEGIN("portable_scripts");

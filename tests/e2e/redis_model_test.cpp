@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "model/serve.h"
-#include "redis/commands.h"
 #include "redis/history.h"
+#include "redis/lease_scripts.h"
 #include "redis/notice.h"
 #include "redis/occurrence_record.h"
 #include "redis/pause.h"

@@ -10,6 +10,8 @@
 
 #include "base/duration.h"
 #include "redis/cluster.h"
+#include "redis/errors.h"
+#include "redis/lease_scripts.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
 #include "redis/pause.h"
@@ -168,7 +170,7 @@ void fuzz_reply(std::string_view text) {
     require(is_printable(verdict.outcome.reason));
     redis::confirm_absence(verdict, reply);
     redis::explain_no_eval(verdict, reply);
-    redis::check_wait_reply(verdict, 1, reply);
+    redis::confirm_replication(verdict, 1, reply);
   }
   redis::check_auth_reply(reply);
   redis::check_select_reply(reply);

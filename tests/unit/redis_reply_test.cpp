@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "redis/error_reply.h"
+#include "redis/errors.h"
 #include "redis/reply.h"
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
@@ -381,38 +381,38 @@ TEST_CASE("a reason is one line of bounded length") {
 }
 
 TEST_CASE("AUTH: a server state error is not an authentication failure") {
-  const auto reply_code = [](const std::string& text) {
+  const auto kind = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;
     reply.text = text;
-    return redis::check_auth_reply(reply)->reply_code;
+    return redis::check_auth_reply(reply)->kind;
   };
-  CHECK(reply_code("LOADING Redis is loading the dataset in memory") == ReplyCode::failed);
-  CHECK(reply_code("ERR max number of clients reached") == ReplyCode::failed);
-  CHECK(reply_code("WRONGPASS invalid username-password pair") == ReplyCode::refused);
-  CHECK(reply_code("ERR invalid password") == ReplyCode::refused);
-  CHECK(reply_code("ERR AUTH <password> called without any password configured") ==
-        ReplyCode::refused);
-  CHECK(reply_code("ERR unknown command 'AUTH', with args beginning with: 'x'") ==
-        ReplyCode::refused);
+  CHECK(kind("LOADING Redis is loading the dataset in memory") == redis::Failure::Kind::failed);
+  CHECK(kind("ERR max number of clients reached") == redis::Failure::Kind::failed);
+  CHECK(kind("WRONGPASS invalid username-password pair") == redis::Failure::Kind::refused);
+  CHECK(kind("ERR invalid password") == redis::Failure::Kind::refused);
+  CHECK(kind("ERR AUTH <password> called without any password configured") ==
+        redis::Failure::Kind::refused);
+  CHECK(kind("ERR unknown command 'AUTH', with args beginning with: 'x'") ==
+        redis::Failure::Kind::refused);
 }
 
 TEST_CASE("SELECT: a generic error indicates an invalid database number") {
-  const auto reply_code = [](const std::string& text) {
+  const auto kind = [](const std::string& text) {
     redis::Reply reply;
     reply.kind = redis::Reply::Kind::error;
     reply.text = text;
-    return redis::check_select_reply(reply)->reply_code;
+    return redis::check_select_reply(reply)->kind;
   };
-  CHECK(reply_code("ERR DB index is out of range") == ReplyCode::misconfigured);
-  CHECK(reply_code("ERR SELECT is not allowed in cluster mode") == ReplyCode::misconfigured);
-  CHECK(reply_code("ERR unknown command 'SELECT', with args beginning with: '1'") ==
-        ReplyCode::misconfigured);
-  CHECK(reply_code("ERR max number of clients reached") == ReplyCode::failed);
-  CHECK(reply_code("NOAUTH Authentication required.") == ReplyCode::refused);
-  CHECK(reply_code("NOPERM this user has no permissions to run the 'select' command") ==
-        ReplyCode::refused);
-  CHECK(reply_code("LOADING Redis is loading the dataset in memory") == ReplyCode::failed);
+  CHECK(kind("ERR DB index is out of range") == redis::Failure::Kind::misconfigured);
+  CHECK(kind("ERR SELECT is not allowed in cluster mode") == redis::Failure::Kind::misconfigured);
+  CHECK(kind("ERR unknown command 'SELECT', with args beginning with: '1'") ==
+        redis::Failure::Kind::misconfigured);
+  CHECK(kind("ERR max number of clients reached") == redis::Failure::Kind::failed);
+  CHECK(kind("NOAUTH Authentication required.") == redis::Failure::Kind::refused);
+  CHECK(kind("NOPERM this user has no permissions to run the 'select' command") ==
+        redis::Failure::Kind::refused);
+  CHECK(kind("LOADING Redis is loading the dataset in memory") == redis::Failure::Kind::failed);
 }
 
 }  // namespace

@@ -1,4 +1,5 @@
-// Builds the Redis command for each lock request.
+// Builds the script for each request of a lease, and converts its reply to an outcome, without I/O.
+// An outcome's `reason` is one printable line of bounded length; its `holder` is not sanitized.
 #pragma once
 
 #include <cstdint>
@@ -6,20 +7,11 @@
 #include <vector>
 
 #include "core/requests.h"
+#include "redis/errors.h"
 #include "redis/lock_text.h"
+#include "redis/reply.h"
 
 namespace redlock::redis {
-
-/// A command name and its arguments.
-using Command = std::vector<std::string>;
-
-inline Command eval_command(const char* script, const std::vector<std::string>& keys,
-                            const std::vector<std::string>& arguments = {}) {
-  Command command{"EVAL", script, std::to_string(keys.size())};
-  command.insert(command.end(), keys.begin(), keys.end());
-  command.insert(command.end(), arguments.begin(), arguments.end());
-  return command;
-}
 
 /// How a request with `checks_pause` uses the pause key.
 enum class PauseCheck {
@@ -73,5 +65,51 @@ class Commands {
   const LockIdentity& identity_;
   const std::string channel_;
 };
+
+/// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
+/// key from it. Returns false if it has none.
+bool drop_optional_key(Request& request);
+
+/// What the caller must do in addition to reporting the outcome.
+enum class FollowUp {
+  none,
+  /// Report, then close the connection, so that the server is discovered again.
+  reconnect,
+  /// Send ROLE first: a missing lock counts only on a master. See confirm_absence().
+  confirm_absence,
+  /// Send ROLE first: a server without EVAL may be a Sentinel. See explain_no_eval().
+  explain_no_eval,
+};
+
+struct ParsedReply {
+  core::Outcome outcome;
+  FollowUp follow_up = FollowUp::none;
+};
+
+/// Parses the reply to the script for `kind` (redis/lua).
+ParsedReply parse_reply(core::RequestKind kind, const Reply& reply);
+
+/// Parses the reply to an acquire with `reads_starts`.
+ParsedReply parse_once_reply(Reply reply);
+
+/// Parses the reply to the renewal with which a run joins another run's lease: granted, with
+/// `fence`, or misconfigured if that lease has ended.
+ParsedReply parse_join_reply(const Reply& reply, FencingToken fence);
+
+/// Updates `queued`, the outcome of a queue request, if `reply` rejects the following SUBSCRIBE.
+void apply_subscribe_reply(const Reply& reply, core::Outcome& queued);
+
+/// Returns `granted` if the reply to WAIT reports at least `required` replicas, otherwise `failed`.
+ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t required,
+                                const Reply& reply);
+
+/// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
+/// Sentinel. It is also returned if ROLE is denied or unsupported.
+ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role);
+/// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
+ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role);
+
+/// The outcome of a request that has failed.
+core::Outcome to_outcome(Failure failure);
 
 }  // namespace redlock::redis

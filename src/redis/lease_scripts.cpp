@@ -1,13 +1,14 @@
-#include "redis/reply.h"
+#include "redis/lease_scripts.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "redis/error_reply.h"
 #include "redis/history.h"
-#include "redis/lock_text.h"
 #include "redis/occurrence_record.h"
 #include "redis/pause.h"
 #include "redis/scripts.h"
@@ -15,15 +16,64 @@
 namespace redlock::redis {
 namespace {
 
+/// pause_check in lua/lib/acquire.lua.
+const char* pause_argument(const Request& request) {
+  if (!request.checks_pause) return "granted";
+  if (request.reads_pause()) return "read";
+  return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
+}
+
+/// min_uptime in lua/lib/acquire.lua.
+std::string min_uptime_argument(const LockIdentity& identity, bool heals) {
+  const std::int64_t ms = identity.min_uptime.ms();
+  // The uptime that Redis reports may be up to 1 s too large.
+  if (ms > 0 && !heals) return std::to_string((ms + 999) / 1000 + 1);
+  return identity.multiple_servers ? "0" : "";
+}
+
+/// KEEP_MS in lua/lib/release.lua.
+std::string keep_argument(const core::Request& request) {
+  if (request.keep.is_infinite()) return "all";
+  return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
+}
+
 using core::Outcome;
 using core::ReplyCode;
 using core::RequestKind;
 using scripts::Code;
 
+Outcome with_reason(ReplyCode reply_code, std::string reason) {
+  Outcome outcome;
+  outcome.reply_code = reply_code;
+  outcome.reason = std::move(reason);
+  return outcome;
+}
+
+ReplyCode reply_code_of(Failure::Kind kind) {
+  switch (kind) {
+    case Failure::Kind::no_reply:
+      return ReplyCode::unknown;
+    case Failure::Kind::failed:
+      return ReplyCode::failed;
+    case Failure::Kind::refused:
+      return ReplyCode::refused;
+    case Failure::Kind::misconfigured:
+      return ReplyCode::misconfigured;
+  }
+  RR_UNREACHABLE();
+}
+
 ParsedReply unexpected() {
-  return {with_reason(ReplyCode::misconfigured,
-                      "unexpected reply for a Redis server; check host and port"),
-          FollowUp::none};
+  return {to_outcome(unexpected_reply())};
+}
+
+ParsedReply parse_error(const Reply& reply) {
+  const Failure failure = classify_unexpected(reply);
+  ParsedReply parsed{to_outcome(failure)};
+  if (failure.cause == Failure::Cause::stale_connection) parsed.follow_up = FollowUp::reconnect;
+  if (failure.cause == Failure::Cause::unknown_command)
+    parsed.follow_up = FollowUp::explain_no_eval;
+  return parsed;
 }
 
 Duration remaining_from(const Reply& pttl) {
@@ -193,16 +243,170 @@ ParsedReply parse_queue(const Reply& reply) {
   return {std::move(outcome), FollowUp::none};
 }
 
-/// Empty if the reply does not contain a role.
-std::string_view role_name(const Reply& role) {
-  if (role.kind != Reply::Kind::array || role.elements.empty()) return {};
-  return role.elements.front().text;
-}
-
 }  // namespace
 
+Commands::Commands(const LockIdentity& identity)
+    : identity_(identity), channel_(notification_channel(identity.key) + identity.run_id) {}
+
+Command Commands::script(const Request& request) const {
+  switch (request.kind) {
+    case core::RequestKind::acquire:
+    case core::RequestKind::heal:
+      return identity_.outer_fence ? renew(request, FencingToken()) : acquire(request);
+    case core::RequestKind::renew:
+      return renew(request, request.fence);
+    case core::RequestKind::release:
+      return release(request);
+    case core::RequestKind::queue:
+      return queue(request);
+  }
+  RR_UNREACHABLE();
+}
+
+Command Commands::acquire(const Request& request) const {
+  const LockKey& key = identity_.key_of(request.attempt);
+  // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
+  const bool heals = request.kind == core::RequestKind::heal;
+  const std::string min_fence = heals ? std::to_string(request.fence.get())
+                                      : std::to_string(identity_.wall_ms(request.attempt));
+  std::vector keys{key.get(), history_argument(request), fence_key(key),
+                   request.reads_pause() ? pause_key(identity_.key) : key.get()};
+  std::vector arguments{
+      identity_.token(request.attempt).get(), ttl_argument(request),
+      min_fence + ":" + min_uptime_argument(identity_, heals) + ":" + pause_argument(request)};
+  const bool alone = request.pause == PauseCheck::alone;
+  if (alone) keys.assign(keys.size(), pause_key(identity_.key));
+  if (request.reads_starts) {
+    Command command = with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
+                                      std::to_string(request.max_starts));
+    if (!identity_.details.schedule.empty()) command.emplace_back("time");
+    return command;
+  }
+  if (!has_slots()) return eval_command(scripts::kAcquire, keys, arguments);
+  for (const LockKey& slot : identity_.slots) keys.push_back(alone ? keys.front() : slot.get());
+  arguments.push_back("#" + std::to_string(slot_of(request) + 1));
+  return eval_command(scripts::kAcquireSlot, keys, arguments);
+}
+
+Command Commands::renew(const Request& request, FencingToken fence) const {
+  const LockKey& key = identity_.key_of(request.attempt);
+  std::vector keys{key.get()};
+  if (fence != FencingToken()) keys.push_back(fence_key(key));
+  std::vector arguments{identity_.token(request.attempt).get(), ttl_argument(request),
+                        std::to_string(fence.get())};
+  if (request.start) return with_occurrence(scripts::kRenewOnce, keys, arguments, request);
+  if (identity_.outer_fence) arguments.emplace_back("joined");
+  return eval_command(scripts::kRenew, keys, arguments);
+}
+
+Command Commands::release(const Request& request) const {
+  if (request.start_only) return with_occurrence(scripts::kRecordStart, {}, {}, request);
+  const std::string& key = identity_.key_of(request.attempt).get();
+  const std::string history = history_argument(request);
+  const std::string token = identity_.token(request.attempt).get();
+  const std::string result = request.end ? format_run_end(*request.end) : "";
+  if (request.history_only) {
+    std::vector arguments{token};
+    if (request.history != HistoryKey::none) arguments.push_back(result);
+    return eval_command(scripts::kRecordEnd, {history, history}, arguments);
+  }
+  std::vector keys{key, history};
+  std::vector arguments{token, keep_argument(request), result};
+  if (!request.hand_over) {
+    if (request.start) return with_occurrence(scripts::kReleaseOnce, keys, arguments, request);
+    return eval_command(scripts::kRelease, keys, arguments);
+  }
+  keys.push_back(waiters_key(identity_.key));
+  arguments.push_back(has_slots() ? ":" + std::to_string(slot_of(request)) : "");
+  if (!request.start && !request.notifies_all)
+    return eval_command(scripts::kReleaseAndNotify, keys, arguments);
+  return with_occurrence(scripts::kReleaseOnceAndNotify, keys, arguments, request,
+                         request.notifies_all ? occurrence_channel() : "");
+}
+
+Command Commands::queue(const Request& request) const {
+  // All waiters derive their score from the first slot's counter, so that scores are comparable.
+  const LockKey& first = identity_.slots.front();
+  std::vector keys{first.get(), fence_key(first), waiters_key(identity_.key)};
+  const std::vector arguments{identity_.run_id, std::to_string(request.ticket)};
+  if (request.reads_pause()) keys.front() = pause_key(identity_.key);
+  if (!has_slots() || request.reads_pause()) return eval_command(scripts::kQueue, keys, arguments);
+  for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
+  return eval_command(scripts::kQueueForSlots, keys, arguments);
+}
+
+/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
+Command Commands::with_occurrence(const char* script, std::vector<std::string> keys,
+                                  std::vector<std::string> arguments, const Request& request,
+                                  const std::string& last) const {
+  std::optional<core::Start> start = request.start;
+  if (start && start->token.empty()) {
+    StartDetails details = identity_.details;
+    if (request.end) {
+      details.took_ms = request.end->took.ms();
+      details.forwarded_signal = request.end->verdict.forwarded_signal;
+    }
+    start->token = with_details(identity_.token(start->attempt).get(), details);
+  }
+  keys.resize(5, occurrence_key(identity_.key));
+  keys.push_back(request.archives ? archive_key(identity_.key, identity_.occurrence) : keys.back());
+  arguments.resize(4);
+  arguments.insert(arguments.end(), {encode_occurrence(identity_.occurrence),
+                                     start ? format_start(*start) : "", last});
+  return eval_command(script, keys, arguments);
+}
+
+std::string Commands::occurrence_channel() const {
+  if (identity_.occurrence.empty()) return {};
+  return notification_channel(identity_.key) + "once:" + encode_occurrence(identity_.occurrence);
+}
+
+/// Without a history, the lock key is the placeholder, because the user is permitted to access it.
+std::string Commands::history_argument(const Request& request) const {
+  if (request.history == HistoryKey::none) return identity_.key_of(request.attempt).get();
+  return history_key(identity_.key, request.history);
+}
+
+std::string Commands::ttl_argument(const Request& request) const {
+  return std::to_string(std::max(identity_.ttl, request.keep).ms());
+}
+
+/// Counted from 0.
+std::uint32_t Commands::slot_of(const Request& request) const {
+  return core::slot_of(request.attempt, static_cast<std::uint32_t>(identity_.slots.size()));
+}
+
+bool drop_optional_key(Request& request) {
+  if (request.kind == core::RequestKind::renew) {
+    return !request.start && std::exchange(request.fence, {}) != FencingToken();
+  }
+  if (std::exchange(request.hand_over, false)) return true;
+  if (request.kind == core::RequestKind::release && request.start) {
+    return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
+  }
+  if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
+      request.reads_pause()) {
+    request.pause = PauseCheck::migrating;
+    request.archives = false;
+    return true;
+  }
+  if (request.pause == PauseCheck::migrating) {
+    // The lock cannot be acquired now, but a pause must still prevent --on-error run.
+    request.pause = PauseCheck::alone;
+    request.reads_starts = false;
+    return true;
+  }
+  if (request.history == HistoryKey::none || request.history_only) return false;
+  if (request.kind == core::RequestKind::release) {
+    request.history_only = true;
+  } else {
+    request.history = HistoryKey::none;
+  }
+  return true;
+}
+
 ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
-  if (reply.kind == Reply::Kind::error) return classify_error(reply.text);
+  if (reply.kind == Reply::Kind::error) return parse_error(reply);
   if (reply.kind != Reply::Kind::array || reply.elements.empty() ||
       reply.elements.front().kind != kInteger) {
     return unexpected();
@@ -267,85 +471,10 @@ void apply_subscribe_reply(const Reply& reply, Outcome& queued) {
                                                    : "the server does not support SUBSCRIBE";
 }
 
-std::optional<Outcome> check_auth_reply(const Reply& reply) {
-  if (reply.kind == Reply::Kind::status) return std::nullopt;
-  if (reply.kind != Reply::Kind::error) return unexpected().outcome;
-  // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
-  Outcome outcome = classify_error(reply.text).outcome;
-  const bool state_error =
-      outcome.reply_code == ReplyCode::failed && !reply.text.starts_with("ERR ");
-  const bool full = reply.text.starts_with("ERR max number of clients");
-  if (state_error || full) return outcome;
-  return with_reason(ReplyCode::refused, server_error_text(reply.text));
-}
-
-std::optional<Outcome> check_select_reply(const Reply& reply) {
-  if (reply.kind == Reply::Kind::status) return std::nullopt;
-  if (reply.kind != Reply::Kind::error) return unexpected().outcome;
-  const bool has_code = !reply.text.starts_with("ERR ");
-  const bool full = reply.text.starts_with("ERR max number of clients");
-  if (has_code || full) return classify_error(reply.text).outcome;
-  if (reply.text.find("cluster mode") != std::string::npos) {
-    return with_reason(ReplyCode::misconfigured,
-                       server_error_text(reply.text) +
-                           " (databases in a cluster require Valkey 9; remove the number from the "
-                           "URL and use --prefix)");
-  }
-  const bool unsupported = reply.text.starts_with("ERR unknown command");
-  return with_reason(ReplyCode::misconfigured,
-                     server_error_text(reply.text) +
-                         (unsupported ? " (the server has no databases; it may be a Sentinel)"
-                                      : " (check the database number in the URL)"));
-}
-
-namespace {
-
-/// The outcome for NOAUTH or a server-wide error; nullopt for an error specific to the command.
-std::optional<Outcome> general_failure(const Reply& reply) {
-  if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
-  Outcome outcome = classify_error(reply.text).outcome;
-  const bool command_specific =
-      outcome.reply_code == ReplyCode::refused && !reply.text.starts_with("NOAUTH");
-  return command_specific ? std::nullopt : std::optional(std::move(outcome));
-}
-
-}  // namespace
-
-std::optional<Outcome> check_cluster_reply(const Reply& reply) {
-  if (reply.text.find("cluster support disabled") == std::string::npos)
-    return general_failure(reply);
-  return with_reason(ReplyCode::misconfigured,
-                     "cluster mode is disabled on this server; use redis://HOST:PORT");
-}
-
-std::optional<Outcome> check_wait_permission(const Reply& reply) {
-  if (reply.kind != Reply::Kind::error) return std::nullopt;
-  // A replica rejects WAIT. Its reply to the script redirects to the master.
-  if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
-  if (is_server_state(reply.text)) return classify_error(reply.text).outcome;
-  return with_reason(ReplyCode::refused,
-                     server_error_text(reply.text) + " (--wait-replicas needs WAIT)");
-}
-
-std::optional<Outcome> check_role_reply(const Reply& reply) {
-  if (auto failure = general_failure(reply)) return failure;
-  const std::string_view name = role_name(reply);
-  if (name != "slave" && name != "replica") return std::nullopt;
-  return with_reason(ReplyCode::failed, "the server is still a replica");
-}
-
-ParsedReply check_wait_reply(const ParsedReply& granted, std::int64_t required,
-                             const Reply& reply) {
-  // Any other reply is `failed` and never `refused`, because the key is set.
-  if (reply.kind != kInteger) {
-    return {with_reason(ReplyCode::failed, server_error_text(reply.text) + " (for WAIT)"),
-            FollowUp::none};
-  }
-  if (reply.integer >= required) return granted;
-  return {with_reason(ReplyCode::failed,
-                      fmt::format("only {} of {} replicas acknowledged the write (--wait-replicas)",
-                                  reply.integer, required)),
-          FollowUp::none};
+ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t required,
+                                const Reply& reply) {
+  const std::optional<Failure> failure = check_wait_reply(reply, required);
+  return failure ? ParsedReply{to_outcome(*failure)} : granted;
 }
 
 ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role) {
@@ -370,34 +499,10 @@ ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
       FollowUp::none};
 }
 
-Outcome classify_unexpected(const Reply& reply) {
-  return reply.kind == Reply::Kind::error ? classify_error(reply.text).outcome
-                                          : unexpected().outcome;
-}
-
-Outcome unknown(std::string_view reason) {
-  return with_reason(ReplyCode::unknown, printable(reason));
-}
-
-Outcome transient(std::string_view reason) {
-  Outcome outcome = unknown(reason);
-  outcome.transient = true;
+Outcome to_outcome(Failure failure) {
+  Outcome outcome = with_reason(reply_code_of(failure.kind), std::move(failure.reason));
+  outcome.transient = failure.transient;
   return outcome;
-}
-
-Outcome refused(std::string_view reason) {
-  return with_reason(ReplyCode::refused, printable(reason));
-}
-
-Outcome not_redis(std::string_view detail) {
-  // OpenSSL replies to a plaintext client with an alert, which starts with record type 21.
-  if (detail.find("\\x15") != std::string_view::npos) {
-    return with_reason(ReplyCode::misconfigured, "the server requires TLS; use rediss://");
-  }
-  return with_reason(
-      ReplyCode::misconfigured,
-      fmt::format("the server does not speak the Redis protocol ({}); check host and port",
-                  printable(detail, 100)));
 }
 
 }  // namespace redlock::redis

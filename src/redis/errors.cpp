@@ -1,0 +1,360 @@
+#include "redis/errors.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cctype>
+#include <cstdlib>
+#include <utility>
+
+#include "base/printable.h"
+#include "base/text.h"
+
+namespace redlock::redis {
+namespace {
+
+using Cause = Failure::Cause;
+using Kind = Failure::Kind;
+
+enum class Match {
+  start,   ///< at the start of the error, or of the error that a script error wraps
+  phrase,  ///< anywhere: for errors without a code, whose context differs between versions
+};
+
+struct ErrorRow {
+  std::string_view text;
+  Match match;
+  Kind kind;
+  Cause cause = Cause::other;
+  std::string_view remedy = {};  ///< appended to the error text
+  bool transient = false;
+};
+
+constexpr ErrorRow transient_row(std::string_view text, Match match = Match::start,
+                                 Cause cause = Cause::other, std::string_view remedy = "") {
+  return {.text = text,
+          .match = match,
+          .kind = Kind::failed,
+          .cause = cause,
+          .remedy = remedy,
+          .transient = true};
+}
+
+constexpr std::string_view kClusterRemedy =
+    "the server is a Redis Cluster node; use redis+cluster://HOST:PORT";
+constexpr std::string_view kCrossSlotRemedy =
+    "for a Redis Cluster use redis+cluster://HOST:PORT; behind a sharding proxy, put a hash tag "
+    "such as {job} into NAME";
+constexpr std::string_view kEvalRemedy =
+    "locking requires EVAL; remove it from rename-command, or allow it in the ACL with +eval";
+constexpr std::string_view kScriptRemedy =
+    "a Tair proxy rejected the script; set its parameter script_check_enable to 0";
+constexpr std::string_view kDiskRemedy = "the server cannot write to disk; see its log";
+constexpr std::string_view kMemoryRemedy = "increase the server's maxmemory";
+constexpr std::string_view kPasswordRemedy =
+    "the server requires a password; use REDLOCK_RUN_PASSWORD, --password-file or the URL";
+constexpr std::string_view kNestedPasswordRemedy =
+    "the server requires a password, but the outer redlock-run removed any in REDLOCK_RUN_REDIS or "
+    "REDLOCK_RUN_PASSWORD; use REDLOCK_RUN_PASSWORD_FILE or REDISCLI_AUTH";
+constexpr std::string_view kProtectedRemedy =
+    "set requirepass on the server; all of its clients will then need the password";
+
+/// The first match wins. Any other error is `failed`: its text is reported and a retry is safe.
+constexpr std::array kErrors = {
+    transient_row("LOADING"),
+    transient_row("BUSY"),
+    transient_row("MASTERDOWN"),
+    transient_row("CLUSTERDOWN"),
+    transient_row("TRYAGAIN"),
+    transient_row("NOREPLICAS"),
+    ErrorRow{"MISCONF", Match::start, Kind::failed, Cause::other, kDiskRemedy},
+    ErrorRow{"OOM", Match::start, Kind::failed, Cause::other, kMemoryRemedy},
+    ErrorRow{"ERR Out of memory", Match::start, Kind::failed, Cause::other, kMemoryRemedy},
+    ErrorRow{"NOSCRIPT", Match::start, Kind::failed},
+    transient_row("READONLY", Match::start, Cause::stale_connection, kReplicaRemedy),
+    transient_row("REDIRECT", Match::start, Cause::stale_connection),
+    ErrorRow{"MOVED", Match::start, Kind::misconfigured, Cause::other, kClusterRemedy},
+    ErrorRow{"ASK", Match::start, Kind::misconfigured, Cause::other, kClusterRemedy},
+    ErrorRow{"CROSSSLOT", Match::start, Kind::misconfigured, Cause::cross_slot, kCrossSlotRemedy},
+    ErrorRow{"NOAUTH", Match::start, Kind::refused, Cause::unauthenticated, kPasswordRemedy},
+    ErrorRow{"WRONGPASS", Match::start, Kind::refused, Cause::unauthenticated},
+    ErrorRow{"NOPERM", Match::start, Kind::refused, Cause::denied_by_acl},
+    ErrorRow{"DENIED", Match::start, Kind::refused, Cause::other, kProtectedRemedy},
+    transient_row("ERR max number of clients"),
+    // Before AUTH, a server closes the connection on a command with more than ten arguments.
+    ErrorRow{"unauthenticated multibulk length", Match::phrase, Kind::refused, Cause::other,
+             kPasswordRemedy},
+    ErrorRow{"unauthenticated bulk length", Match::phrase, Kind::refused, Cause::other,
+             kPasswordRemedy},
+    transient_row("while the cluster is down", Match::phrase),
+    // The server rejected UNSUBSCRIBE, so the connection is stuck in subscriber mode.
+    ErrorRow{"ERR Can't execute", Match::start, Kind::failed, Cause::stale_connection},
+    ErrorRow{"ERR invalid password", Match::start, Kind::refused},
+    ErrorRow{"ERR operation not permitted", Match::start, Kind::refused},
+    ErrorRow{"ERR unknown command", Match::start, Kind::refused, Cause::unknown_command,
+             kEvalRemedy},
+    ErrorRow{"The user executing the script can't", Match::phrase, Kind::refused,
+             Cause::denied_by_acl},
+    ErrorRow{"can't run this command", Match::phrase, Kind::refused, Cause::denied_by_acl},
+    ErrorRow{"ACL failure in script", Match::phrase, Kind::refused, Cause::denied_by_acl},
+    ErrorRow{"bad lua script", Match::phrase, Kind::refused, Cause::script_rejected, kScriptRemedy},
+    ErrorRow{"Unknown command called from", Match::phrase, Kind::refused},
+    ErrorRow{"Unknown Redis command called from", Match::phrase, Kind::refused},
+};
+
+bool is_word_character(char c) {
+  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+}
+
+/// Whether `text` occurs in `error` at `position` and ends at a word boundary.
+bool matches_at(std::string_view error, std::size_t position, std::string_view text) {
+  if (error.substr(position, text.size()) != text) return false;
+  const std::size_t end = position + text.size();
+  return end == error.size() || !is_word_character(error[end]);
+}
+
+/// Redis up to 6.2 wraps the error of a command in a script: "@user_script: 7: -OOM command not
+/// allowed" or "ERR Error running script (call to ...): @user_script:7: ...". Only these errors are
+/// searched for an embedded error code, because others may quote the client's input.
+bool is_script_error(std::string_view error) {
+  return error.starts_with("@user_script") || error.starts_with("ERR @user_script") ||
+         error.starts_with("ERR Error running script") || error.starts_with("Error running script");
+}
+
+bool matches(const ErrorRow& row, std::string_view error) {
+  if (row.match == Match::phrase) {
+    // An error about an unknown command quotes its arguments, which may contain any phrase.
+    return !error.starts_with("ERR unknown command") && error.find(row.text) != std::string::npos;
+  }
+  if (matches_at(error, 0, row.text)) return true;
+  // Some services put ERR before the code.
+  if (error.starts_with("ERR ") && matches_at(error, 4, row.text)) return true;
+  if (!is_script_error(error)) return false;
+  for (std::size_t i = error.find(row.text); i != std::string_view::npos;
+       i = error.find(row.text, i + 1)) {
+    if (!is_word_character(error[i - 1]) && matches_at(error, i, row.text)) return true;
+  }
+  return false;
+}
+
+/// Null if no row matches.
+const ErrorRow* find_row(std::string_view error) {
+  const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
+                                 [error](const ErrorRow& each) { return matches(each, error); });
+  return row == kErrors.end() ? nullptr : row;
+}
+
+Cause cause_of(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row == nullptr ? Cause::other : row->cause;
+}
+
+/// Whether this process belongs to the job of another run.
+bool is_nested_run() {
+  return std::getenv("REDLOCK_TOKEN") != nullptr;
+}
+
+/// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.
+std::optional<Failure> general_failure(const Reply& reply) {
+  if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
+  Failure failure = classify_error(reply.text);
+  const bool command_specific = failure.kind == Kind::refused && !reply.text.starts_with("NOAUTH");
+  return command_specific ? std::nullopt : std::optional(std::move(failure));
+}
+
+}  // namespace
+
+Failure failed(std::string reason) {
+  return {Kind::failed, std::move(reason)};
+}
+
+Failure misconfigured(std::string reason) {
+  return {Kind::misconfigured, std::move(reason)};
+}
+
+Failure unexpected_reply() {
+  return misconfigured("unexpected reply for a Redis server; check host and port");
+}
+
+std::string server_error_text(std::string_view error) {
+  constexpr std::string_view kScript = "@user_script";
+  const std::size_t script = error.rfind(kScript);
+  if (is_script_error(error) && script != std::string_view::npos) {
+    error.remove_prefix(script + kScript.size());
+    error.remove_prefix(std::min(error.find_first_not_of(": 0123456789-"), error.size()));
+  }
+  // Redis 8: "ERR ACL failure in script: No permissions to run the 'get' command script: ...".
+  constexpr std::string_view kAclFailure = "ACL failure in script: ";
+  const std::size_t acl = error.find(kAclFailure);
+  if (acl != std::string_view::npos) error.remove_prefix(acl + kAclFailure.size());
+  for (const std::string_view tail : {", with args", " script: "}) {
+    error = error.substr(0, error.find(tail));
+  }
+  return printable(error);
+}
+
+Failure classify_error(std::string_view error) {
+  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
+  const ErrorRow* const row = find_row(error);
+  if (row == nullptr) return failed(std::move(reason));
+  const std::string_view remedy =
+      row->remedy == kPasswordRemedy && is_nested_run() ? kNestedPasswordRemedy : row->remedy;
+  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
+  return {row->kind, std::move(reason), row->transient, row->cause};
+}
+
+bool is_command_unavailable(std::string_view error) {
+  if (is_server_state(error)) return false;
+  if (classify_error(error).kind == Kind::refused) return true;
+  // Proxies and managed services have no error code for this.
+  constexpr std::string_view kPhrases[] = {"unknown command",
+                                           "unknown subcommand",
+                                           "unsupported",
+                                           "not support",
+                                           "not implemented",
+                                           "not allowed",
+                                           "command is not available",
+                                           "disabled",
+                                           "restricted",
+                                           "invalid request"};
+  const std::string text = ascii_lower(error);
+  return std::ranges::any_of(kPhrases, [&text](std::string_view phrase) {
+    return text.find(phrase) != std::string::npos;
+  });
+}
+
+std::string_view rejected_password_hint(std::string_view password) {
+  if (password.empty()) {
+    return is_nested_run()
+               ? kNestedPasswordRemedy
+               : "the URL has a user but no password; for only a password, use :PASSWORD@";
+  }
+  const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
+  if (is_space(password.back()) || password.ends_with("\u00A0"))
+    return "the password ends with white space";
+  if (is_space(password.front()) || password.starts_with("\u00A0"))
+    return "the password begins with white space";
+  if (password.starts_with("\uFEFF")) return "the password begins with a byte order mark";
+  const char first = password.front();
+  if ((first == '"' || first == '\'') && password.back() == first)
+    return "the password is enclosed in quotes, which are sent as part of it";
+  return {};
+}
+
+bool is_server_state(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row != nullptr && row->kind == Kind::failed;
+}
+
+bool is_denied_by_acl(std::string_view error) {
+  return cause_of(error) == Cause::denied_by_acl;
+}
+
+bool requires_authentication(std::string_view error) {
+  return cause_of(error) == Cause::unauthenticated;
+}
+
+bool is_cross_slot(std::string_view error) {
+  return cause_of(error) == Cause::cross_slot;
+}
+
+bool is_script_rejected(std::string_view error) {
+  return cause_of(error) == Cause::script_rejected;
+}
+
+bool is_key_denied(std::string_view error) {
+  return error.starts_with("NOPERM") && error.find(" key") != std::string_view::npos;
+}
+
+std::string_view role_name(const Reply& role) {
+  if (role.kind != Reply::Kind::array || role.elements.empty()) return {};
+  return role.elements.front().text;
+}
+
+std::optional<Failure> check_auth_reply(const Reply& reply) {
+  if (reply.kind == Reply::Kind::status) return std::nullopt;
+  if (reply.kind != Reply::Kind::error) return unexpected_reply();
+  // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
+  Failure failure = classify_error(reply.text);
+  const bool state_error = failure.kind == Kind::failed && !reply.text.starts_with("ERR ");
+  const bool full = reply.text.starts_with("ERR max number of clients");
+  if (state_error || full) return failure;
+  return Failure{
+      .kind = Kind::refused, .reason = server_error_text(reply.text), .cause = failure.cause};
+}
+
+std::optional<Failure> check_select_reply(const Reply& reply) {
+  if (reply.kind == Reply::Kind::status) return std::nullopt;
+  if (reply.kind != Reply::Kind::error) return unexpected_reply();
+  const bool has_code = !reply.text.starts_with("ERR ");
+  const bool full = reply.text.starts_with("ERR max number of clients");
+  if (has_code || full) return classify_error(reply.text);
+  if (reply.text.find("cluster mode") != std::string::npos) {
+    return misconfigured(server_error_text(reply.text) +
+                         " (databases in a cluster require Valkey 9; remove the number from the "
+                         "URL and use --prefix)");
+  }
+  const bool unsupported = reply.text.starts_with("ERR unknown command");
+  return misconfigured(server_error_text(reply.text) +
+                       (unsupported ? " (the server has no databases; it may be a Sentinel)"
+                                    : " (check the database number in the URL)"));
+}
+
+std::optional<Failure> check_cluster_reply(const Reply& reply) {
+  if (reply.text.find("cluster support disabled") == std::string::npos)
+    return general_failure(reply);
+  return misconfigured("cluster mode is disabled on this server; use redis://HOST:PORT");
+}
+
+std::optional<Failure> check_wait_permission(const Reply& reply) {
+  if (reply.kind != Reply::Kind::error) return std::nullopt;
+  // A replica rejects WAIT. Its reply to the script redirects to the master.
+  if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
+  if (is_server_state(reply.text)) return classify_error(reply.text);
+  return Failure{Kind::refused, server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
+}
+
+std::optional<Failure> check_wait_reply(const Reply& reply, std::int64_t required) {
+  // An error is `failed` and never `refused`, because the write has been executed.
+  if (reply.kind != Reply::Kind::integer)
+    return failed(server_error_text(reply.text) + " (for WAIT)");
+  if (reply.integer >= required) return std::nullopt;
+  return failed(fmt::format("only {} of {} replicas acknowledged the write (--wait-replicas)",
+                            reply.integer, required));
+}
+
+std::optional<Failure> check_role_reply(const Reply& reply) {
+  if (auto failure = general_failure(reply)) return failure;
+  const std::string_view name = role_name(reply);
+  if (name != "slave" && name != "replica") return std::nullopt;
+  return failed("the server is still a replica");
+}
+
+Failure classify_unexpected(const Reply& reply) {
+  return reply.kind == Reply::Kind::error ? classify_error(reply.text) : unexpected_reply();
+}
+
+Failure no_reply(std::string_view reason) {
+  return {Kind::no_reply, printable(reason)};
+}
+
+Failure transient(std::string_view reason) {
+  return {.kind = Kind::no_reply, .reason = printable(reason), .transient = true};
+}
+
+Failure refused(std::string_view reason) {
+  return {Kind::refused, printable(reason)};
+}
+
+Failure not_redis(std::string_view detail) {
+  // OpenSSL replies to a plaintext client with an alert, which starts with record type 21.
+  if (detail.find("\\x15") != std::string_view::npos) {
+    return misconfigured("the server requires TLS; use rediss://");
+  }
+  return misconfigured(
+      fmt::format("the server does not speak the Redis protocol ({}); check host and port",
+                  printable(detail, 100)));
+}
+
+}  // namespace redlock::redis

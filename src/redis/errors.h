@@ -1,0 +1,111 @@
+// Why a request to Redis has failed: classifies error replies, and adds the remedy to their text.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "redis/reply.h"
+
+namespace redlock::redis {
+
+/// Appended to errors from a replica.
+inline constexpr std::string_view kReplicaRemedy =
+    "unless a failover is in progress, use the address of its master";
+
+/// Why a request has failed. After `no_reply` and `failed` it may still have been executed, because
+/// an error can come from a proxy rather than from the server.
+struct Failure {
+  enum class Kind {
+    no_reply,       ///< a connection error, a failed name resolution or a timeout
+    failed,         ///< a retryable error reply
+    refused,        ///< an authentication or permission error; not retryable
+    misconfigured,  ///< the URL does not suit the server: no such database, not Redis
+  };
+  /// The error replies to which some caller reacts in a specific way.
+  enum class Cause {
+    other,
+    unauthenticated,   ///< see requires_authentication()
+    denied_by_acl,     ///< see is_denied_by_acl()
+    cross_slot,        ///< see is_cross_slot()
+    script_rejected,   ///< see is_script_rejected()
+    unknown_command,   ///< the server does not have the command
+    stale_connection,  ///< only a new connection can succeed, possibly to another node
+  };
+
+  Kind kind = Kind::no_reply;
+  /// One printable line for messages. Never contains a secret.
+  std::string reason = {};
+  /// The cause is usually temporary: a timeout, LOADING, a failover.
+  bool transient = false;
+  Cause cause = Cause::other;
+
+  bool is_retryable() const { return kind == Kind::no_reply || kind == Kind::failed; }
+};
+
+/// A failure of that kind. `reason` must be printable.
+Failure failed(std::string reason);
+Failure misconfigured(std::string reason);
+/// The same for any text, which is escaped and truncated.
+Failure refused(std::string_view reason);
+Failure no_reply(std::string_view reason);
+/// Like no_reply(), for a usually temporary cause: a timeout, a connection error, a failover.
+Failure transient(std::string_view reason);
+/// The failure for a protocol error; `detail` is the protocol parser's error text.
+Failure not_redis(std::string_view detail);
+
+/// The failure for the text of an error reply.
+Failure classify_error(std::string_view error);
+/// The failure for a reply that is an error or does not have the expected structure.
+Failure classify_unexpected(const Reply& reply);
+/// The failure for a reply that is no error, but does not have the expected structure.
+Failure unexpected_reply();
+
+/// Checks the reply to AUTH or SELECT. Returns nullopt on success, otherwise the failure for all
+/// requests pending on the connection. The failure never quotes the command's arguments.
+std::optional<Failure> check_auth_reply(const Reply& reply);
+std::optional<Failure> check_select_reply(const Reply& reply);
+
+/// Checks the reply to ROLE. Returns nullopt if the server is a master or its role is unknown.
+std::optional<Failure> check_role_reply(const Reply& reply);
+
+/// Checks the reply to ASKING or READWRITE. Returns nullopt unless cluster mode is disabled or the
+/// server reports an error that is not specific to the command.
+std::optional<Failure> check_cluster_reply(const Reply& reply);
+
+/// Checks the reply to a WAIT for 0 replicas. Returns nullopt if WAIT is permitted.
+std::optional<Failure> check_wait_permission(const Reply& reply);
+
+/// Checks the reply to WAIT. Returns nullopt if at least `required` replicas have the write.
+std::optional<Failure> check_wait_reply(const Reply& reply, std::int64_t required);
+
+/// The role in a reply to ROLE, as a view into it; empty if it has none.
+std::string_view role_name(const Reply& role);
+
+/// Whether `error` means that the command is denied or not supported, rather than that this request
+/// has failed.
+bool is_command_unavailable(std::string_view error);
+
+/// The probable reason why AUTH rejected `password` (empty if there was none), as static text;
+/// empty if there is no apparent reason.
+std::string_view rejected_password_hint(std::string_view password);
+
+/// Whether the error is known to describe the state of the server, such as LOADING or OOM.
+bool is_server_state(std::string_view error);
+/// Whether the error is caused only by a missing ACL permission.
+bool is_denied_by_acl(std::string_view error);
+/// Whether the ACL denies access to one of the request's keys: nothing was executed.
+bool is_key_denied(std::string_view error);
+/// Whether the connection is not, or no longer, authenticated.
+bool requires_authentication(std::string_view error);
+/// Whether the keys of the request are in different hash slots: nothing was executed.
+bool is_cross_slot(std::string_view error);
+/// Whether a proxy has rejected the text of a script, so that only a simpler one can succeed.
+bool is_script_rejected(std::string_view error);
+
+/// The printable error text, without script locations and without the arguments that an "unknown
+/// command" error quotes, which may include a token or a password.
+std::string server_error_text(std::string_view error);
+
+}  // namespace redlock::redis
