@@ -103,8 +103,8 @@ set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
-set(readers base/duration base/utf8 redis/cluster redis/endpoint redis/errors redis/lock_text base/printable
-  redis/lease_scripts redis/server_info redis/lock_status redis/url redis/url_query redis/pause redis/occurrence_record
+set(readers base/duration base/utf8 redis/cluster_routing redis/endpoint redis/errors redis/lock_text base/printable
+  redis/lease_scripts redis/server_info redis/lock_status redis/url redis/pause redis/occurrence_record
   schedule/cron schedule/cron_parse schedule/cron_text schedule/dialects schedule/occurrence schedule/posix_tz
   schedule/readings redis/history redis/notice core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")

@@ -2,7 +2,7 @@
 // library. The linker warns about three functions that could do so:
 //   getaddrinfo     os/dns.cpp restricts it to the built-in name services
 //   gethostbyname   used only for connections that OpenSSL opens itself, and there are none
-//   dlopen          used for OpenSSL's configuration file, which redis/tls_openssl.cpp skips
+//   dlopen          used for OpenSSL's configuration file, which redis/tls.cpp skips
 #pragma once
 
 namespace redlock {

@@ -7,7 +7,7 @@
 
 #include "base/duration.h"
 #include "base/path.h"
-#include "redis/url_password.h"
+#include "redis/url.h"
 
 namespace redlock::cli {
 namespace {

@@ -19,7 +19,6 @@
 #include "os/clock.h"
 #include "redis/lock_text.h"
 #include "redis/url.h"
-#include "redis/url_password.h"
 
 namespace redlock::cli {
 namespace {

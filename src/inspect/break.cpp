@@ -10,12 +10,12 @@
 #include "inspect/confirm.h"
 #include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
-#include "inspect/pipeline.h"
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/history.h"
 #include "redis/lock_status.h"
 #include "redis/lock_text.h"
+#include "redis/query_client.h"
 #include "redis/scripts.h"
 
 namespace redlock::inspect {
@@ -45,7 +45,7 @@ bool rejects_notification(const redis::Reply& reply) {
 
 /// Deletes each slot on one server, unless its holder there differs from the one in `slots`, which
 /// must outlive the query.
-class BreakQuery : public Pipeline {
+class BreakQuery : public redis::Pipeline {
  public:
   BreakQuery(const LockKey& base_key, const std::vector<NamedView>& slots, std::size_t index)
       : Pipeline(Routing::sticky) {

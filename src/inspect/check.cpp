@@ -16,11 +16,11 @@
 #include "inspect/failover.h"
 #include "inspect/findings.h"
 #include "inspect/pause_check.h"
-#include "inspect/pipeline.h"
 #include "inspect/trial_run.h"
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/lock_text.h"
+#include "redis/query_client.h"
 #include "redis/scripts.h"
 #include "report/server_warnings.h"
 #include "report/table.h"
@@ -116,7 +116,7 @@ class ReplicaCheck : public redis::QueryHandler {
   bool tried_ = false;
 };
 
-class SentinelCheck : public Pipeline {
+class SentinelCheck : public redis::Pipeline {
  public:
   SentinelCheck(const config::Config& config, std::size_t index) {
     const redis::Url& url = config.servers.urls[index];

@@ -12,12 +12,11 @@
 
 #include "config/config.h"
 #include "inspect/job_data.h"
-#include "inspect/pipeline.h"
 #include "redis/query_client.h"
 
 namespace redlock::inspect {
 
-class JobQuery : public Pipeline {
+class JobQuery : public redis::Pipeline {
  public:
   /// Returns the jobs to read from a server. They must outlive the query.
   using SelectJobs = std::function<std::vector<JobData*>(const redis::ServerResult&)>;

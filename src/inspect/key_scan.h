@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
-#include "inspect/pipeline.h"
 #include "inspect/progress.h"
 #include "inspect/scan_count.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
-class KeyScan : public Pipeline {
+class KeyScan : public redis::Pipeline {
  public:
   /// Adds to `nodes` the masters that may have received keys from this one and are not among the
   /// `scanned`, or were scanned too early.

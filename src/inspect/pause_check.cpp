@@ -43,7 +43,7 @@ class PauseScan : public KeyScan {
 };
 
 /// A scan may be incomplete, so only reading a key shows that a deployment does not have it.
-class PauseRead : public Pipeline {
+class PauseRead : public redis::Pipeline {
  public:
   PauseRead(const PauseKeys& keys, std::size_t /*index*/) : Pipeline(Routing::follow) {
     for (const auto& entry : keys) {

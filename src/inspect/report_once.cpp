@@ -7,14 +7,13 @@
 #include <vector>
 
 #include "core/incident.h"
-#include "inspect/pipeline.h"
 #include "redis/history.h"
 #include "redis/query_client.h"
 
 namespace redlock::inspect {
 namespace {
 
-class NoticeUpdate : public Pipeline {
+class NoticeUpdate : public redis::Pipeline {
  public:
   NoticeUpdate(const config::LockConfig& lock, const report::Incidents& incidents,
                std::size_t /*index*/)

@@ -12,12 +12,12 @@
 
 #include "base/printable.h"
 #include "inspect/job_history.h"
-#include "inspect/pipeline.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"
 #include "redis/errors.h"
 #include "redis/history.h"
+#include "redis/query_client.h"
 
 namespace redlock::inspect {
 namespace {
@@ -55,7 +55,7 @@ bool is_rejected(const redis::Reply& reply) {
           redis::is_script_rejected(reply.text));
 }
 
-class KeyRemoval : public Pipeline {
+class KeyRemoval : public redis::Pipeline {
  public:
   KeyRemoval(const std::set<std::string>& keys, std::size_t /*index*/) : KeyRemoval() {
     remove(keys);

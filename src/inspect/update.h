@@ -5,12 +5,12 @@
 #include <functional>
 
 #include "config/config.h"
-#include "inspect/pipeline.h"
+#include "redis/query_client.h"
 #include "redis/scripts.h"
 
 namespace redlock::inspect {
 
-class Update : public Pipeline {
+class Update : public redis::Pipeline {
  protected:
   explicit Update(const config::Config& config) : Pipeline(Routing::sticky), config_(config) {}
 

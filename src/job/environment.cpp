@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "redis/url_password.h"
+#include "redis/url.h"
 
 namespace redlock::job {
 namespace {

@@ -14,7 +14,7 @@
 #include "base/result.h"
 #include "base/unique_fd.h"
 #include "os/event_loop.h"
-#include "redis/lookups.h"
+#include "redis/endpoint.h"
 #include "redis/reply.h"
 #include "redis/tls.h"
 

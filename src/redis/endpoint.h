@@ -1,13 +1,15 @@
-// The host and port, or the Unix socket, of a server.
+// The host and port, or the Unix socket, of a node, and whether two of them denote the same node.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <string>
 
-#include "redis/lookups.h"
+#include "os/dns.h"
 
 namespace redlock::redis {
+
+using os::Address;
 
 /// Either `host` or `socket_path` is set.
 struct Endpoint {
@@ -29,5 +31,21 @@ bool is_same_server(const Endpoint& a, const Endpoint& b);
 
 /// The addresses of a socket, a numeric host or localhost; none for other names.
 std::deque<Address> known_addresses(const Endpoint& endpoint);
+
+/// The remote address of a connection, used to detect a server that is listed twice.
+struct Peer {
+  /// The bytes of a numeric address or the path of a socket.
+  std::string address;
+  /// 0 for a Unix socket.
+  std::uint16_t port = 0;
+  bool is_local = false;
+};
+
+/// `fd` is a connected socket. Returns an empty Peer on error.
+Peer peer_of(int fd);
+
+/// Whether both may be the same server: they have the same address and port, or both are local and
+/// have the same port or one is a Unix socket. Only their run IDs can confirm it.
+bool may_be_same_server(const Peer& a, const Peer& b);
 
 }  // namespace redlock::redis

@@ -1,11 +1,15 @@
 #include "redis/node.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/printable.h"
+#include "redis/occurrence_record.h"
+#include "redis/scripts.h"
 #include "redis/server_info.h"
 
 namespace redlock::redis {
@@ -31,6 +35,22 @@ Node::Notification parse_notification(const std::string& message) {
 
 bool is_listed(const Url& url, const Endpoint& endpoint) {
   return std::find(url.endpoints.begin(), url.endpoints.end(), endpoint) != url.endpoints.end();
+}
+
+/// The delay between discovery attempts. It is short, because the connect timeout is only seconds.
+constexpr Duration kRetryDelay = Duration::milliseconds(100);
+/// No failover is faster, so a server that became ready within this time is still the master.
+constexpr Duration kMinFailoverTime = Duration::milliseconds(250);
+
+constexpr Duration kFirstWait = Duration::milliseconds(50);
+
+/// Whether the request has written something that must survive a failover: a lease, or the success
+/// of an occurrence.
+bool needs_replication(const core::Request& request, core::ReplyCode code) {
+  if (request.kind != core::RequestKind::release) return code == core::ReplyCode::granted;
+  const bool executed = code == core::ReplyCode::granted || code == core::ReplyCode::gone ||
+                        code == core::ReplyCode::foreign;
+  return executed && request.end && request.start && request.end->verdict.is_success();
 }
 
 }  // namespace
@@ -322,6 +342,322 @@ void Node::on_alarm() {
   // If the Sentinels time out, the renewals count, so that the lease continues.
   if (now >= confirm_until_) report_unconfirmed();
   set_alarm();
+}
+
+// --- discovery and connection setup --------------------------------------------------------------
+
+void Node::discover() {
+  if (deadline_.is_never()) deadline_ = os::EventLoop::now() + timeouts_.connect;
+  follows_ask_ = false;
+  state_ = State::discovering;
+  candidates_ = router_.discover(timeouts_.connect, required_sentinels());
+  if (!candidates_.empty()) open_next();
+}
+
+bool Node::wants_new_lock() const {
+  return !identity_.outer_fence &&
+         std::any_of(waiting_.begin(), waiting_.end(), [](const auto& request) {
+           return request.kind == core::RequestKind::acquire;
+         });
+}
+
+/// A new lock needs a majority, because a minority may be partitioned together with an old master.
+Sentinels::Need Node::required_sentinels() const {
+  return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
+}
+
+/// A renewal is invalid only if a majority reports another master. A release is repeated at any
+/// sign of a failover, because no later request would detect it.
+void Node::confirm_master(const Sentinels::Found& found) {
+  const Endpoint& current = session_->endpoint();
+  const bool counts =
+      router_.sentinels().need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
+  if (counts && found.masters.front() != current) {
+    return fail_all(
+        transient(fmt::format("the Sentinels report that the master has changed from {} to {}",
+                              current.display(), found.masters.front().display())));
+  }
+  report_unconfirmed();
+}
+
+void Node::on_found(const Sentinels::Found& found) {
+  // A lock or a release on that master would be lost.
+  if (found.superseded) {
+    return fail_all(
+        transient(fmt::format("a failover of {} is in progress", found.masters.front().display())));
+  }
+  if (state_ == State::ready) return confirm_master(found);
+  if (found.masters.empty()) return fail_all(found.failure);
+  if (!found.agreed && wants_new_lock()) {
+    const std::string& why = found.failure.reason;
+    Failure failure =
+        no_reply("a new lock requires a majority of the Sentinels to report the same master, but " +
+                 (why.empty() ? "they disagree" : why));
+    failure.transient = found.failure.transient || found.masters.size() > 1;
+    return fail_all(failure);
+  }
+  if (state_ == State::verifying && found.masters.front() == session_->endpoint()) {
+    return become_ready();
+  }
+  // Restart the timeout, so that a delay of the Sentinels is not reported as the master's.
+  if (failure_.reason.empty()) deadline_ = os::EventLoop::now() + timeouts_.connect;
+  session_.reset();
+  candidates_.assign(found.masters.begin(), found.masters.end());
+  open_next();
+}
+
+SessionOptions Node::make_options() const {
+  SessionOptions options = session_options(url_);
+  options.refreshes_password = password_used_;
+  options.master = url_.kind == Url::Kind::sentinel;
+  options.cluster = url_.kind == Url::Kind::cluster;
+  options.checks_wait = identity_.wait_replicas > 0;
+  return options;
+}
+
+void Node::open_next() {
+  const Endpoint to = candidates_.front();
+  candidates_.pop_front();
+  opened_at_ = os::EventLoop::now();
+  session_ = std::make_unique<Session>(
+      io_, to, make_options(), [this](const Session::Events& events) { on_events(events); });
+  password_used_ = true;
+  state_ = State::connecting;
+  // The remaining candidates get equal shares of the remaining time.
+  const auto shares = static_cast<std::int64_t>(candidates_.size()) + 1;
+  // If DNS fails, a lease continues at the cached address; a new lock needs the current one.
+  session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
+}
+
+/// After a slow connect, the master may have been replaced and not yet reconfigured.
+void Node::on_ready() {
+  const TimePoint now = os::EventLoop::now();
+  if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
+    return become_ready();
+  state_ = State::verifying;
+  router_.sentinels().start(timeouts_.connect, required_sentinels());
+}
+
+/// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
+void Node::on_connect_failed(Failure failure) {
+  if (url_.kind == Url::Kind::server) return fail_all(failure);
+  const bool permanent = !failure.is_retryable();
+  router_.cluster().avoid(session_->endpoint());
+  failure.reason = session_->endpoint().display() + ": " + failure.reason;
+  // Unless a node of the cluster has redirected a request, there is no failover to wait for.
+  const bool no_failover = url_.kind == Url::Kind::cluster && redirected_.empty();
+  if (!no_failover && !permanent) failure.transient = true;
+  if (failure.transient) failure_.transient = true;
+  if (!redirected_.empty() && unreachable_.reason.empty()) unreachable_ = failure;
+  if (failure_.reason.empty()) failure_ = std::move(failure);
+  const TimePoint now = os::EventLoop::now();
+  if (now >= deadline_ || (candidates_.empty() && (permanent || no_failover)))
+    return fail_all(failure_);
+  session_.reset();
+  router_.sentinels().stop();
+  if (!candidates_.empty()) return open_next();
+  state_ = State::backoff;
+  alarm_.set(std::min(now + kRetryDelay, deadline_));
+}
+
+std::string Node::pending() const {
+  if (state_ == State::idle || state_ == State::ready) return {};
+  if (!failure_.reason.empty()) return failure_.reason;
+  if (state_ != State::connecting) return router_.sentinels().pending();
+  if (url_.kind == Url::Kind::server) return session_->pending();
+  return session_->endpoint().display() + ": " + session_->pending();
+}
+
+void Node::become_ready() {
+  state_ = State::ready;
+  deadline_ = TimePoint::never();
+  failure_ = {};
+  knows_hash_slots_ = false;
+  if (identity_.multiple_servers) peer_ = peer_of(session_->fd());
+  if (sinks_.link) sinks_.link(Link::up);
+  for (const Request& request : std::exchange(redirected_, {})) send_script(request);
+  if (!follows_ask_) {
+    for (const Request& request : std::exchange(waiting_, {})) send_script(request);
+  }
+  session_->flush();
+  set_alarm();
+}
+
+// --- the reply to a script: complete the request, simplify it, or follow it with WAIT or ROLE ----
+
+/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
+/// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
+void Node::send_wait(PendingReply pending_reply) {
+  pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
+  session_->command({"WAIT", std::to_string(identity_.wait_replicas),
+                     std::to_string(pending_reply.wait_timeout.ms())});
+  pending_reply.wait_timeout = pending_reply.wait_timeout * 2;
+  session_->flush();
+  pending_reply.command = CommandKind::wait;
+  pending_reply.since = os::EventLoop::now();
+  pending_replies_.push_back(std::move(pending_reply));
+}
+
+/// Replaces or removes the optional part of `request` that the server may have rejected. Returns
+/// whether the request is to be sent again.
+bool Node::simplify(Request& request, const Reply& reply) {
+  const bool cross_slot = is_cross_slot(reply.text);
+  const bool helps = cross_slot || is_script_rejected(reply.text) || is_key_denied(reply.text);
+  if (!helps || identity_.outer_fence) return false;
+  const HistoryKey fallback =
+      cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
+  switch (request.kind) {
+    case core::RequestKind::release:
+      // The acquire has tested the permission for the history, but not for the wait queue.
+      if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
+      if (std::exchange(request.history, fallback) != HistoryKey::none) return true;
+      return request.start && std::exchange(request.archives, false);
+    case core::RequestKind::acquire:
+    case core::RequestKind::heal:
+      if (request.reads_starts && request.archives && is_key_denied(reply.text)) {
+        // An ACL that lists individual keys has no archives, whereas patterns cover all keys.
+        archives_ = false;
+      } else if (request.history != HistoryKey::none) {
+        history_ = fallback;
+      } else if (request.reads_pause() && is_key_denied(reply.text)) {
+        // The error does not name the key. The pause is dropped last, so it is never skipped merely
+        // because the history is denied.
+        pause_check_ = PauseCheck::skip;
+        history_ = HistoryKey::standard;
+      } else {
+        // Neither was the cause.
+        pause_check_ = PauseCheck::read;
+        archives_ = true;
+        return false;
+      }
+      request.history = history_;
+      // Resending it after a release that is already in flight would leave the key behind.
+      return pending_replies_.empty();
+    case core::RequestKind::renew:
+    case core::RequestKind::queue:
+      return false;
+  }
+  RR_UNREACHABLE();
+}
+
+ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply) const {
+  // AUTH succeeded earlier, so the credentials have expired.
+  if (url_.has_password() && requires_authentication(reply.text)) {
+    return {to_outcome(failed(server_error_text(reply.text))), FollowUp::reconnect};
+  }
+  const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
+                                               request.kind == core::RequestKind::heal);
+  if (joins) return parse_join_reply(reply, *identity_.outer_fence);
+  ParsedReply parsed =
+      request.reads_starts ? parse_once_reply(reply) : parse_reply(request.kind, reply);
+  parsed.outcome.pause_hidden = request.checks_pause && request.pause == PauseCheck::skip;
+  if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
+    const bool in_archive =
+        scripts::Code{reply.elements[0].integer} == scripts::Code::invalid_archive;
+    parsed.outcome.reason =
+        invalid_record_text(in_archive ? archive_key(identity_.key, identity_.occurrence)
+                                       : occurrence_key(identity_.key));
+  } else if ((request.reads_starts || request.start) && is_key_denied(reply.text)) {
+    parsed.outcome.reason +=
+        " (an occurrence also requires the key '" + printable(occurrence_key(identity_.key)) + "')";
+  }
+  return parsed;
+}
+
+void Node::on_script_reply(const Request& request, const Reply& reply) {
+  if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
+  ParsedReply parsed = parse_script_reply(request, reply);
+  if (request.kind == core::RequestKind::queue) {
+    pending_replies_.front().provisional = std::move(parsed);
+    return;
+  }
+  if (Request simple = request; simplify(simple, reply)) {
+    send_script(simple);
+    return session_->flush();
+  }
+  if (identity_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
+    return send_wait({.request = request,
+                      .provisional = std::move(parsed),
+                      .wait_timeout = std::min(kFirstWait, identity_.replica_timeout),
+                      .wait_budget = identity_.replica_timeout});
+  }
+  if (parsed.follow_up == FollowUp::confirm_absence ||
+      parsed.follow_up == FollowUp::explain_no_eval) {
+    if (parsed.follow_up == FollowUp::explain_no_eval && sinks_.link) {
+      sinks_.link(Link::suspect);
+    }
+    session_->command({"ROLE"});
+    session_->flush();
+    expect(CommandKind::role, request);
+    pending_replies_.back().provisional = std::move(parsed);
+    return;
+  }
+  complete(request, std::move(parsed));
+}
+
+// --- Redis Cluster: resend the requests that a node did not execute, in their order --------------
+
+/// Resends a request whose keys have changed. It starts without ASKING, because an earlier ASK does
+/// not apply to these keys.
+void Node::reroute(const Request& request) {
+  redirect_ = Redirect{.to = session_->endpoint(), .guessed = true};
+  redirected_.push_back(request);
+  redirects_ = 0;
+}
+
+/// If the request was not executed here, or only in part, queues it again and returns true.
+bool Node::is_redirected(Request request, const Reply& reply) {
+  if (std::optional<Redirect> redirect = router_.redirect_for(reply, session_->endpoint())) {
+    redirect_ = std::move(redirect);
+    redirected_.push_back(request);
+  } else if (needs_fewer_keys(reply) && drop_optional_key(request)) {
+    reroute(request);
+  } else if (request.start_only &&
+             parse_reply(request.kind, reply).outcome.reply_code == core::ReplyCode::granted) {
+    request.start_only = false;
+    request.start.reset();
+    reroute(request);
+  } else if (request.history_only && reply.kind != Reply::Kind::error) {
+    request.history_only = false;
+    request.history = HistoryKey::none;
+    reroute(request);
+  } else {
+    return false;
+  }
+  if (redirect_->unresolved_slot) {
+    // The reply arrives before follow_redirect() is called.
+    session_->command(address_request(*redirect_));
+    session_->flush();
+    expect(redirect_->is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots, {});
+  }
+  if (request.kind == core::RequestKind::queue) pending_replies_.front().redirected = true;
+  return true;
+}
+
+/// Called only when no reply is pending, so that no request is executed twice and none overtakes a
+/// redirected request.
+void Node::follow_redirect() {
+  const std::optional<Redirect> redirect = std::exchange(redirect_, std::nullopt);
+  disconnect();
+  candidates_.clear();
+  follows_ask_ = redirect && redirect->is_ask;
+  if (redirect && !router_.follow(*redirect, redirects_)) {
+    redirects_ = 0;
+    follows_ask_ = false;
+    Failure disagreement = failed(kTooManyRedirects);
+    disagreement.transient = true;
+    const core::Outcome outcome =
+        to_outcome(unreachable_.reason.empty() ? disagreement : std::exchange(unreachable_, {}));
+    for (const Request& request : std::exchange(redirected_, {})) {
+      sinks_.outcome(request.id, outcome);
+    }
+  } else if (redirect) {
+    candidates_ = {redirect->to};
+  }
+  if (redirected_.empty() && waiting_.empty()) return;
+  if (candidates_.empty()) return discover();
+  deadline_ = os::EventLoop::now() + timeouts_.connect;
+  open_next();
 }
 
 }  // namespace redlock::redis

@@ -12,11 +12,11 @@
 
 #include "base/time.h"
 #include "core/requests.h"
+#include "redis/cluster_routing.h"
+#include "redis/endpoint.h"
 #include "redis/lease_scripts.h"
 #include "redis/lock_text.h"
-#include "redis/peer.h"
 #include "redis/reply.h"
-#include "redis/router.h"
 #include "redis/session.h"
 #include "redis/url.h"
 
@@ -120,7 +120,7 @@ class Node {
     bool completes_request() const;
   };
 
-  // Discovery and connection setup (node_connect.cpp).
+  // Discovery and connection setup.
   void discover();
   void open_next();
   Sentinels::Need required_sentinels() const;
@@ -131,7 +131,7 @@ class Node {
   void on_ready();
   void become_ready();
 
-  // Requests and replies (node.cpp, node_script_reply.cpp, node_redirect.cpp).
+  // Requests and replies.
   void send_script(const Request& request);
   void send_for_occurrence_channel(const char* command);
   ParsedReply parse_script_reply(const Request& request, const Reply& reply) const;

@@ -1,13 +1,149 @@
 #include "redis/query_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <deque>
+#include <memory>
 #include <utility>
 
 #include "core/deadlines.h"
-#include "redis/errors.h"
+#include "redis/lock_status.h"
 
 namespace redlock::redis {
+
+/// Runs a query handler against one server, and resends each redirected command where the Router
+/// directs it. It has one connection at a time.
+class RoutedQuery {
+ public:
+  /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
+  /// applies to each connection attempt and each batch.
+  RoutedQuery(const IoContext& io, Router& router, SessionOptions options, QueryHandler& handler,
+              Duration timeout);
+
+  QueryHandler& handler() { return handler_; }
+  bool finished() const { return !query_; }
+  bool succeeded() const { return finished() && !handler_.failure; }
+  void limit_to(Duration timeout);
+
+ private:
+  struct Pending {
+    /// The position in the handler's batch.
+    std::size_t index = 0;
+    Redirect route;
+    int redirects = 0;
+  };
+
+  void connect(const Endpoint& server);
+  Query::Batch next(const std::vector<Reply>& replies, Duration elapsed);
+  void on_replies(const std::vector<Reply>& replies);
+  void resend(Pending request);
+  void on_closed();
+
+  const IoContext io_;
+  Router& router_;
+  const SessionOptions options_;
+  QueryHandler& handler_;
+  Duration timeout_;
+  std::unique_ptr<Query> query_;
+  /// The handler's current batch, and the latest reply to each command.
+  Query::Batch commands_;
+  std::vector<Reply> replies_;
+  std::vector<Pending> unsent_;
+  std::vector<Pending> sent_;
+};
+
+RoutedQuery::RoutedQuery(const IoContext& io, Router& router, SessionOptions options,
+                         QueryHandler& handler, Duration timeout)
+    : io_(io), router_(router), options_(std::move(options)), handler_(handler), timeout_(timeout) {
+  connect(handler.endpoint);
+}
+
+void RoutedQuery::limit_to(Duration timeout) {
+  timeout_ = std::min(timeout_, timeout);
+  if (query_) query_->limit_to(timeout_);
+}
+
+void RoutedQuery::connect(const Endpoint& server) {
+  query_ = std::make_unique<Query>(io_, server, options_, std::bind_front(&RoutedQuery::next, this),
+                                   [this] { on_closed(); });
+  query_->start(timeout_);
+}
+
+/// Returns the commands for the connected server. If there are none, the connection closes.
+Query::Batch RoutedQuery::next(const std::vector<Reply>& replies, Duration elapsed) {
+  if (handler_.routing == QueryHandler::Routing::none) return handler_.next(replies, elapsed);
+  on_replies(replies);
+  if (unsent_.empty()) {
+    commands_ = handler_.next(replies_, elapsed);
+    replies_.assign(commands_.size(), {});
+    for (std::size_t i = 0; i < commands_.size(); ++i) unsent_.push_back({i, {handler_.endpoint}});
+  }
+  Query::Batch batch;
+  for (const Pending& request : std::exchange(unsent_, {})) {
+    if (request.route.unresolved_slot) {
+      batch.push_back(address_request(request.route));
+    } else if (request.route.to == query_->server()) {
+      if (request.route.is_ask) batch.push_back({"ASKING"});
+      batch.push_back(commands_[request.index]);
+    } else {
+      unsent_.push_back(request);
+      continue;
+    }
+    sent_.push_back(request);
+  }
+  return batch;
+}
+
+void RoutedQuery::on_replies(const std::vector<Reply>& replies) {
+  auto reply = replies.begin();
+  for (Pending& request : std::exchange(sent_, {})) {
+    const Reply& first = *reply++;
+    if (request.route.unresolved_slot) {
+      resolve_address(request.route, first, query_->server());
+      request.route.unresolved_slot.reset();
+      resend(request);
+      continue;
+    }
+    Reply& result = replies_[request.index];
+    result = request.route.is_ask ? *reply++ : first;
+    const std::optional<Redirect> redirect = router_.redirect_for(result, query_->server());
+    if (!redirect) continue;
+    if (request.route.is_ask && first.kind == Reply::Kind::error) {
+      result = first;  // the rejected ASKING is the root cause
+    } else {
+      request.route = *redirect;
+      resend(request);
+    }
+  }
+}
+
+void RoutedQuery::resend(Pending request) {
+  const Redirect& route = request.route;
+  if (route.unresolved_slot) return unsent_.push_back(std::move(request));
+  if (!router_.follow(route, request.redirects)) {
+    replies_[request.index] = {.kind = Reply::Kind::error, .text = kTooManyRedirects};
+    return;
+  }
+  // Earlier commands may read a history key that hashes to another node (see HistoryKey).
+  const bool moved = !route.is_ask && request.index + 1 == commands_.size();
+  if (moved && handler_.routing == QueryHandler::Routing::sticky) handler_.endpoint = route.to;
+  unsent_.push_back(std::move(request));
+}
+
+void RoutedQuery::on_closed() {
+  const std::unique_ptr<Query> closed = std::exchange(query_, nullptr);
+  std::optional<Failure> failure = closed->failure();
+  if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
+  handler_.server = handler_.endpoint.display();
+  handler_.certificate_expiry = closed->certificate_expiry();
+  if (!failure) return;
+  if (closed->server() != handler_.endpoint) {
+    failure->reason =
+        fmt::format("redirected to {}: {}", closed->server().display(), failure->reason);
+  }
+  handler_.failure = std::move(failure);
+}
 
 /// Runs the queries for the servers of one URL.
 class QueryClient::Deployment {
@@ -169,6 +305,43 @@ void QueryClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
   Deployment deployment(*this, index, Scope::masters, add_handler);
   deployment.query(nodes);
   while (!deployment.finished()) loop_.wait_until(TimePoint::never());
+}
+
+Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
+  elapsed_ = took;
+  if (!replies.empty()) {
+    auto reply = replies.begin();
+    for (const OnReply& callback : std::exchange(callbacks_, {})) callback(*reply++);
+  }
+  finish_batch();
+  return std::exchange(batch_, {});
+}
+
+void Pipeline::send(Command command, OnReply on_reply) {
+  batch_.push_back(std::move(command));
+  callbacks_.push_back(std::move(on_reply));
+}
+
+void Pipeline::read_status(const Command& command, const OnReply& on_reply) {
+  send(command, [this, command, on_reply](const Reply& reply) {
+    if (!needs_fewer_keys(reply) && !is_key_denied(reply.text)) return on_reply(reply);
+    // Key 0, the lock, yields the first two reply elements; each further key yields one more.
+    constexpr std::size_t kKeys = 3;
+    const auto merged = std::make_shared<Reply>();
+    for (std::size_t i = 0; i < kKeys; ++i) {
+      const auto merge = [merged, i, on_reply](const Reply& part) {
+        const bool valid = parse_lock_status(part).has_value();
+        // As in the script, an error for the wait queue replaces only its element.
+        if (i == 0 || (!valid && i + 1 < kKeys)) {
+          *merged = part;
+        } else if (parse_lock_status(*merged)) {
+          merged->elements[i + 1] = valid ? part.elements[i + 1] : part;
+        }
+        if (i + 1 == kKeys) on_reply(*merged);
+      };
+      send(with_single_key(command, i), merge);
+    }
+  });
 }
 
 }  // namespace redlock::redis

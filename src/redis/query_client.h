@@ -2,19 +2,83 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <list>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "core/timing.h"
 #include "os/event_loop.h"
 #include "os/signals.h"
-#include "redis/forked_lookups.h"
-#include "redis/routed_query.h"
+#include "redis/cluster_routing.h"
+#include "redis/lookups.h"
+#include "redis/query.h"
 #include "redis/server_config.h"
 #include "redis/tls.h"
 
 namespace redlock::redis {
+
+struct ServerResult {
+  /// The index of the URL in ServerConfig::urls.
+  std::size_t deployment = 0;
+  Endpoint endpoint;
+  /// The name for messages; that of the URL if no server was found.
+  std::string server;
+  /// Why the query did not complete.
+  std::optional<Failure> failure;
+  /// In seconds since the epoch; nullopt without TLS.
+  std::optional<std::int64_t> certificate_expiry;
+};
+
+/// Produces the commands for one server and stores the results.
+class QueryHandler : public ServerResult {
+ public:
+  enum class Routing {
+    none,    ///< the handler receives redirects as errors
+    follow,  ///< redirects are followed, but each batch starts at the original server
+    sticky,  ///< in addition, MOVED for the last command of a batch changes the server
+  };
+
+  explicit QueryHandler(Routing policy = Routing::none) : routing(policy) {}
+  QueryHandler(const QueryHandler&) = delete;
+  QueryHandler& operator=(const QueryHandler&) = delete;
+  virtual ~QueryHandler() = default;
+
+  /// See Query::Next.
+  virtual Query::Batch next(const std::vector<Reply>& replies, Duration elapsed) = 0;
+
+  const Routing routing;
+};
+
+/// A query handler with one callback per command.
+class Pipeline : public QueryHandler {
+ public:
+  using QueryHandler::QueryHandler;
+
+  Query::Batch next(const std::vector<Reply>& replies, Duration took) final;
+
+ protected:
+  using OnReply = std::function<void(const Reply&)>;
+
+  /// Adds `command` to the next batch. Callbacks run in order, receive error replies too, and may
+  /// send further commands. They are not called after a connection error.
+  void send(Command command, OnReply on_reply);
+  /// Sends a store::status_command(), key by key if a slot migration or the ACL requires it.
+  void read_status(const Command& command, const OnReply& on_reply);
+  /// May send the last commands of each batch.
+  virtual void finish_batch() {}
+  /// Whether the next batch has any commands yet.
+  bool has_commands() const { return !batch_.empty(); }
+  /// The response time of the last batch.
+  Duration elapsed() const { return elapsed_; }
+
+ private:
+  Query::Batch batch_;
+  std::vector<OnReply> callbacks_;
+  Duration elapsed_;
+};
 
 enum class Scope {
   one,        ///< one server of each deployment; in a cluster, the first seed that replies

@@ -15,7 +15,7 @@
 #include "redis/connection.h"
 #include "redis/endpoint.h"
 #include "redis/errors.h"
-#include "redis/lookup_cache.h"
+#include "redis/lookups.h"
 #include "redis/reply.h"
 #include "redis/tls.h"
 #include "redis/url.h"

@@ -7,10 +7,11 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <optional>
+#include <utility>
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "redis/url_query.h"
 
 namespace redlock::redis {
 namespace {
@@ -182,6 +183,80 @@ ParseError parse_path(std::string_view path, Url& url) {
   return parse_db(path.substr(slash + 1), url);
 }
 
+// The query parameters of other Redis clients are accepted, so that an application's URL can be
+// reused.
+
+/// These affect neither the location of the lock nor the security of the connection.
+constexpr std::string_view kTuningParameters =
+    "client_name,clientname,connectionname,protocol,family,encoding,decode_responses,persistent,"
+    "timeout,socket_timeout,socket_connect_timeout,connect_timeout,connecttimeout,dial_timeout,"
+    "read_timeout,write_timeout,read_write_timeout,socket_keepalive,health_check_interval,"
+    "retry_on_timeout,max_retries,min_retry_backoff,max_retry_backoff,max_connections,pool_size,"
+    "pool_timeout,min_idle_conns,max_idle_conns,conn_max_idle_time,conn_max_lifetime";
+
+constexpr std::pair<std::string_view, std::string_view> kParameterReplacements[] = {
+    {"ssl_ca_certs,ssl[cafile]", "--cacert FILE"},
+    {"ssl_ca_path,ssl[capath]", "--cacertdir DIR"},
+    {"ssl_certfile,ssl[local_cert]", "--cert FILE"},
+    {"ssl_keyfile,ssl[local_pk]", "--key FILE"},
+    {"sni,ssl[peer_name]", "--sni HOST"},
+    {"auth,pass", "--password-file FILE or REDLOCK_RUN_PASSWORD"},
+    {"prefix,keyprefix,key_prefix,namespace", "--prefix STR"},
+    {"master_name,sentinelmasterid,redis_sentinel", "redis+sentinel://HOST:PORT/MASTER"},
+    {"addr,redis_cluster", "redis+cluster://HOST:PORT,HOST:PORT"},
+};
+
+constexpr std::string_view kTlsParameters =
+    "ssl,tls,ssl_cert_reqs,ssl_check_hostname,verifypeer,ssl[verify_peer],skip_verify";
+
+constexpr const char* kParameterConflict = "contradicts another part of the URL";
+
+std::optional<std::string> apply_tls_parameter(std::string_view name, std::string_view value,
+                                               Url& url) {
+  // For a client, Python's CERT_OPTIONAL has the same meaning as CERT_REQUIRED.
+  const bool enabled =
+      in_comma_list(value, "true,1,yes,on,full,required,cert_required,optional,cert_optional");
+  if (!enabled && !in_comma_list(value, "false,0,no,off,none,cert_none")) {
+    return name == "ssl_cert_reqs" ? "must be required or none" : "must be true or false";
+  }
+  if (name == "ssl" || name == "tls") {
+    if (url.tls && !enabled) return kParameterConflict;
+    url.tls = enabled;
+    return std::nullopt;
+  }
+  if (name == "ssl_check_hostname" && !enabled) {
+    return "must not be false; remove it, and use --sni HOST if the certificate has another name";
+  }
+  const bool verify = name == "skip_verify" ? !enabled : enabled;
+  if (url.verify && *url.verify != verify) return kParameterConflict;
+  url.verify = verify;
+  return std::nullopt;
+}
+
+/// Applies a credential or TLS parameter to `url`, and ignores one that only tunes a client
+/// library. `name` is in lower case and `value` is decoded. On failure, returns the end of a
+/// sentence about the parameter, which contains neither of them.
+std::optional<std::string> apply_query_parameter(std::string_view name, const std::string& value,
+                                                 Url& url) {
+  if (in_comma_list(name, kTuningParameters)) return std::nullopt;
+  if (in_comma_list(name, kTlsParameters))
+    return apply_tls_parameter(name, ascii_lower(value), url);
+  // An alias of `password` would also have to be recognized by find_url_passwords().
+  if (in_comma_list(name, "user,username,password")) {
+    if (value.empty()) return std::nullopt;
+    if (name == "password" && !url.password) url.password.emplace();
+    std::string& credential = name == "password" ? *url.password : url.user;
+    if (!credential.empty() && credential != value) return kParameterConflict;
+    credential = value;
+    return std::nullopt;
+  }
+  for (const auto& [names, replacement] : kParameterReplacements) {
+    if (in_comma_list(name, names))
+      return std::string("is not supported; use ").append(replacement);
+  }
+  return "is not supported; remove it";
+}
+
 /// `has_db`: the path specifies a database.
 ParseError parse_query(std::string_view query, bool has_db, Url& url) {
   if (has_control_characters(query)) return "the query contains a control character";
@@ -264,6 +339,24 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   return std::nullopt;
 }
 
+/// The password introduced by the delimiter at the start of `text`, which must not be empty.
+std::optional<std::string_view> password_after_delimiter(std::string_view text) {
+  if (text.starts_with("://")) {
+    text.remove_prefix(3);
+    const std::string_view authority = take_field(text, "/ ");
+    const std::size_t colon = authority.find(':');
+    const std::size_t at = authority.rfind('@');
+    if (at == std::string_view::npos || colon > at) return std::nullopt;
+    return authority.substr(colon + 1, at - colon - 1);
+  }
+  constexpr std::string_view kParameter = "password=";
+  const char delimiter = text.front();
+  if (delimiter != '?' && delimiter != '&' && delimiter != ',') return std::nullopt;
+  if (ascii_lower(text.substr(1, kParameter.size())) != kParameter) return std::nullopt;
+  text.remove_prefix(1 + kParameter.size());
+  return take_field(text, delimiter == ',' ? ", \t\n" : "& \t\n");
+}
+
 }  // namespace
 
 std::string Url::display() const {
@@ -313,6 +406,25 @@ Result<Url> parse_url(std::string_view text) {
       "redis+cluster://",
       text.find("://") == std::string_view::npos ? "redis://localhost:6379"
                                                  : kSchemes.front().example);
+}
+
+std::vector<std::string_view> find_url_passwords(std::string_view text) {
+  std::vector<std::string_view> passwords;
+  while (!text.empty()) {
+    const std::optional<std::string_view> password = password_after_delimiter(text);
+    if (password) passwords.push_back(*password);
+    text = {password ? password->end() : text.begin() + 1, text.end()};
+  }
+  return passwords;
+}
+
+std::string redact_url_passwords(std::string_view text) {
+  std::string redacted;
+  for (const std::string_view password : find_url_passwords(text)) {
+    redacted.append(text.begin(), password.begin()).append("***");
+    text = {password.end(), text.end()};
+  }
+  return redacted.append(text);
 }
 
 }  // namespace redlock::redis

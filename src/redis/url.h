@@ -56,8 +56,16 @@ bool is_url(std::string_view text);
 ///   redis+cluster://[user[:password]@]host[:port][,host[:port]...][/db]
 ///   unix://[user[:password]@]/path
 /// and the first three with `rediss` for TLS. `valkey` is an alias of `redis`. A query may follow;
-/// see url_query.h. %XX is decoded everywhere; '+' is literal. The error is a usage error and
-/// quotes no part of the URL except its scheme and the name of a parameter.
+/// see apply_query_parameter(). %XX is decoded everywhere; '+' is literal. The error is a usage
+/// error and quotes no part of the URL except its scheme and the name of a parameter.
 Result<Url> parse_url(std::string_view text);
+
+/// Locates the passwords of URLs in arbitrary text, so that they can be hidden. Returns
+/// views into `text`, in order and without overlap: the password in `://USER:PASSWORD@`, with any
+/// scheme, and the value of `password=` in a query or a connection string. A view may be empty.
+std::vector<std::string_view> find_url_passwords(std::string_view text);
+
+/// Replaces each of these passwords with `***`.
+std::string redact_url_passwords(std::string_view text);
 
 }  // namespace redlock::redis

@@ -15,7 +15,7 @@
 #include "base/small_file.h"
 #include "base/text.h"
 #include "os/procfs.h"
-#include "redis/url_password.h"
+#include "redis/url.h"
 
 namespace redlock::report {
 namespace {

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "base/duration.h"
-#include "redis/cluster.h"
+#include "redis/cluster_routing.h"
 #include "redis/errors.h"
 #include "redis/lease_scripts.h"
 #include "redis/lock_status.h"

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "redis/cluster.h"
+#include "redis/cluster_routing.h"
 #include "support/fake_redis.h"
 #include "support/node_driver.h"
 

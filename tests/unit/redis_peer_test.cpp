@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 
 #include "base/unique_fd.h"
-#include "redis/peer.h"
+#include "redis/endpoint.h"
 
 TEST_SUITE_BEGIN("redis.peer");
 

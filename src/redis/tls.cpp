@@ -1,25 +1,228 @@
-// Implements redis/tls.h with OpenSSL.
+#include "redis/tls.h"
+
 #include <fmt/format.h>
 #include <hiredis/hiredis.h>
 #include <hiredis/hiredis_ssl.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <cstdlib>
+#include <cstring>
 #include <ctime>
+#include <filesystem>
+#include <iterator>
 #include <new>
+#include <string_view>
+#include <system_error>
 #include <utility>
-#include <vector>
 
 #include "base/linkage.h"
 #include "base/path.h"
+#include "base/printable.h"
+#include "base/small_file.h"
+#include "base/text.h"
 #include "os/file_stamp.h"
 #include "redis/endpoint.h"
-#include "redis/openssl_util.h"
-#include "redis/tls.h"
-#include "redis/trust_store.h"
 
 namespace redlock::redis {
 namespace {
+
+struct OpenSslDeleter {
+  void operator()(SSL* ssl) const { ::SSL_free(ssl); }
+  void operator()(SSL_CTX* context) const { ::SSL_CTX_free(context); }
+  void operator()(X509_STORE* store) const { ::X509_STORE_free(store); }
+  void operator()(X509_STORE_CTX* context) const { ::X509_STORE_CTX_free(context); }
+};
+
+template <class T>
+using OpenSslPtr = std::unique_ptr<T, OpenSslDeleter>;
+
+std::string openssl_error_text(unsigned long error) {
+  if (ERR_SYSTEM_ERROR(error)) return std::strerror(ERR_GET_REASON(error));
+  const char* const text = ::ERR_reason_error_string(error);
+  return text == nullptr ? "unknown error" : text;
+}
+
+/// Loads the file or pipe `path` with `load`, an OpenSSL call that takes a file name and returns 1
+/// on success. The error message begins with `what`.
+template <class Load>
+std::optional<Error> load_pem(std::string_view what, const std::string& path, Load load) {
+  ::ERR_clear_error();
+  const Result<LibraryFile> file = prepare_library_file(path);
+  if (file.ok() && load(file.value().name.c_str()) == 1) return std::nullopt;
+  return Error{
+      fmt::format("{} {} cannot be used: {}", what, printable(path),
+                  file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message)};
+}
+
+/// The trusted CA certificates.
+///
+/// Parsing a full CA bundle costs several times as much as the rest of a run, whereas a hashed
+/// directory is read one certificate at a time. The system's bundle is therefore parsed only if
+/// verification with its directories fails. Certificates stay cached until their files change.
+class TrustStore {
+ public:
+  /// Uses the system's CAs unless `options` name others or disable verification. Fails if --cacert
+  /// or --cacertdir is unusable.
+  static Result<TrustStore> open(const TlsOptions& options);
+
+  /// Verifies the chain in `handshake` with its parameters (purpose, security level), but not the
+  /// host name. Returns X509_V_OK or an X509_V_ERR_* code.
+  int verify(X509_STORE_CTX* handshake);
+
+  /// The certificates loaded so far, or nullptr. Valid until the next verify().
+  X509_STORE* certificates() const { return store_.get(); }
+
+ private:
+  void use_system_cas(bool has_client_certificate);
+  std::optional<Error> load(const std::string& bundle);
+  bool load_system_bundle();
+
+  // Paths are absolute, because the working directory changes when COMMAND starts.
+  std::vector<std::string> directories_;
+  /// The directory is from --cacertdir, so a store without its certificates is incomplete.
+  bool requires_directory_ = false;
+  /// Candidates in order of preference.
+  std::vector<std::string> system_bundles_;
+  /// The file in `store_`; empty if it has only the directories.
+  std::string bundle_;
+  OpenSslPtr<X509_STORE> store_;
+  os::FileStamp stamp_;
+};
+
+// A static build also runs on distributions whose paths differ from OpenSSL's built-in defaults.
+constexpr const char* kHashedDirectory = "/etc/ssl/certs";
+constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",
+                                    "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
+                                    "/etc/ssl/cert.pem"};
+
+/// The files that are named as by `openssl rehash`: 8 hex digits, a dot and a number.
+std::vector<std::string> hash_links(const std::vector<std::string>& directories) {
+  std::vector<std::string> links;
+  for (const std::string& directory : directories) {
+    std::error_code unreadable;
+    for (const auto& entry : std::filesystem::directory_iterator(directory, unreadable)) {
+      const std::string name = entry.path().filename().string();
+      const std::size_t digits = name.find_first_not_of("0123456789abcdefABCDEF");
+      if (name.size() > 9 && digits == 8 && name[8] == '.') links.push_back(entry.path());
+    }
+  }
+  return links;
+}
+
+std::string environment_value(const char* variable) {
+  const char* const value = std::getenv(variable);
+  return value != nullptr ? value : "";
+}
+
+/// An X509_STORE_CTX can be used only once, so this verifies a copy of `handshake`.
+int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
+  const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
+  if (!copy ||
+      ::X509_STORE_CTX_init(copy.get(), store, ::X509_STORE_CTX_get0_cert(handshake),
+                            ::X509_STORE_CTX_get0_untrusted(handshake)) != 1 ||
+      ::X509_VERIFY_PARAM_set1(::X509_STORE_CTX_get0_param(copy.get()),
+                               ::X509_STORE_CTX_get0_param(handshake)) != 1) {
+    return X509_V_ERR_OUT_OF_MEM;
+  }
+  if (::X509_verify_cert(copy.get()) == 1) return X509_V_OK;
+  const int error = ::X509_STORE_CTX_get_error(copy.get());
+  return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
+}
+
+Result<TrustStore> TrustStore::open(const TlsOptions& options) {
+  TrustStore trust;
+  if (!options.ca_directory.empty()) {
+    if (hash_links({options.ca_directory}).empty()) {
+      return Error{
+          fmt::format("--cacertdir: {} contains no certificate hash links; run: openssl rehash DIR",
+                      printable(options.ca_directory))};
+    }
+    trust.directories_ = {absolute_path(options.ca_directory)};
+    trust.requires_directory_ = true;
+  }
+  if (!options.ca_file.empty()) {
+    const auto error = trust.load(absolute_path(options.ca_file));
+    if (error) return Error{"--cacert: " + error->message};
+  }
+  if (options.ca_file.empty() && options.ca_directory.empty() && !options.insecure) {
+    trust.use_system_cas(!options.certificate.empty());
+  }
+  return trust;
+}
+
+void TrustStore::use_system_cas(bool has_client_certificate) {
+  const std::string file = environment_value(::X509_get_default_cert_file_env());
+  std::string list = environment_value(::X509_get_default_cert_dir_env());
+  const bool overridden = !file.empty() || !list.empty();
+  if (list.empty()) {
+    list = ::X509_get_default_cert_dir();
+    std::error_code missing;
+    if (!std::filesystem::equivalent(list, kHashedDirectory, missing)) {
+      list = fmt::format("{}:{}", list, kHashedDirectory);
+    }
+  }
+  for (std::string_view rest = list; !rest.empty();) {
+    const std::string directory(take_field(rest, ":"));
+    if (!directory.empty()) directories_.push_back(absolute_path(directory));
+  }
+  const bool has_hashed = !hash_links(directories_).empty();
+  system_bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};
+  // A default directory may hold only a few local additions to the distribution's bundle.
+  if (!overridden || !has_hashed) {
+    system_bundles_.insert(system_bundles_.end(), std::begin(kBundles), std::end(kBundles));
+  }
+  // SSL_CERT_FILE may be a pipe or descriptor that cannot be opened later, or supply the client's
+  // intermediate certificates.
+  const bool is_transient =
+      is_pipe(file) || file.starts_with("/dev/") || file.starts_with("/proc/");
+  if (!has_hashed || is_transient || (has_client_certificate && !file.empty()))
+    load_system_bundle();
+}
+
+/// As in OpenSSL, unusable files are ignored.
+bool TrustStore::load_system_bundle() {
+  const auto loads = [this](const std::string& bundle) { return !load(bundle).has_value(); };
+  const bool loaded = std::ranges::any_of(system_bundles_, loads);
+  std::erase_if(system_bundles_, is_pipe);
+  return loaded;
+}
+
+/// Builds the store from the directories and `bundle`, which may be empty, unless the files are
+/// unchanged. If they are missing or invalid, as during a replacement, the previous store remains.
+std::optional<Error> TrustStore::load(const std::string& bundle) {
+  std::vector<std::string> files = hash_links(directories_);
+  if (files.empty() && (requires_directory_ || bundle.empty())) return Error{"no CA certificates"};
+  if (!bundle.empty()) files.push_back(bundle);
+  os::FileStamp stamp = os::stamp_files(files);
+  if (stamp == stamp_) return std::nullopt;
+
+  OpenSslPtr<X509_STORE> store(::X509_STORE_new());
+  if (!store) return Error{"out of memory"};
+  if (!bundle.empty()) {
+    auto error = load_pem("the CA file", bundle, [&store](const char* name) {
+      return ::X509_STORE_load_file(store.get(), name);
+    });
+    if (error) return error;
+  }
+  for (const std::string& directory : directories_) {
+    ::X509_STORE_load_path(store.get(), directory.c_str());
+  }
+  store_ = std::move(store);
+  stamp_ = std::move(stamp);
+  bundle_ = bundle;
+  return std::nullopt;
+}
+
+int TrustStore::verify(X509_STORE_CTX* handshake) {
+  // Reading a pipe again would block the event loop.
+  if (!is_pipe(bundle_)) load(bundle_);
+  const int result = verify_chain(store_.get(), handshake);
+  if (result == X509_V_OK || !bundle_.empty() || !load_system_bundle()) return result;
+  return verify_chain(store_.get(), handshake);
+}
 
 bool matches_name(X509* certificate, const std::string& name) {
   if (is_numeric(name)) return ::X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
