@@ -173,18 +173,6 @@ std::deque<Endpoint> ClusterNodes::in_order() const {
   return {all.begin(), all.end()};
 }
 
-Router::Router(const IoContext& io, const Url& url, SentinelCredentials credentials,
-               Sentinels::Done on_found)
-    : kind_(url.kind),
-      sentinels_(io, url, std::move(credentials), std::move(on_found)),
-      cluster_(url.endpoints) {}
-
-std::deque<Endpoint> Router::discover(Duration timeout, Sentinels::Need need) {
-  if (kind_ != Url::Kind::sentinel) return cluster_.in_order();
-  sentinels_.start(timeout, need);
-  return {};
-}
-
 std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint& from) {
   if (auto redirect = parse_redirect(reply, from)) return redirect;
   if (kind_ != Url::Kind::cluster || reply.kind != Reply::Kind::error) return std::nullopt;

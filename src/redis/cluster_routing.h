@@ -1,4 +1,5 @@
-// Parses Redis Cluster redirects and topology replies. `from` is the node that sent the reply.
+// Routing in a Redis Cluster: parses redirects and topology replies, and decides where to resend a
+// request after MOVED, ASK, TRYAGAIN or CLUSTERDOWN. No I/O. `from` is the node that has replied.
 // https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 #pragma once
 
@@ -10,7 +11,7 @@
 
 #include "redis/endpoint.h"
 #include "redis/reply.h"
-#include "redis/sentinel.h"
+#include "redis/url.h"
 
 namespace redlock::redis {
 
@@ -68,20 +69,13 @@ class ClusterNodes {
 inline constexpr const char* kTooManyRedirects =
     "too many redirects: the cluster nodes disagree about the owner of the hash slot";
 
-/// The routing policy for one deployment, shared by runs (Node) and inspection (QueryClient): which
-/// server to connect to, and where to resend a request after MOVED, ASK, TRYAGAIN or CLUSTERDOWN.
-/// The callers own the connections and the timeouts.
+/// The routing policy for one server, shared by runs and inspection. The callers own the
+/// connections and the timeouts.
 class Router {
  public:
-  /// `url` must outlive the router.
-  Router(const IoContext& io, const Url& url, SentinelCredentials credentials,
-         Sentinels::Done on_found);
+  explicit Router(const Url& url) : kind_(url.kind), cluster_(url.endpoints) {}
 
-  /// Returns the servers to try, in order. For a Sentinel URL it returns none and queries the
-  /// Sentinels, whose result goes to `on_found`.
-  std::deque<Endpoint> discover(Duration timeout, Sentinels::Need need);
-  Sentinels& sentinels() { return sentinels_; }
-  const Sentinels& sentinels() const { return sentinels_; }
+  /// For a URL without a cluster, only its own endpoints.
   ClusterNodes& cluster() { return cluster_; }
 
   /// Where to resend the request that got `reply`; nullopt if it may have been executed, or if no
@@ -95,7 +89,6 @@ class Router {
 
  private:
   const Url::Kind kind_;
-  Sentinels sentinels_;
   ClusterNodes cluster_;
   std::vector<Endpoint> partitioned_;
 };

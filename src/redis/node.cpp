@@ -64,8 +64,9 @@ Node::Node(Url url, SentinelCredentials sentinel_credentials, NodeTimeouts timeo
       sinks_(std::move(sinks)),
       name_(url_.display()),
       commands_(identity),
-      router_(io, url_, std::move(sentinel_credentials),
-              [this](const Sentinels::Found& found) { on_found(found); }),
+      sentinels_(io, url_, std::move(sentinel_credentials),
+                 [this](const Sentinels::Found& found) { on_found(found); }),
+      router_(url_),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
 Node::~Node() = default;
@@ -87,8 +88,7 @@ void Node::send(const core::Request& request) {
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + identity_.replica_timeout / 2;
-    if (!router_.sentinels().in_progress())
-      router_.sentinels().start(timeouts_.connect, Sentinels::Need::any);
+    if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
   const bool blocked =
@@ -267,9 +267,9 @@ void Node::complete(const Request& request, ParsedReply parsed) {
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
   if (ends_run) {
     confirm_until_ = TimePoint::never();
-    router_.sentinels().start(timeouts_.connect, Sentinels::Need::all);
+    sentinels_.start(timeouts_.connect, Sentinels::Need::all);
   }
-  if ((renewed || ends_run) && router_.sentinels().in_progress()) {
+  if ((renewed || ends_run) && sentinels_.in_progress()) {
     unconfirmed_.emplace_back(request.id, std::move(parsed.outcome));
     return;
   }
@@ -290,7 +290,7 @@ void Node::disconnect() {
   }
   const bool was_ready = std::exchange(state_, State::idle) == State::ready;
   session_.reset();
-  router_.sentinels().stop();
+  sentinels_.stop();
   peer_.reset();
   deadline_ = TimePoint::never();
   alarm_.set(TimePoint::never());
@@ -350,8 +350,11 @@ void Node::discover() {
   if (deadline_.is_never()) deadline_ = os::EventLoop::now() + timeouts_.connect;
   follows_ask_ = false;
   state_ = State::discovering;
-  candidates_ = router_.discover(timeouts_.connect, required_sentinels());
-  if (!candidates_.empty()) open_next();
+  candidates_.clear();
+  if (url_.kind == Url::Kind::sentinel)
+    return sentinels_.start(timeouts_.connect, required_sentinels());
+  candidates_ = router_.cluster().in_order();
+  open_next();
 }
 
 bool Node::wants_new_lock() const {
@@ -371,7 +374,7 @@ Sentinels::Need Node::required_sentinels() const {
 void Node::confirm_master(const Sentinels::Found& found) {
   const Endpoint& current = session_->endpoint();
   const bool counts =
-      router_.sentinels().need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
+      sentinels_.need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
   if (counts && found.masters.front() != current) {
     return fail_all(
         transient(fmt::format("the Sentinels report that the master has changed from {} to {}",
@@ -435,7 +438,7 @@ void Node::on_ready() {
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
     return become_ready();
   state_ = State::verifying;
-  router_.sentinels().start(timeouts_.connect, required_sentinels());
+  sentinels_.start(timeouts_.connect, required_sentinels());
 }
 
 /// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
@@ -454,7 +457,7 @@ void Node::on_connect_failed(Failure failure) {
   if (now >= deadline_ || (candidates_.empty() && (permanent || no_failover)))
     return fail_all(failure_);
   session_.reset();
-  router_.sentinels().stop();
+  sentinels_.stop();
   if (!candidates_.empty()) return open_next();
   state_ = State::backoff;
   alarm_.set(std::min(now + kRetryDelay, deadline_));
@@ -463,7 +466,7 @@ void Node::on_connect_failed(Failure failure) {
 std::string Node::pending() const {
   if (state_ == State::idle || state_ == State::ready) return {};
   if (!failure_.reason.empty()) return failure_.reason;
-  if (state_ != State::connecting) return router_.sentinels().pending();
+  if (state_ != State::connecting) return sentinels_.pending();
   if (url_.kind == Url::Kind::server) return session_->pending();
   return session_->endpoint().display() + ": " + session_->pending();
 }

@@ -1,6 +1,7 @@
 // The lock client for one deployment, which has one vote. It reports exactly one outcome for each
-// request, keeps one connection while it works, and uses the Router to find the server again. It
-// makes no locking decisions and never repeats a request that may have been executed.
+// request, keeps one connection while it works, and uses the Sentinels or the Router to find the
+// server again. It makes no locking decisions and never repeats a request that may have been
+// executed.
 #pragma once
 
 #include <deque>
@@ -17,6 +18,7 @@
 #include "redis/lease_scripts.h"
 #include "redis/lock_text.h"
 #include "redis/reply.h"
+#include "redis/sentinel.h"
 #include "redis/session.h"
 #include "redis/url.h"
 
@@ -160,6 +162,7 @@ class Node {
   const Sinks sinks_;
   const std::string name_;
   const Commands commands_;
+  Sentinels sentinels_;
   Router router_;
 
   State state_ = State::idle;

@@ -155,17 +155,19 @@ class QueryClient::Deployment {
         scope_(scope),
         add_handler_(add_handler),
         timeout_(client.timing_.connect_timeout),
-        router_(client.io(), url_, client.servers_.sentinel,
-                [this](const Sentinels::Found& found) { on_found(found); }) {}
+        sentinels_(client.io(), url_, client.servers_.sentinel,
+                   [this](const Sentinels::Found& found) { on_found(found); }),
+        router_(url_) {}
 
   void start() {
     if (scope_ == Scope::sentinels) {
       if (url_.kind == Url::Kind::sentinel) query(url_.endpoints);
       return;
     }
-    seeds_ = router_.discover(timeout_, Sentinels::Need::any);
+    if (url_.kind == Url::Kind::sentinel) return sentinels_.start(timeout_, Sentinels::Need::any);
+    seeds_ = router_.cluster().in_order();
     if (url_.kind == Url::Kind::cluster) return try_seed();
-    if (!seeds_.empty()) query({seeds_.front()});
+    query({seeds_.front()});
   }
 
   void query(const std::vector<Endpoint>& nodes) {
@@ -182,11 +184,11 @@ class QueryClient::Deployment {
   /// A replaced master accepts writes for several seconds, and then discards them.
   void confirm_master() {
     if (url_.kind == Url::Kind::sentinel && succeeded())
-      router_.sentinels().start(timeout_, Sentinels::Need::all);
+      sentinels_.start(timeout_, Sentinels::Need::all);
   }
 
   bool finished() const {
-    return !seed_query_ && !router_.sentinels().in_progress() &&
+    return !seed_query_ && !sentinels_.in_progress() &&
            std::ranges::all_of(queries_, &RoutedQuery::finished);
   }
 
@@ -263,6 +265,7 @@ class QueryClient::Deployment {
   const Scope scope_;
   const AddHandler& add_handler_;
   Duration timeout_;
+  Sentinels sentinels_;
   Router router_;
   std::deque<Endpoint> seeds_;
   std::unique_ptr<Query> seed_query_;

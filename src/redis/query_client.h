@@ -15,6 +15,7 @@
 #include "redis/cluster_routing.h"
 #include "redis/lookups.h"
 #include "redis/query.h"
+#include "redis/sentinel.h"
 #include "redis/server_config.h"
 #include "redis/tls.h"
 
