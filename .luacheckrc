@@ -5,7 +5,7 @@ max_line_length = 100
 
 files['tests'] = {std = 'lua54', new_read_globals = {}}
 
-local root = 'src/redis/lua/'
+local root = 'src/store/lua/'
 
 local function read(name)
   return '\n' .. assert(io.open(root .. name)):read('*a')

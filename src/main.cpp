@@ -22,11 +22,12 @@
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/printable.h"
+#include "check/check.h"
 #include "cli/help.h"
 #include "cli/options.h"
 #include "cli/presets.h"
+#include "client/batch_client.h"
 #include "inspect/break.h"
-#include "inspect/check.h"
 #include "inspect/forget.h"
 #include "inspect/history.h"
 #include "inspect/list.h"
@@ -39,7 +40,6 @@
 #include "job/nesting.h"
 #include "os/descriptors.h"
 #include "os/signals.h"
-#include "redis/query_client.h"
 #include "report/run_result.h"
 #include "report/server_warnings.h"
 #include "run/preflight.h"
@@ -149,7 +149,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
     if (!tls.ok()) return misconfigured(tls.error());
     context.tls = tls.value().get();
     const auto find_success = [&] {
-      redis::QueryClient client(config.servers, config.lock.timing, context.tls, context.signals);
+      client::QueryClient client(config.servers, config.lock.timing, context.tls, context.signals);
       return inspect::query_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
@@ -185,7 +185,7 @@ int run_inspection(const config::Config& config, const os::InheritedSignals& sig
     log.write(::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
               report::kDefaultServerWarning);
   }
-  redis::QueryClient client(config.servers, config.lock.timing, tls.value().get(), signals);
+  client::QueryClient client(config.servers, config.lock.timing, tls.value().get(), signals);
   int code = 0;
   switch (config.action) {
     case config::Action::status:
@@ -201,7 +201,7 @@ int run_inspection(const config::Config& config, const os::InheritedSignals& sig
       code = inspect::break_lock(config, client, log);
       break;
     case config::Action::check:
-      code = inspect::check_servers(config, client, log);
+      code = check::check_servers(config, client, log);
       break;
     case config::Action::pause:
       code = inspect::pause_job(config, client, log);

@@ -58,7 +58,7 @@ function(rr_add_tests tier)
   endforeach()
 endfunction()
 
-rr_add_tests(unit rr_test_support rr_cli rr_run rr_inspect)
+rr_add_tests(unit rr_test_support rr_cli rr_run rr_check)
 # The simulator links the core alone, which proves that the core needs nothing else.
 file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
 list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
@@ -80,7 +80,7 @@ rr_add_tests(model rr_model)
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
-rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_inspect nlohmann_json::nlohmann_json)
+rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_check nlohmann_json::nlohmann_json)
 target_sources(e2e PRIVATE e2e/orphan_reaper.cpp)
 # LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
@@ -103,10 +103,10 @@ set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
-set(readers base/duration base/utf8 redis/cluster_routing redis/endpoint redis/errors redis/lock_text base/printable
-  redis/lease_scripts redis/server_info redis/lock_status redis/url redis/pause redis/occurrence_record
+set(readers base/duration base/utf8 redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
+  store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
   schedule/cron schedule/cron_parse schedule/cron_text schedule/dialects schedule/occurrence schedule/posix_tz
-  schedule/readings redis/history redis/notice core/verdict os/clock)
+  schedule/readings store/history store/notices core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)

@@ -17,8 +17,8 @@
 #include "cli/server_options.h"
 #include "cli/timing_options.h"
 #include "os/clock.h"
-#include "redis/lock_text.h"
 #include "redis/url.h"
+#include "store/keys.h"
 
 namespace redlock::cli {
 namespace {
@@ -130,7 +130,7 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
       fail("NAME begins with a Unicode dash; use an ASCII - for options");
   }
   settings.lock.name = LockName(*name);
-  const Result<LockKey> key = redis::make_lock_key(settings.lock.prefix, settings.lock.name);
+  const Result<LockKey> key = store::make_lock_key(settings.lock.prefix, settings.lock.name);
   if (!key) fail(key.error().message);
   settings.lock.key = key.value();
 }
@@ -140,8 +140,8 @@ void resolve_slots(Settings& settings) {
   const bool cluster = std::ranges::any_of(settings.servers.urls, [](const redis::Url& url) {
     return url.kind == redis::Url::Kind::cluster;
   });
-  if (cluster && settings.slots == 1) lock.key = redis::key_in_cluster(lock.key);
-  lock.slot_keys = redis::slot_keys(lock.key, static_cast<std::uint32_t>(settings.slots), cluster);
+  if (cluster && settings.slots == 1) lock.key = store::key_in_cluster(lock.key);
+  lock.slot_keys = store::slot_keys(lock.key, static_cast<std::uint32_t>(settings.slots), cluster);
 }
 
 /// Between -n and -w, and between -q and -v, the origin with the higher precedence wins.

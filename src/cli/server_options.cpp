@@ -8,7 +8,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "cli/connection_string.h"
-#include "redis/lock_text.h"
+#include "store/keys.h"
 
 namespace redlock::cli {
 namespace {
@@ -89,7 +89,7 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
                                      : fmt::format("and {} are the same server", second)),
          config::kExitConfig);
   }
-  if (url.value().kind == redis::Url::Kind::cluster && !redis::fits_cluster(settings.lock.key)) {
+  if (url.value().kind == redis::Url::Kind::cluster && !store::fits_cluster(settings.lock.key)) {
     fail(
         "NAME contains '}' but no hash tag such as {job}, so Redis Cluster cannot store the lock's "
         "keys in one hash slot; choose another NAME",

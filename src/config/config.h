@@ -13,9 +13,9 @@
 #include "config/lease_details.h"
 #include "core/stop_schedule.h"
 #include "core/timing.h"
-#include "redis/lock_text.h"
 #include "redis/server_config.h"
 #include "schedule/dialects.h"
+#include "store/occurrences.h"
 
 namespace redlock::config {
 
@@ -57,7 +57,7 @@ struct OccurrenceConfig {
   /// LockConfig::wait was shortened to end when the next occurrence is due.
   bool limits_wait = false;
   /// The part that --schedule determines.
-  redis::StartDetails details = {};
+  store::StartDetails details = {};
   /// Whether other schedulers would start the job at this time.
   schedule::DialectCheck dialects = {};
 

@@ -16,7 +16,7 @@ namespace redlock::core {
 /// --attempts is unrelated: it limits the starts of an occurrence.
 using Attempt = Strong<struct AttemptTag, std::uint32_t>;
 
-/// The largest limit on starts. Must equal MAX_STARTS in redis/lua/lib/occurrence.lua.
+/// The largest limit on starts. Must equal MAX_STARTS in store/lua/lib/occurrence.lua.
 inline constexpr std::uint32_t kMaxStarts = 100;
 
 /// One run's start of an occurrence.

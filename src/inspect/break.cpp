@@ -6,17 +6,18 @@
 #include <vector>
 
 #include "base/printable.h"
+#include "client/batch_client.h"
 #include "config/exit_code.h"
 #include "inspect/confirm.h"
 #include "inspect/lock_query.h"
 #include "inspect/lock_report.h"
 #include "os/clock.h"
 #include "redis/errors.h"
-#include "redis/history.h"
-#include "redis/lock_status.h"
-#include "redis/lock_text.h"
-#include "redis/query_client.h"
-#include "redis/scripts.h"
+#include "store/history.h"
+#include "store/keys.h"
+#include "store/lock_status.h"
+#include "store/scripts.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
@@ -27,7 +28,7 @@ bool has_holder(const LockView::Server& server) {
 
 bool may_be_running(const LockView::Server& server) {
   if (!has_holder(server)) return false;
-  const std::optional<redis::Holder> holder = redis::parse_holder(server.status->holder);
+  const std::optional<store::Holder> holder = store::parse_holder(server.status->holder);
   return !holder || !holder->finished;
 }
 
@@ -45,7 +46,7 @@ bool rejects_notification(const redis::Reply& reply) {
 
 /// Deletes each slot on one server, unless its holder there differs from the one in `slots`, which
 /// must outlive the query.
-class BreakQuery : public redis::Pipeline {
+class BreakQuery : public client::Pipeline {
  public:
   BreakQuery(const LockKey& base_key, const std::vector<NamedView>& slots, std::size_t index)
       : Pipeline(Routing::sticky) {
@@ -56,7 +57,7 @@ class BreakQuery : public redis::Pipeline {
       if (!view.status) failure = redis::Failure{view.error_code, view.error};
       if (!has_holder(view)) continue;
       const auto slot = slots.size() > 1 ? std::optional(i) : std::nullopt;
-      send_break(redis::break_command(lock.key, base_key, view.status->holder, slot), lock.key,
+      send_break(store::break_command(lock.key, base_key, view.status->holder, slot), lock.key,
                  view.status->holder);
     }
   }
@@ -70,7 +71,7 @@ class BreakQuery : public redis::Pipeline {
     send(command, [this, &key, &token](const redis::Reply& reply) {
       if (!rejects_notification(reply)) return on_break_reply(reply, key, token);
       // The waiters find out by polling.
-      send(redis::eval_command(redis::scripts::kRelease, {key.get(), key.get()}, {token, "", ""}),
+      send(redis::eval_command(store::scripts::kRelease, {key.get(), key.get()}, {token, "", ""}),
            [this, &key, &token](const redis::Reply& retried) {
              on_break_reply(retried, key, token);
            });
@@ -78,19 +79,19 @@ class BreakQuery : public redis::Pipeline {
   }
 
   void on_break_reply(const redis::Reply& reply, const LockKey& key, const std::string& token) {
-    const std::optional<redis::BreakResult> result = redis::parse_break_result(reply);
+    const std::optional<store::BreakResult> result = store::parse_break_result(reply);
     if (!result) failure = redis::classify_unexpected(reply);
-    if (result == redis::BreakResult::changed) holder_changed = true;
-    const std::optional<redis::Holder> holder = redis::parse_holder(token);
-    if (result != redis::BreakResult::removed || !holder || holder->finished) return;
+    if (result == store::BreakResult::changed) holder_changed = true;
+    const std::optional<store::Holder> holder = store::parse_holder(token);
+    if (result != store::BreakResult::removed || !holder || holder->finished) return;
     // NAME#N is either a slot of NAME or a lock with its own history.
     record_break(key, token);
-    if (const auto slot = redis::split_slot(key)) record_break(slot->first, token);
+    if (const auto slot = store::split_slot(key)) record_break(slot->first, token);
   }
 
   void record_break(const LockKey& key, const std::string& token) {
-    for (const auto which : {redis::HistoryKey::standard, redis::HistoryKey::tagged}) {
-      send(redis::record_break_command(key, which, token), [this](const redis::Reply& reply) {
+    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
+      send(store::record_break_command(key, which, token), [this](const redis::Reply& reply) {
         if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
         history_error = redis::server_error_text(reply.text);
       });
@@ -114,12 +115,12 @@ int report_break_errors(const config::Config& config, const std::list<BreakQuery
   return code;
 }
 
-int break_if_confirmed(const config::Config& config, redis::QueryClient& client,
+int break_if_confirmed(const config::Config& config, client::QueryClient& client,
                        const std::vector<NamedView>& slots, Log& log) {
   const bool not_a_lock = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     // A truncated value cannot be compared.
     const std::size_t size = slot.lock.holder ? slot.lock.holder->holder.size() : 1;
-    return size == 0 || size >= redis::kMaxHolderBytes;
+    return size == 0 || size >= store::kMaxHolderBytes;
   });
   if (not_a_lock) {
     log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
@@ -129,13 +130,13 @@ int break_if_confirmed(const config::Config& config, redis::QueryClient& client,
                                    ? "Break the lock? Its holder stops COMMAND at the next renewal."
                                    : "Break the lock? The next host to start runs the job again.";
   if (const int code = confirm(config, "break the lock", question, log); code != 0) return code;
-  const auto removals = client.query<BreakQuery>(redis::Scope::update, config.lock.key, slots);
+  const auto removals = client.query<BreakQuery>(client::Scope::update, config.lock.key, slots);
   return report_break_errors(config, removals, log);
 }
 
 }  // namespace
 
-int break_lock(const config::Config& config, redis::QueryClient& client, Log& log) {
+int break_lock(const config::Config& config, client::QueryClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   const auto others = snapshot.slots.begin() + std::ssize(config.lock.slot_keys);

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "base/log.h"
+#include "client/batch_client.h"
 #include "config/config.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
@@ -11,6 +11,6 @@ namespace redlock::inspect {
 /// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed, the
 /// user declined, or there is only a pause or a slot that was not specified; 64 without a terminal
 /// for the prompt; 69 or 77 for server errors.
-int break_lock(const config::Config& config, redis::QueryClient& client, Log& log);
+int break_lock(const config::Config& config, client::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -12,7 +12,7 @@
 #include "inspect/lock_query.h"
 #include "inspect/update.h"
 #include "os/clock.h"
-#include "redis/pause.h"
+#include "store/pause.h"
 
 namespace redlock::inspect {
 namespace {
@@ -23,11 +23,11 @@ class ForgetUpdate : public Update {
   ForgetUpdate(const config::Config& config, const std::vector<NamedView>& slots, std::size_t index)
       : Update(config) {
     const LockKey& key = config.lock.key;
-    update(redis::eval_command(redis::scripts::kForgetOccurrences,
-                               {key.get(), redis::occurrence_key(key)}),
-           [this, &slots, index](redis::scripts::Code code) {
-             started = code == redis::scripts::Code::held;
-             had_record = code == redis::scripts::Code::ok;
+    update(redis::eval_command(store::scripts::kForgetOccurrences,
+                               {key.get(), store::occurrence_key(key)}),
+           [this, &slots, index](store::scripts::Code code) {
+             started = code == store::scripts::Code::held;
+             had_record = code == store::scripts::Code::ok;
              if (!started) forget_runs(slots, index);
            });
   }
@@ -40,34 +40,34 @@ class ForgetUpdate : public Update {
   void forget_runs(const std::vector<NamedView>& slots, std::size_t index) {
     std::uint64_t fence = 0;
     for (const NamedView& slot : slots) {
-      const redis::LockStatus& status = slot.lock.servers[index].status.value();
+      const store::LockStatus& status = slot.lock.servers[index].status.value();
       const std::string& key = slot.lock.key.get();
       fence = std::max(fence, status.fence);
       if (status.exists)
-        update(redis::eval_command(redis::scripts::kRelease, {key, key}, {status.holder, "", ""}));
+        update(redis::eval_command(store::scripts::kRelease, {key, key}, {status.holder, "", ""}));
     }
     forget_archives();
-    forget_history(redis::HistoryKey::standard, fence);
-    forget_history(redis::HistoryKey::tagged, 0);
-    update(redis::resume_command(redis::pause_key(config().lock.key)));
-    update(redis::resume_command(config().lock.key.get()));
+    forget_history(store::HistoryKey::standard, fence);
+    forget_history(store::HistoryKey::tagged, 0);
+    update(store::resume_command(store::pause_key(config().lock.key)));
+    update(store::resume_command(config().lock.key.get()));
   }
 
   /// One script for each key, so that a slot migration cannot separate them.
   void forget_archives() {
-    for (std::uint32_t number = 0; number < redis::kArchives; ++number) {
-      const std::string key = redis::archive_key(config().lock.key, number);
+    for (std::uint32_t number = 0; number < store::kArchives; ++number) {
+      const std::string key = store::archive_key(config().lock.key, number);
       // A user whose ACL lists individual keys has neither written nor read them.
       update(
-          redis::eval_command(redis::scripts::kForgetArchive, {key}),
-          [this](redis::scripts::Code code) { had_record |= code == redis::scripts::Code::ok; },
+          redis::eval_command(store::scripts::kForgetArchive, {key}),
+          [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },
           Access::optional);
     }
   }
 
-  void forget_history(redis::HistoryKey which, std::uint64_t fence) {
-    update(redis::eval_command(redis::scripts::kForgetHistory,
-                               {redis::history_key(config().lock.key, which)},
+  void forget_history(store::HistoryKey which, std::uint64_t fence) {
+    update(redis::eval_command(store::scripts::kForgetHistory,
+                               {store::history_key(config().lock.key, which)},
                                {std::to_string(fence)}));
   }
 };
@@ -86,7 +86,7 @@ int check_forgettable(const LockSnapshot& snapshot, Log& log) {
   for (const NamedView& slot : snapshot.slots) {
     for (const LockView::Server& server : slot.lock.servers) {
       if (!server.status->exists) continue;
-      const auto holder = redis::parse_holder(server.status->holder);
+      const auto holder = store::parse_holder(server.status->holder);
       if (holder && holder->finished) continue;
       log.error("the lock is held, so nothing was deleted; retry when the job has ended");
       return config::kExitHeld;
@@ -119,7 +119,7 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
 
 }  // namespace
 
-int forget_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+int forget_job(const config::Config& config, client::QueryClient& client, Log& log) {
   const std::string name = printable(config.lock.name.get());
   LockSnapshot snapshot = query_lock(config, client);
   if (!config.output.json) {
@@ -141,7 +141,7 @@ int forget_job(const config::Config& config, redis::QueryClient& client, Log& lo
   }
   bool forgotten = false;
   if (code == 0) {
-    const auto updates = client.query<ForgetUpdate>(redis::Scope::update, config, snapshot.slots);
+    const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, snapshot.slots);
     code = report_forget_errors(updates, log);
     forgotten = code == 0 && (!snapshot.job.runs.empty() || snapshot.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));

@@ -49,37 +49,37 @@ Row cells_of(const JobRun& run) {
           report::printable_occurrence(run.occurrence), result_of(run)};
 }
 
-std::string reason_of(const redis::Notice& notice) {
-  const std::optional<redis::Holder> run = redis::parse_holder(notice.detail);
+std::string reason_of(const store::Notice& notice) {
+  const std::optional<store::Holder> run = store::parse_holder(notice.detail);
   const std::string host = run ? run->host : "an unknown host";
   switch (notice.kind) {
-    case redis::Notice::Kind::held:
+    case store::Notice::Kind::held:
       if (!run) return "lock held by another client";
       return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
                          host, run->pid, report::local_time(run->since));
-    case redis::Notice::Kind::other_schedule:
+    case store::Notice::Kind::other_schedule:
       return fmt::format("started under a different schedule, '{}'", printable(notice.detail));
-    case redis::Notice::Kind::wrong_clock:
+    case store::Notice::Kind::wrong_clock:
       return fmt::format("done too early, because the clock of {} was ahead", host);
-    case redis::Notice::Kind::dialect:
+    case store::Notice::Kind::dialect:
       return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
-    case redis::Notice::Kind::other:
+    case store::Notice::Kind::other:
       break;
   }
   RR_UNREACHABLE();
 }
 
-Row cells_of(const redis::Notice& notice) {
+Row cells_of(const store::Notice& notice) {
   return {report::local_time(notice.time), printable(notice.host), "-",
           report::printable_occurrence(notice.subject), "skipped: " + reason_of(notice)};
 }
 
-std::string json_of(const redis::Notice& notice) {
+std::string json_of(const store::Notice& notice) {
   return JsonObject()
       .text("time", report::utc_time(notice.time))
       .text("host", notice.host)
       .text("occurrence", notice.subject)
-      .text("reason", redis::name_of(notice.kind))
+      .text("reason", store::name_of(notice.kind))
       .text("message", reason_of(notice))
       .done();
 }
@@ -209,7 +209,7 @@ std::string history_json(const NamedHistory& one, std::int64_t now) {
       .json("runs", json_array(runs));
   std::vector<std::string> skipped;
   skipped.reserve(one.skipped.size());
-  for (const redis::Notice& notice : one.skipped) skipped.push_back(json_of(notice));
+  for (const store::Notice& notice : one.skipped) skipped.push_back(json_of(notice));
   if (!skipped.empty()) object.json("skipped", json_array(skipped));
   if (!one.record_problem.text.empty()) object.text("occurrence_problem", one.record_problem.text);
   if (one.pause) object.json("pause", report::pause_json(one.pause->origin, one.pause->remaining));

@@ -11,15 +11,15 @@
 namespace redlock::inspect {
 namespace {
 
-void add_skipped(std::vector<redis::Notice>& skipped, const std::vector<redis::Notice>& notices) {
-  for (const redis::Notice& notice : notices) {
-    const auto is_same = [&notice](const redis::Notice& known) {
+void add_skipped(std::vector<store::Notice>& skipped, const std::vector<store::Notice>& notices) {
+  for (const store::Notice& notice : notices) {
+    const auto is_same = [&notice](const store::Notice& known) {
       return known.subject == notice.subject && known.cause == notice.cause;
     };
-    if (notice.kind == redis::Notice::Kind::other || std::ranges::any_of(skipped, is_same))
+    if (notice.kind == store::Notice::Kind::other || std::ranges::any_of(skipped, is_same))
       continue;
     skipped.insert(
-        std::ranges::upper_bound(skipped, notice.time, std::greater(), &redis::Notice::time),
+        std::ranges::upper_bound(skipped, notice.time, std::greater(), &store::Notice::time),
         notice);
   }
 }
@@ -40,15 +40,15 @@ bool is_complete(const JobCopies& copies) {
   return copies.size() - problems_of(copies).size() >= core::quorum_of(copies.size());
 }
 
-std::optional<redis::Pause> pause_of(const JobCopies& copies) {
-  std::vector<redis::Pause> pauses;
+std::optional<store::Pause> pause_of(const JobCopies& copies) {
+  std::vector<store::Pause> pauses;
   for (const JobData& copy : copies) {
     if (copy.pause) pauses.push_back(*copy.pause);
   }
   // A server that could not be read is no evidence of a pause.
   const std::size_t needed = servers_to_pause(copies.size());
   if (pauses.size() < needed) return std::nullopt;
-  std::ranges::sort(pauses, std::less(), &redis::Pause::remaining);
+  std::ranges::sort(pauses, std::less(), &store::Pause::remaining);
   return pauses[pauses.size() - needed];
 }
 

@@ -10,7 +10,7 @@
 
 #include "inspect/job_history.h"
 #include "inspect/problem.h"
-#include "redis/occurrence_record.h"
+#include "store/occurrences.h"
 
 namespace redlock::inspect {
 
@@ -23,14 +23,14 @@ struct JobData {
   std::set<std::string> scanned_slots = {};
 
   /// By slot, counted from 1; 0 is `key` itself. A slot that is missing here is free.
-  std::map<std::uint32_t, redis::LockStatus> locks = {};
+  std::map<std::uint32_t, store::LockStatus> locks = {};
   /// From the pause key or, failing that, the lock key.
-  std::optional<redis::Pause> pause = {};
-  redis::History history = {};
+  std::optional<store::Pause> pause = {};
+  store::History history = {};
   TimePoint history_read_at = {};
   /// Listings keep only the error.
-  redis::OccurrenceRecord record = {};
-  std::vector<redis::Notice> notices = {};
+  store::OccurrenceRecord record = {};
+  std::vector<store::Notice> notices = {};
   /// Occurrence IDs by HistoryEntry::id.
   std::map<std::string, std::string> occurrences = {};
   /// The name refers to one slot of a job with several.
@@ -55,7 +55,7 @@ std::vector<Problem> problems_of(const JobCopies& copies);
 bool is_complete(const JobCopies& copies);
 /// The pause, if the servers known to store it leave too few for a quorum. Its remaining time is
 /// the time for which that stays true.
-std::optional<redis::Pause> pause_of(const JobCopies& copies);
+std::optional<store::Pause> pause_of(const JobCopies& copies);
 /// Whether only the servers that could not be read can tell if the job is paused.
 bool is_pause_unknown(const JobCopies& copies);
 /// Merges the deployments that have no problem.

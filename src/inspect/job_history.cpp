@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "core/deadlines.h"
-#include "redis/lock_text.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
@@ -19,14 +19,14 @@ constexpr std::int64_t kDay = 86'400;
 
 /// A run, and the number of servers that recorded it.
 struct MergedRun {
-  redis::HistoryEntry run;
+  store::HistoryEntry run;
   std::size_t servers = 0;
 };
 /// By run ID prefix.
 using Runs = std::map<std::string, MergedRun>;
 
 /// The time since the start of the run.
-Duration time_since_start(const redis::HistoryEntry& run) {
+Duration time_since_start(const store::HistoryEntry& run) {
   return run.age + run.took.value_or(Duration());
 }
 
@@ -37,7 +37,7 @@ Duration seconds_between(std::int64_t since, std::int64_t now) {
 Runs merge_runs(const std::vector<JobRecord>& records) {
   Runs runs;
   for (const JobRecord& record : records) {
-    for (redis::HistoryEntry run : record.history.runs) {
+    for (store::HistoryEntry run : record.history.runs) {
       run.age = run.age + record.reply_age;
       MergedRun& known = runs[run.id];
       // Some servers may have missed the end, or recorded a late start when the key was restored.
@@ -53,7 +53,7 @@ Runs merge_runs(const std::vector<JobRecord>& records) {
 }
 
 struct MergedHolder {
-  redis::Holder origin;
+  store::Holder origin;
   std::uint32_t slot = 0;
   std::size_t servers = 0;
 };
@@ -62,8 +62,8 @@ struct MergedHolder {
 std::map<std::string, MergedHolder> holders(const std::vector<JobRecord>& records) {
   std::map<std::string, MergedHolder> found;
   for (const JobRecord& record : records) {
-    for (const redis::LockStatus& lock : record.locks) {
-      const auto holder = lock.exists ? redis::parse_holder(lock.holder) : std::nullopt;
+    for (const store::LockStatus& lock : record.locks) {
+      const auto holder = lock.exists ? store::parse_holder(lock.holder) : std::nullopt;
       if (!holder) continue;
       MergedHolder& known = found[lock.holder.substr(0, kIdDigits)];
       known = {*holder, lock.slot, known.servers + 1};
@@ -73,7 +73,7 @@ std::map<std::string, MergedHolder> holders(const std::vector<JobRecord>& record
 }
 
 /// When the run began, in seconds since the epoch.
-std::int64_t started(const redis::HistoryEntry& run, std::int64_t now) {
+std::int64_t started(const store::HistoryEntry& run, std::int64_t now) {
   const std::int64_t estimated = now - time_since_start(run).ms() / 1000;
   const std::int64_t ahead = run.origin.since - estimated;
   // If the key was restored during the run, the server recorded that time as the start.
@@ -82,11 +82,11 @@ std::int64_t started(const redis::HistoryEntry& run, std::int64_t now) {
 }
 
 /// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
-std::optional<redis::HistoryEntry> infer_unrecorded_run(const std::vector<JobRecord>& records,
+std::optional<store::HistoryEntry> infer_unrecorded_run(const std::vector<JobRecord>& records,
                                                         std::size_t min_servers, std::int64_t now) {
   std::uint64_t recorded = 0;
   for (const JobRecord& record : records) {
-    const redis::History& history = record.history;
+    const store::History& history = record.history;
     recorded = std::max(recorded, history.fence);
     // A history that was lost and recreated has no token to compare.
     if (!history.runs.empty() && history.fence == 0) return std::nullopt;
@@ -95,15 +95,15 @@ std::optional<redis::HistoryEntry> infer_unrecorded_run(const std::vector<JobRec
   std::uint64_t last = 0;
   for (const JobRecord& record : records) {
     std::uint64_t issued = 0;
-    for (const redis::LockStatus& lock : record.locks) issued = std::max(issued, lock.fence);
+    for (const store::LockStatus& lock : record.locks) issued = std::max(issued, lock.fence);
     if (issued > recorded) ++servers;
     last = std::max(last, issued);
   }
   if (servers < min_servers) return std::nullopt;
   const auto since = static_cast<std::int64_t>(last / 1000);
   const Duration age = seconds_between(since, now);
-  if (age > redis::kHistoryTtl || since > now + kDay) return std::nullopt;
-  redis::HistoryEntry run;
+  if (age > store::kHistoryTtl || since > now + kDay) return std::nullopt;
+  store::HistoryEntry run;
   run.origin.since = since;
   run.age = age;
   run.outcome = "unrecorded";
@@ -152,7 +152,7 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
   // The failed servers may have been part of a run's quorum.
   const std::size_t min_servers = quorum - std::min(failed, quorum - 1);
   JobHistory job;
-  const auto add = [&job, now](redis::HistoryEntry run) {
+  const auto add = [&job, now](store::HistoryEntry run) {
     const std::int64_t since = started(run, now);
     if (run.outcome == "running") run.age = std::max(run.age, seconds_between(since, now));
     job.runs.push_back({std::move(run), since});
@@ -173,7 +173,7 @@ JobHistory merge_history(const std::vector<JobRecord>& records, std::size_t serv
   for (const auto& [id, holder] : held) {
     if (runs.contains(id) || holder.servers < min_servers) continue;
     complete = false;
-    redis::HistoryEntry run;
+    store::HistoryEntry run;
     run.id = id;
     run.origin = holder.origin;
     run.slot = holder.slot;

@@ -11,19 +11,19 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "inspect/record_problem.h"
-#include "redis/history.h"
-#include "redis/lock_status.h"
-#include "redis/notice.h"
+#include "store/history.h"
+#include "store/lock_status.h"
+#include "store/notices.h"
 
 namespace redlock::inspect {
 
-using redis::kIdDigits;
+using store::kIdDigits;
 
 /// The data of one job on one server.
 struct JobRecord {
-  redis::History history;
+  store::History history;
   /// The lock and its slots.
-  std::vector<redis::LockStatus> locks = {};
+  std::vector<store::LockStatus> locks = {};
   /// The age of the reply.
   Duration reply_age = {};
   /// Occurrence IDs by HistoryEntry::id.
@@ -32,7 +32,7 @@ struct JobRecord {
 
 /// Adds two outcomes: `unknown` if the run ended without recording a result, and `unrecorded` if
 /// the holder did not write a history.
-struct JobRun : redis::HistoryEntry {
+struct JobRun : store::HistoryEntry {
   /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
   std::int64_t started = 0;
   /// Not sanitized. Empty if the run had no occurrence, or no record lists the run.
@@ -52,11 +52,11 @@ struct NamedHistory {
   LockKey key;
   JobHistory job;
   RecordProblem record_problem = {};
-  std::optional<redis::Pause> pause = {};
+  std::optional<store::Pause> pause = {};
   /// No quorum could be read, so runs may be missing.
   bool incomplete = false;
   /// The notices of dropped occurrences, the latest first.
-  std::vector<redis::Notice> skipped = {};
+  std::vector<store::Notice> skipped = {};
 };
 
 /// `records` come from those of the `servers` that have data for the job; `failed` servers did not

@@ -10,9 +10,10 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "redis/errors.h"
-#include "redis/lock_status.h"
-#include "redis/lock_text.h"
-#include "redis/scripts.h"
+#include "store/keys.h"
+#include "store/lock_status.h"
+#include "store/scripts.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
@@ -31,10 +32,10 @@ void set_read_error(std::optional<redis::Failure>& error, const std::string& key
                                     printable(key), content));
 }
 
-/// Like redis::parse_history(), but nullopt if any line is malformed: it may have been a run.
-std::optional<redis::History> parse_intact_history(const redis::Reply& reply) {
-  std::optional<redis::History> history = redis::parse_history(reply);
-  if (!history || reply.elements[1].integer == redis::scripts::kPttlNoKey) return history;
+/// Like store::parse_history(), but nullopt if any line is malformed: it may have been a run.
+std::optional<store::History> parse_intact_history(const redis::Reply& reply) {
+  std::optional<store::History> history = store::parse_history(reply);
+  if (!history || reply.elements[1].integer == store::scripts::kPttlNoKey) return history;
   std::string_view text = reply.elements[0].text;
   if (!text.ends_with('\n')) return std::nullopt;
   std::string_view header = take_field(text, "\n");
@@ -45,14 +46,14 @@ std::optional<redis::History> parse_intact_history(const redis::Reply& reply) {
   return history;
 }
 
-bool has_slot_runs(const redis::History& history) {
+bool has_slot_runs(const store::History& history) {
   return std::ranges::any_of(history.runs,
-                             [](const redis::HistoryEntry& run) { return run.slot > 0; });
+                             [](const store::HistoryEntry& run) { return run.slot > 0; });
 }
 
 /// `run` is a run ID, a token or a HistoryEntry::id.
-bool has_run(const redis::History& history, const std::string& run) {
-  return std::ranges::count(history.runs, run.substr(0, kIdDigits), &redis::HistoryEntry::id) > 0;
+bool has_run(const store::History& history, const std::string& run) {
+  return std::ranges::count(history.runs, run.substr(0, kIdDigits), &store::HistoryEntry::id) > 0;
 }
 
 bool holds_lock(const JobData& job, const std::string& run) {
@@ -63,10 +64,10 @@ bool holds_lock(const JobData& job, const std::string& run) {
 
 /// Whether the history and the record agree with the locks.
 bool is_consistent(const JobData& job) {
-  for (const redis::HistoryEntry& run : job.history.runs) {
+  for (const store::HistoryEntry& run : job.history.runs) {
     if (!run.took && !holds_lock(job, run.id)) return false;
   }
-  for (const redis::Occurrence& occurrence : job.record.occurrences) {
+  for (const store::Occurrence& occurrence : job.record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.state == core::Start::State::running && !holds_lock(job, start.run)) return false;
     }
@@ -76,8 +77,8 @@ bool is_consistent(const JobData& job) {
 }
 
 /// A listing reads many records, so it keeps only the latest run and those that it can show.
-void index_occurrences(JobData& job, const redis::OccurrenceRecord& record, bool keeps_all) {
-  for (const redis::Occurrence& occurrence : record.occurrences) {
+void index_occurrences(JobData& job, const store::OccurrenceRecord& record, bool keeps_all) {
+  for (const store::Occurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (keeps_all || job.occurrences.empty() || has_run(job.history, start.run) ||
           holds_lock(job, start.run))
@@ -120,10 +121,10 @@ void JobQuery::read_records(JobData& job) {
   if (config_.action == config::Action::list) {
     // Without a history, the order does not matter.
     read_lock(job, job.key, 0, [this, &job] {
-      if (redis::parse_holder(job.locks[0].holder)) read_occurrences(job, false);
+      if (store::parse_holder(job.locks[0].holder)) read_occurrences(job, false);
     });
   } else {
-    read_runs(job, [&job](redis::History history) { job.history = std::move(history); });
+    read_runs(job, [&job](store::History history) { job.history = std::move(history); });
     read_occurrences(job, false);
   }
   read_pause(job, job.key);
@@ -131,17 +132,17 @@ void JobQuery::read_records(JobData& job) {
 
 /// The runs of NAME#N are in the history of NAME, unless it has one of its own.
 void JobQuery::read_runs(JobData& job, const OnHistory& on_history) {
-  read_history(job, job.key, [this, &job, on_history](redis::History own) {
+  read_history(job, job.key, [this, &job, on_history](store::History own) {
     job.history_read_at = os::boot_now();
-    const auto slot = redis::split_slot(job.key);
+    const auto slot = store::split_slot(job.key);
     if (!own.runs.empty() || !slot) return on_history(std::move(own));
-    read_history(job, slot->first, [&job, on_history, own, slot](const redis::History& all) {
-      redis::History history = own;
+    read_history(job, slot->first, [&job, on_history, own, slot](const store::History& all) {
+      store::History history = own;
       job.is_slot = has_slot_runs(all);
       // The history of a forgotten job has no runs, and its token covers all slots.
       if (job.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
       // `success_age` is not copied, because it may be that of another slot.
-      for (const redis::HistoryEntry& run : all.runs) {
+      for (const store::HistoryEntry& run : all.runs) {
         if (run.slot == slot->second) history.runs.push_back(run);
       }
       on_history(std::move(history));
@@ -151,29 +152,29 @@ void JobQuery::read_runs(JobData& job, const OnHistory& on_history) {
 
 /// Errors are stored in `job`; `on_history` receives what could be read.
 void JobQuery::read_history(JobData& job, const LockKey& key, const OnHistory& on_history) {
-  const auto merged = std::make_shared<redis::History>();
-  for (const redis::HistoryKey which : {redis::HistoryKey::standard, redis::HistoryKey::tagged}) {
-    send(redis::history_command(key, which), [=, this, &job](const redis::Reply& reply) {
+  const auto merged = std::make_shared<store::History>();
+  for (const store::HistoryKey which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
+    send(store::history_command(key, which), [=, this, &job](const redis::Reply& reply) {
       const bool denied = redis::is_key_denied(reply.text);
       // Without permission for one of the other keys, runs cannot have written it either.
-      const bool is_primary = which == redis::HistoryKey::standard && key == job.key;
-      if (const std::optional<redis::History> history = parse_intact_history(reply)) {
+      const bool is_primary = which == store::HistoryKey::standard && key == job.key;
+      if (const std::optional<store::History> history = parse_intact_history(reply)) {
         merged->merge(*history);
       } else if (!denied || is_primary) {
         const bool tolerated = denied && config_.action != config::Action::history;
         set_read_error(tolerated ? job.history_denial : job.detail_error,
-                       redis::history_key(key, which), "history", reply);
+                       store::history_key(key, which), "history", reply);
       }
-      if (which == redis::HistoryKey::tagged) on_history(std::move(*merged));
+      if (which == store::HistoryKey::tagged) on_history(std::move(*merged));
     });
   }
 }
 
 void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
   if (config_.lock.slot_keys.size() > 1 || config_.action == config::Action::break_lock) return;
-  const std::string key = redis::occurrence_key(job.key);
-  send(redis::record_command(key), [this, &job, key, is_recheck](const redis::Reply& reply) {
-    redis::OccurrenceRecord record = redis::parse_record(reply, key, config_.lock.occurrence.id);
+  const std::string key = store::occurrence_key(job.key);
+  send(store::record_command(key), [this, &job, key, is_recheck](const redis::Reply& reply) {
+    store::OccurrenceRecord record = store::parse_record(reply, key, config_.lock.occurrence.id);
     // An invalid or denied record is reported as such, and does not affect the rest.
     if (record.error && !record.error->invalid && !redis::is_key_denied(reply.text))
       set_read_error(job.detail_error, key, "occurrence record", reply);
@@ -181,7 +182,7 @@ void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
     index_occurrences(job, record, !is_listing());
     job.record.error = record.error;
     if (is_listing()) return;
-    for (redis::Occurrence& occurrence : record.occurrences) {
+    for (store::Occurrence& occurrence : record.occurrences) {
       std::erase_if(occurrence.starts, [&](const core::Start& start) {
         return is_recheck && start.state == core::Start::State::running &&
                !holds_lock(job, start.run) && job.record.id_of_run(start.run).empty();
@@ -195,17 +196,17 @@ void JobQuery::read_occurrences(JobData& job, bool is_recheck) {
 /// Adds the archived starts of the requested occurrence to the record, which is read first.
 void JobQuery::read_archive(JobData& job) {
   const std::string& id = config_.lock.occurrence.id;
-  const std::string key = redis::archive_key(job.key, id);
-  send(redis::record_command(key), [&job, &id, key](const redis::Reply& reply) {
+  const std::string key = store::archive_key(job.key, id);
+  send(store::record_command(key), [&job, &id, key](const redis::Reply& reply) {
     // Runs of this user do not use the archive either.
     if (job.record.error || redis::is_key_denied(reply.text)) return;
-    const redis::OccurrenceRecord archive = redis::parse_record(reply, key, id);
+    const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
     job.record.error = archive.error;
     if (archive.error && !archive.error->invalid)
       set_read_error(job.detail_error, key, "occurrence record", reply);
-    const auto archived = std::ranges::find(archive.occurrences, id, &redis::Occurrence::id);
+    const auto archived = std::ranges::find(archive.occurrences, id, &store::Occurrence::id);
     if (archived == archive.occurrences.end()) return;
-    const auto recent = std::ranges::find(job.record.occurrences, id, &redis::Occurrence::id);
+    const auto recent = std::ranges::find(job.record.occurrences, id, &store::Occurrence::id);
     if (recent == job.record.occurrences.end()) return job.record.occurrences.push_back(*archived);
     // A start without a result may have been added since the record and the lock were read.
     core::Starts ended = archived->starts;
@@ -216,9 +217,9 @@ void JobQuery::read_archive(JobData& job) {
 }
 
 void JobQuery::read_pause(JobData& job, const LockKey& key) {
-  const std::string pause_key = redis::pause_key(key);
-  send(redis::single_key_status_command(pause_key), [&job, pause_key](const redis::Reply& reply) {
-    if (const std::optional<redis::LockStatus> status = redis::parse_lock_status(reply)) {
+  const std::string pause_key = store::pause_key(key);
+  send(store::single_key_status_command(pause_key), [&job, pause_key](const redis::Reply& reply) {
+    if (const std::optional<store::LockStatus> status = store::parse_lock_status(reply)) {
       if (status->pause) job.pause = status->pause;
     } else if (redis::is_key_denied(reply.text)) {
       job.pause_denied = true;
@@ -229,9 +230,9 @@ void JobQuery::read_pause(JobData& job, const LockKey& key) {
 }
 
 void JobQuery::read_locks(JobData& job) {
-  if (job.is_slot && !is_listing()) read_pause(job, redis::split_slot(job.key).value().first);
+  if (job.is_slot && !is_listing()) read_pause(job, store::split_slot(job.key).value().first);
   std::set<std::uint32_t> slots = configured_slots(config_);
-  for (const redis::HistoryEntry& run : job.history.runs) {
+  for (const store::HistoryEntry& run : job.history.runs) {
     if (!run.took && !job.is_slot) slots.insert(run.slot);
   }
   // A long run may have been dropped from the history, and older versions do not write one.
@@ -248,16 +249,16 @@ void JobQuery::read_lock(JobData& job, const LockKey& key, std::uint32_t slot,
   job.locks.try_emplace(slot);
   const bool shows_waiters = config_.action != config::Action::history;
   const auto queue = shows_waiters ? std::optional(job.key) : std::nullopt;
-  read_status(redis::status_command(key, queue), [=, &job](const redis::Reply& reply) {
-    std::optional<redis::LockStatus> status = redis::parse_lock_status(reply);
+  read_status(store::status_command(key, queue), [=, &job](const redis::Reply& reply) {
+    std::optional<store::LockStatus> status = store::parse_lock_status(reply);
     if (!status) return set_read_error(job.lock_error, key.get(), "lock", reply);
     if (!status->has_valid_counter)
-      set_read_error(job.detail_error, redis::fence_key(key), "counter", reply);
+      set_read_error(job.detail_error, store::fence_key(key), "counter", reply);
     // Permissions for the wait queue are optional.
     const redis::Reply queue_error{.kind = redis::Reply::Kind::error, .text = status->queue_error};
     if (shows_waiters && !status->waiting &&
         redis::classify_unexpected(queue_error).kind != redis::Failure::Kind::refused)
-      set_read_error(job.detail_error, redis::waiters_key(job.key), "wait queue", queue_error);
+      set_read_error(job.detail_error, store::waiters_key(job.key), "wait queue", queue_error);
     if (slot == 0 && !job.pause) job.pause = status->pause;
     status->slot = slot;
     job.locks[slot] = std::move(*status);
@@ -269,8 +270,8 @@ void JobQuery::read_lock(JobData& job, const LockKey& key, std::uint32_t slot,
 void JobQuery::find_slots(JobData& job) {
   std::vector<std::string> counters;
   for (std::uint32_t slot = 1; slot <= kLastSlot; ++slot)
-    counters.push_back(redis::fence_key(key_of_slot(config_, job.key, slot)));
-  send(redis::eval_command(redis::scripts::kFindKeys, counters), [this,
+    counters.push_back(store::fence_key(key_of_slot(config_, job.key, slot)));
+  send(redis::eval_command(store::scripts::kFindKeys, counters), [this,
                                                                   &job](const redis::Reply& reply) {
     for (const redis::Reply& slot : reply.elements)
       read_possible_slot(job,
@@ -289,8 +290,8 @@ void JobQuery::find_slots(JobData& job) {
 void JobQuery::probe_slots(JobData& job) {
   for (std::uint32_t slot = 1; slot <= kLastSlot; ++slot) {
     const LockKey key = key_of_slot(config_, job.key, slot);
-    send({"PTTL", redis::fence_key(key)}, [this, &job, key](const redis::Reply& reply) {
-      if (reply.integer != redis::scripts::kPttlNoKey && !redis::is_key_denied(reply.text))
+    send({"PTTL", store::fence_key(key)}, [this, &job, key](const redis::Reply& reply) {
+      if (reply.integer != store::scripts::kPttlNoKey && !redis::is_key_denied(reply.text))
         read_possible_slot(job, key);
     });
   }
@@ -298,12 +299,12 @@ void JobQuery::probe_slots(JobData& job) {
 
 /// Reads KEY#N, and discards it if it is the lock of a separate job with the name NAME#N.
 void JobQuery::read_possible_slot(JobData& job, const LockKey& key) {
-  const auto parts = redis::split_slot(key);
+  const auto parts = store::split_slot(key);
   if (!parts || job.locks.contains(parts->second)) return;
   const std::uint32_t slot = parts->second;
   read_lock(job, key, slot, [this, &job, key, slot] {
-    read_history(job, key, [&job, slot](const redis::History& own) {
-      const redis::LockStatus& lock = job.locks.at(slot);
+    read_history(job, key, [&job, slot](const store::History& own) {
+      const store::LockStatus& lock = job.locks.at(slot);
       if (lock.exists ? has_run(own, lock.holder) : own.fence > 0) job.locks.erase(slot);
     });
   });
@@ -311,9 +312,9 @@ void JobQuery::read_possible_slot(JobData& job, const LockKey& key) {
 
 void JobQuery::recheck(JobData& job) {
   if (job.lock_error || is_consistent(job)) return;
-  read_runs(job, [&job](redis::History history) {
+  read_runs(job, [&job](store::History history) {
     // A run that has started after step 2 would appear to have died.
-    std::erase_if(history.runs, [&job](const redis::HistoryEntry& run) {
+    std::erase_if(history.runs, [&job](const store::HistoryEntry& run) {
       return !run.took && !holds_lock(job, run.id) && !has_run(job.history, run.id);
     });
     job.history = std::move(history);
@@ -331,15 +332,15 @@ std::set<std::uint32_t> configured_slots(const config::Config& config) {
 LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot) {
   const bool in_cluster =
       std::ranges::count(config.servers.urls, redis::Url::Kind::cluster, &redis::Url::kind) > 0;
-  return slot == 0 ? key : redis::slot_key(key, slot, in_cluster);
+  return slot == 0 ? key : store::slot_key(key, slot, in_cluster);
 }
 
-JobCopies query_job(const config::Config& config, redis::QueryClient& client) {
+JobCopies query_job(const config::Config& config, client::QueryClient& client) {
   JobCopies copies(config.servers.urls.size(), {.key = config.lock.key});
-  const JobQuery::SelectJobs select = [&copies](const redis::ServerResult& server) {
+  const JobQuery::SelectJobs select = [&copies](const client::ServerResult& server) {
     return std::vector{&copies[server.deployment]};
   };
-  for (const JobQuery& query : client.query<JobQuery>(redis::Scope::one, config, select)) {
+  for (const JobQuery& query : client.query<JobQuery>(client::Scope::one, config, select)) {
     copies[query.deployment].server = query.server;
     if (query.failure) copies[query.deployment].lock_error = query.failure;
   }

@@ -10,22 +10,22 @@
 #include <functional>
 #include <vector>
 
+#include "client/batch_client.h"
 #include "config/config.h"
 #include "inspect/job_data.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
-class JobQuery : public redis::Pipeline {
+class JobQuery : public client::Pipeline {
  public:
   /// Returns the jobs to read from a server. They must outlive the query.
-  using SelectJobs = std::function<std::vector<JobData*>(const redis::ServerResult&)>;
+  using SelectJobs = std::function<std::vector<JobData*>(const client::ServerResult&)>;
 
   JobQuery(const config::Config& config, SelectJobs select_jobs, std::size_t index);
 
  private:
   enum class Step { records, locks, recheck, done };
-  using OnHistory = std::function<void(redis::History)>;
+  using OnHistory = std::function<void(store::History)>;
 
   void finish_batch() override;
   void read_records(JobData& job);
@@ -55,6 +55,6 @@ std::set<std::uint32_t> configured_slots(const config::Config& config);
 LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot);
 
 /// Reads the configured job, with all slots that it has used, from each deployment.
-JobCopies query_job(const config::Config& config, redis::QueryClient& client);
+JobCopies query_job(const config::Config& config, client::QueryClient& client);
 
 }  // namespace redlock::inspect

@@ -8,8 +8,8 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "redis/errors.h"
-#include "redis/history.h"
-#include "redis/lock_text.h"
+#include "store/history.h"
+#include "store/keys.h"
 
 namespace redlock::inspect {
 namespace {
@@ -30,7 +30,7 @@ std::string scan_pattern(const config::Config& config) {
   for (const char c : head.substr(0, head.find('#'))) {
     if (static_cast<unsigned char>(c) >= 0x80) break;
     const bool is_range = previous == '-' || c == '-';
-    pattern += is_range ? "?" : "[" + redis::escape_pattern(std::string{previous, c}) + "]";
+    pattern += is_range ? "?" : "[" + store::escape_pattern(std::string{previous, c}) + "]";
     previous = c;
   }
   // Every job has a fencing counter.
@@ -46,29 +46,29 @@ JobScan::JobScan(const config::Config& config, Progress* progress, std::size_t i
       started_ms_(os::wall_ms()) {}
 
 bool JobScan::matches(const LockKey& lock) const {
-  const std::optional<std::string> name = redis::name_of(lock.get(), config_.lock.prefix);
+  const std::optional<std::string> name = store::name_of(lock.get(), config_.lock.prefix);
   return name && ::fnmatch(config_.inspect.glob.c_str(), name->c_str(), 0) == 0;
 }
 
 void JobScan::on_key(const std::string& key) {
   if (config_.action == config::Action::list) return on_list_key(key);
-  const std::optional<LockKey> lock = redis::lock_of_auxiliary_key(key);
+  const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key);
   if (!lock) return;
-  const auto slot = redis::split_slot(*lock);
+  const auto slot = store::split_slot(*lock);
   if (!matches(*lock) && !(slot && matches(slot->first))) return;
-  if (key != redis::fence_key(*lock)) return add(*lock);
+  if (key != store::fence_key(*lock)) return add(*lock);
   send({"GET", key}, [this, lock](const redis::Reply& reply) { on_counter(*lock, reply); });
   add_if_exists(*lock, lock->get());
 }
 
 void JobScan::on_list_key(const std::string& key) {
-  const LockKey lock = redis::lock_of_auxiliary_key(key).value_or(LockKey(key));
+  const LockKey lock = store::lock_of_auxiliary_key(key).value_or(LockKey(key));
   if (!matches(lock)) return;
   // Without a prefix every key matches, so one without an expiry counts only if it has a counter.
   const bool has_prefix = !config_.lock.prefix.empty();
   if (key == lock.get()) return has_prefix ? add(lock) : add_if_exists(lock, key, /*min_pttl=*/0);
-  if (key == redis::pause_key(lock)) return add(lock);
-  if (!has_prefix && key == redis::fence_key(lock)) add_if_exists(lock, lock.get());
+  if (key == store::pause_key(lock)) return add(lock);
+  if (!has_prefix && key == store::fence_key(lock)) add_if_exists(lock, lock.get());
 }
 
 /// After an error the lock is added too, so that reading it either succeeds or reports the error.
@@ -82,14 +82,14 @@ void JobScan::add_if_exists(const LockKey& lock, const std::string& key, std::in
 void JobScan::on_counter(const LockKey& lock, const redis::Reply& reply) {
   const auto counter = parse_integer<std::int64_t>(reply.text);
   if (!counter) return add(lock);
-  if (*counter < started_ms_ - redis::kHistoryTtl.ms()) return;
+  if (*counter < started_ms_ - store::kHistoryTtl.ms()) return;
   // The runs of a slot are in the history of its job.
-  add(lock, {.needs_read = redis::split_slot(lock).has_value(),
+  add(lock, {.needs_read = store::split_slot(lock).has_value(),
              .counter = static_cast<std::uint64_t>(*counter)});
   if (*counter < started_ms_ - kClockToleranceMs) return;
   // SCAN can miss a history that is created meanwhile.
-  add_if_exists(lock, redis::history_key(lock, redis::HistoryKey::standard));
-  add_if_exists(lock, redis::history_key(lock, redis::HistoryKey::tagged));
+  add_if_exists(lock, store::history_key(lock, store::HistoryKey::standard));
+  add_if_exists(lock, store::history_key(lock, store::HistoryKey::tagged));
 }
 
 void JobScan::add(const LockKey& lock, Found entry) {
@@ -97,7 +97,7 @@ void JobScan::add(const LockKey& lock, Found entry) {
     return abort(redis::failed("too many locks to list; use a pattern, as in --list 'a*'"));
   }
   if (!found.contains(lock.get())) bytes_ += 3 * lock.get().size() + kEntryOverhead;
-  const auto slot = redis::split_slot(lock);
+  const auto slot = store::split_slot(lock);
   if (slot && config_.action == config::Action::history)
     slots[slot->first.get()].insert(lock.get());
   if (!matches(lock)) return;

@@ -10,7 +10,7 @@
 
 #include "config/config.h"
 #include "inspect/key_scan.h"
-#include "redis/scripts.h"
+#include "store/scripts.h"
 
 namespace redlock::inspect {
 
@@ -33,7 +33,7 @@ class JobScan : public KeyScan {
   void on_list_key(const std::string& key);
   void on_counter(const LockKey& lock, const redis::Reply& reply);
   void add_if_exists(const LockKey& lock, const std::string& key,
-                     std::int64_t min_pttl = redis::scripts::kPttlNoExpiry);
+                     std::int64_t min_pttl = store::scripts::kPttlNoExpiry);
   void add(const LockKey& lock, Found entry = {.needs_read = true, .counter = 0});
   bool matches(const LockKey& lock) const;
 

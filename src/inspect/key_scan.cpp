@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "inspect/trial_run.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
+#include "store/keys.h"
 
 namespace redlock::inspect {
 namespace {
@@ -141,7 +141,7 @@ void KeyScan::on_scan_reply(const redis::Reply& reply) {
   progress_.add_scanned(static_cast<std::size_t>(count_.get()));
   count_.on_scan(elapsed());
   for (const redis::Reply& key : reply.elements[1].elements) {
-    if (key.text.find(kScratchName) == std::string::npos) keys_.push_back(key.text);
+    if (key.text.find(store::kScratchName) == std::string::npos) keys_.push_back(key.text);
   }
   cursor_ = reply.elements[0].text;
   finished_ = cursor_ == "0";

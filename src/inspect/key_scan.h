@@ -6,13 +6,13 @@
 #include <string>
 #include <vector>
 
+#include "client/batch_client.h"
 #include "inspect/progress.h"
 #include "inspect/scan_count.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
-class KeyScan : public redis::Pipeline {
+class KeyScan : public client::Pipeline {
  public:
   /// Adds to `nodes` the masters that may have received keys from this one and are not among the
   /// `scanned`, or were scanned too early.

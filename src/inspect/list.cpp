@@ -15,17 +15,17 @@
 #include "inspect/lock_report.h"
 #include "inspect/occurrence_report.h"
 #include "inspect/sparse_table.h"
-#include "redis/lock_text.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
 
 /// Without a prefix every key matches, so one without an expiry counts only if it holds a token.
-bool is_lock(const config::Config& config, const redis::LockStatus& status) {
+bool is_lock(const config::Config& config, const store::LockStatus& status) {
   return !config.lock.prefix.empty() || !status.remaining.is_infinite() ||
-         redis::parse_holder(status.holder).has_value();
+         store::parse_holder(status.holder).has_value();
 }
 
 NamedView listed_view(const config::Config& config, const std::string& name,
@@ -60,21 +60,21 @@ void add_lock_rows(SparseTable& table, const NamedView& view, const JobCopies& c
   const auto servers = [&copies](auto count) {
     return copies.size() > 1 ? fmt::format("{} of {}", count, copies.size()) : "";
   };
-  if (const std::optional<redis::LockStatus>& status = view.lock.holder) {
+  if (const std::optional<store::LockStatus>& status = view.lock.holder) {
     const std::string left = ends_in_cell(status->remaining);
-    if (const auto holder = redis::parse_holder(status->holder)) {
+    if (const auto holder = store::parse_holder(status->holder)) {
       table.add({printable(view.name), holder->host,
                  holder->finished ? "done" : std::to_string(holder->pid),
                  report::local_time(holder->since), left, servers(view.lock.agreeing),
                  report::printable_occurrence(view.occurrence), holder->user, holder->note});
     } else {
       table.add({printable(view.name),
-                 redis::is_reservation(status->holder) ? "the next waiter" : "another program", "-",
+                 store::is_reservation(status->holder) ? "the next waiter" : "another program", "-",
                  "-", left, servers(view.lock.agreeing)});
     }
   }
   if (!view.pause) return;
-  const redis::Holder& origin = view.pause->origin;
+  const store::Holder& origin = view.pause->origin;
   const auto paused =
       std::ranges::count_if(copies, [](const JobData& copy) { return copy.pause.has_value(); });
   table.add({printable(view.name), origin.host, "paused", report::local_time(origin.since),
@@ -83,7 +83,7 @@ void add_lock_rows(SparseTable& table, const NamedView& view, const JobCopies& c
 
 }  // namespace
 
-int list_locks(const config::Config& config, redis::QueryClient& client, Log& log) {
+int list_locks(const config::Config& config, client::QueryClient& client, Log& log) {
   SparseTable table(
       {"NAME", "HOLDER", "PID", "SINCE", "ENDS IN", "SERVERS", "OCCURRENCE", "USER", "NOTE"});
   JsonArrayPrinter array;

@@ -2,12 +2,12 @@
 #pragma once
 
 #include "base/log.h"
+#include "client/batch_client.h"
 #include "config/config.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
 /// Prints the locks to stdout. Returns the exit status: 0 if the list is complete, even if empty.
-int list_locks(const config::Config& config, redis::QueryClient& client, Log& log);
+int list_locks(const config::Config& config, client::QueryClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -9,7 +9,7 @@
 #include "core/deadlines.h"
 #include "inspect/job_query.h"
 #include "inspect/lock_query.h"
-#include "redis/lock_text.h"
+#include "store/keys.h"
 
 namespace redlock::inspect {
 namespace {
@@ -50,7 +50,7 @@ void Listing::for_each(const OnJob& on_job) {
 
 /// A migrated key can be missed on both nodes, so the target is scanned again after the source.
 void Listing::scan(Progress& progress) {
-  scans_ = client_.query<JobScan>(redis::Scope::masters, config_, &progress);
+  scans_ = client_.query<JobScan>(client::Scope::masters, config_, &progress);
   std::vector<redis::Endpoint> scanned;
   scanned.reserve(scans_.size());
   for (const JobScan& scan : scans_) scanned.push_back(scan.endpoint);
@@ -69,7 +69,7 @@ std::vector<Listing::Entry> Listing::entries() const {
   std::vector<Entry> all;
   for (const JobScan& scan : scans_) {
     for (const auto& [key, found] : scan.found)
-      all.push_back({redis::name_of(key, config_.lock.prefix).value(), &key});
+      all.push_back({store::name_of(key, config_.lock.prefix).value(), &key});
   }
   const auto identity = [](const Entry& entry) { return std::tie(entry.name, *entry.key); };
   std::ranges::sort(all, {}, identity);
@@ -116,7 +116,7 @@ void Listing::read_page(std::size_t deployment, std::span<JobCopies> page) {
     if (on_node.empty()) nodes.push_back(scan->endpoint);
     on_node.push_back(&copies[deployment]);
   }
-  const JobQuery::SelectJobs select = [&jobs](const redis::ServerResult& server) {
+  const JobQuery::SelectJobs select = [&jobs](const client::ServerResult& server) {
     return jobs.at(server.endpoint.display());
   };
   for (const JobQuery& query : client_.query_nodes<JobQuery>(deployment, nodes, config_, select)) {

@@ -10,10 +10,10 @@
 #include <vector>
 
 #include "base/log.h"
+#include "client/batch_client.h"
 #include "config/config.h"
 #include "inspect/job_data.h"
 #include "inspect/job_scan.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
@@ -22,7 +22,7 @@ class Listing {
   using OnJob = std::function<void(const std::string& name, const JobCopies& copies)>;
 
   /// The arguments must outlive the listing.
-  Listing(const config::Config& config, redis::QueryClient& client, Log& log)
+  Listing(const config::Config& config, client::QueryClient& client, Log& log)
       : config_(config), client_(client), log_(log) {}
 
   /// Calls `on_job` in the order of the names, also for jobs that turn out to have no data. No
@@ -48,7 +48,7 @@ class Listing {
   void add_problem(const Problem& problem);
 
   const config::Config& config_;
-  redis::QueryClient& client_;
+  client::QueryClient& client_;
   Log& log_;
   std::list<JobScan> scans_;
   std::vector<Problem> problems_;

@@ -9,7 +9,7 @@
 #include "config/exit_code.h"
 #include "core/deadlines.h"
 #include "inspect/job_query.h"
-#include "redis/lock_status.h"
+#include "store/lock_status.h"
 
 namespace redlock::inspect {
 namespace {
@@ -59,12 +59,12 @@ LockView::Server server_view(const JobData& job, std::uint32_t slot) {
         .name = job.server, .error = job.lock_error->reason, .error_code = job.lock_error->kind};
   }
   const auto found = job.locks.find(slot);
-  redis::LockStatus status = found == job.locks.end() ? redis::LockStatus() : found->second;
+  store::LockStatus status = found == job.locks.end() ? store::LockStatus() : found->second;
   if (job.pause) status.pause = job.pause;
   return {.name = job.server, .status = std::move(status)};
 }
 
-LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client) {
+LockSnapshot query_lock(const config::Config& config, client::QueryClient& client) {
   const JobCopies copies = query_job(config, client);
   NamedHistory history = history_of(config.lock.name.get(), copies);
   LockSnapshot snapshot{
@@ -77,7 +77,7 @@ LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client
       .is_slot = std::ranges::any_of(copies, &JobData::is_slot),
       .pause_denied = !history.pause && std::ranges::any_of(copies, &JobData::pause_denied)};
   if (config.action != config::Action::status || config.lock.slot_keys.size() > 1) return snapshot;
-  std::vector<redis::OccurrenceRecord> records;
+  std::vector<store::OccurrenceRecord> records;
   records.reserve(copies.size());
   for (const JobData& copy : copies) records.push_back(copy.record);
   snapshot.occurrence =
@@ -106,16 +106,16 @@ int unknown_code(const std::vector<NamedView>& slots) {
   return config::kExitUnavailable;
 }
 
-int report_failures(const config::Config& config, const std::vector<redis::ServerResult>& queries,
+int report_failures(const config::Config& config, const std::vector<client::ServerResult>& queries,
                     Log& log) {
   std::vector<bool> reached(config.servers.urls.size(), true);
-  for (const redis::ServerResult& query : queries) {
+  for (const client::ServerResult& query : queries) {
     if (query.failure) reached[query.deployment] = false;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   const bool enough = count >= core::quorum_of(reached.size());
   std::vector<Problem> problems;
-  for (const redis::ServerResult& query : queries) {
+  for (const client::ServerResult& query : queries) {
     if (!query.failure) continue;
     problems.emplace_back(query.server, *query.failure);
     log.write(enough ? LogLevel::warning : LogLevel::error, problems.back().text);

@@ -6,11 +6,11 @@
 #include <vector>
 
 #include "base/log.h"
+#include "client/batch_client.h"
 #include "config/config.h"
 #include "inspect/job_data.h"
 #include "inspect/lock_report.h"
 #include "inspect/occurrence_view.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
@@ -21,7 +21,7 @@ struct LockSnapshot {
   JobHistory job = {};
   /// Only for --status of a lock without slots.
   std::optional<OccurrenceView> occurrence = {};
-  std::optional<redis::Pause> pause = {};
+  std::optional<store::Pause> pause = {};
   /// One for each server whose locks, pause, history, record, counters or queue could not be read.
   std::vector<Problem> problems = {};
   /// A quorum has no problem.
@@ -33,7 +33,7 @@ struct LockSnapshot {
   /// No pause was found, but the ACL of a server denies the pause key.
   bool pause_denied = false;
 };
-LockSnapshot query_lock(const config::Config& config, redis::QueryClient& client);
+LockSnapshot query_lock(const config::Config& config, client::QueryClient& client);
 
 /// The state of a slot in one deployment; see JobData::locks.
 LockView::Server server_view(const JobData& job, std::uint32_t slot);
@@ -46,7 +46,7 @@ const LockView& first_unknown(const std::vector<NamedView>& slots);
 int unknown_code(const std::vector<NamedView>& slots);
 
 /// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
-int report_failures(const config::Config& config, const std::vector<redis::ServerResult>& queries,
+int report_failures(const config::Config& config, const std::vector<client::ServerResult>& queries,
                     Log& log);
 
 /// Writes `text` to stdout; errors are detected when stdout is flushed.

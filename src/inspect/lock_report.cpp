@@ -8,17 +8,17 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
-#include "redis/lock_text.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 #include "report/table.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
 
 using Row = std::vector<std::string>;
 
-std::string describe(const redis::LockStatus& status, const LockKey& key, TimePoint now) {
+std::string describe(const store::LockStatus& status, const LockKey& key, TimePoint now) {
   if (!status.exists) return status.pause ? "paused" : "free";
   core::ServerReport report;
   report.holder = status.holder;
@@ -41,9 +41,9 @@ std::string describe(const LockView& lock, TimePoint now) {
   RR_UNREACHABLE();
 }
 
-std::string details_text(const redis::LockStatus& status) {
+std::string details_text(const store::LockStatus& status) {
   std::vector<std::string> facts;
-  if (const auto holder = redis::parse_holder(status.holder); holder && !holder->finished) {
+  if (const auto holder = store::parse_holder(status.holder); holder && !holder->finished) {
     facts.push_back("since " + report::local_time(holder->since));
   }
   if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
@@ -72,8 +72,8 @@ const char* state_name(const NamedView& view) {
   return kStates[static_cast<std::size_t>(view.lock.state)];
 }
 
-void add_holder(JsonObject& object, const redis::LockStatus& status) {
-  const auto holder = redis::parse_holder(status.holder);
+void add_holder(JsonObject& object, const store::LockStatus& status) {
+  const auto holder = store::parse_holder(status.holder);
   std::string who = "null";
   if (holder) {
     JsonObject members;
@@ -120,7 +120,7 @@ JsonObject json_of(const NamedView& view, bool with_servers) {
   return object.json("servers", json_array(servers));
 }
 
-void add_pause(JsonObject& object, const std::optional<redis::Pause>& pause) {
+void add_pause(JsonObject& object, const std::optional<store::Pause>& pause) {
   if (pause) object.json("pause", report::pause_json(pause->origin, pause->remaining));
 }
 

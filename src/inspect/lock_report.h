@@ -18,7 +18,7 @@ struct NamedView {
   /// Counted from 1; 0 for the key without a slot suffix.
   std::uint32_t slot = 0;
   /// The pause of the job.
-  std::optional<redis::Pause> pause = {};
+  std::optional<store::Pause> pause = {};
   /// Only for --list: the holder's occurrence ID, if it has one; not sanitized.
   std::string occurrence = {};
   RecordProblem record_problem = {};

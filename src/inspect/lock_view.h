@@ -9,7 +9,7 @@
 
 #include "base/strong.h"
 #include "redis/errors.h"
-#include "redis/lock_status.h"
+#include "store/lock_status.h"
 
 namespace redlock::inspect {
 
@@ -41,7 +41,7 @@ struct LockView {
   struct Server {
     std::string name;
     /// nullopt if the query failed; see `error`.
-    std::optional<redis::LockStatus> status = {};
+    std::optional<store::LockStatus> status = {};
     std::string error = {};
     redis::Failure::Kind error_code = redis::Failure::Kind::failed;
   };
@@ -50,7 +50,7 @@ struct LockView {
   std::vector<Server> servers;
   State state = State::unknown;
   /// The holder on the most servers, if any, and the number of those servers.
-  std::optional<redis::LockStatus> holder = {};
+  std::optional<store::LockStatus> holder = {};
   std::size_t agreeing = 0;
 
   /// The longest wait queue of any server; nullopt if none could be read.

@@ -4,9 +4,10 @@
 
 namespace redlock::inspect {
 
-std::optional<core::Start> query_success(const config::Config& config, redis::QueryClient& client) {
+std::optional<core::Start> query_success(const config::Config& config,
+                                         client::QueryClient& client) {
   for (const JobData& copy : query_job(config, client)) {
-    for (const redis::Occurrence& occurrence : copy.record.occurrences) {
+    for (const store::Occurrence& occurrence : copy.record.occurrences) {
       if (occurrence.id != config.lock.occurrence.id) continue;
       if (const core::Start* const success = core::find_success(occurrence.starts)) return *success;
     }

@@ -3,14 +3,14 @@
 
 #include <optional>
 
+#include "client/batch_client.h"
 #include "config/config.h"
 #include "core/occurrence.h"
-#include "redis/query_client.h"
 
 namespace redlock::inspect {
 
 /// The successful start of the configured occurrence on any one server; nullopt if no server that
 /// could be read has one. Writes nothing.
-std::optional<core::Start> query_success(const config::Config& config, redis::QueryClient& client);
+std::optional<core::Start> query_success(const config::Config& config, client::QueryClient& client);
 
 }  // namespace redlock::inspect

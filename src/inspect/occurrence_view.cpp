@@ -8,21 +8,21 @@
 
 #include "core/deadlines.h"
 #include "inspect/record_problem.h"
-#include "redis/lock_text.h"
 #include "report/occurrence_text.h"
+#include "store/token.h"
 
 namespace redlock::inspect {
 namespace {
 
-using OccurrenceRecords = std::vector<redis::OccurrenceRecord>;
+using OccurrenceRecords = std::vector<store::OccurrenceRecord>;
 
 /// If no majority agrees on the lock, one server with the run's token is enough.
 bool is_running(const core::Start& start, const LockView& lock) {
   if (start.state != core::Start::State::running || lock.state == LockView::State::free) {
     return false;
   }
-  const auto holds = [&start](const std::optional<redis::LockStatus>& status) {
-    const auto holder = status ? redis::parse_holder(status->holder) : std::nullopt;
+  const auto holds = [&start](const std::optional<store::LockStatus>& status) {
+    const auto holder = status ? store::parse_holder(status->holder) : std::nullopt;
     return holder && !holder->finished && status->holder.starts_with(start.run + '.');
   };
   if (lock.state == LockView::State::held) return holds(lock.holder);
@@ -31,8 +31,8 @@ bool is_running(const core::Start& start, const LockView& lock) {
 
 core::Starts counted_starts(const OccurrenceRecords& records, const std::string& id) {
   core::Starts starts;
-  for (const redis::OccurrenceRecord& record : records) {
-    const auto found = std::ranges::find(record.occurrences, id, &redis::Occurrence::id);
+  for (const store::OccurrenceRecord& record : records) {
+    const auto found = std::ranges::find(record.occurrences, id, &store::Occurrence::id);
     if (found != record.occurrences.end()) core::merge(starts, found->starts);
   }
   std::erase_if(starts, std::not_fn(&core::Start::counts));
@@ -45,9 +45,9 @@ std::string current_id(const OccurrenceRecords& records, const LockView& lock) {
   const auto runs = [&lock](const core::Start& start) { return is_running(start, lock); };
   std::string latest;
   std::int64_t latest_time = -1;
-  for (const redis::OccurrenceRecord& record : records) {
+  for (const store::OccurrenceRecord& record : records) {
     bool is_first = true;
-    for (const redis::Occurrence& occurrence : record.occurrences) {
+    for (const store::Occurrence& occurrence : record.occurrences) {
       const core::Starts starts = counted_starts(records, occurrence.id);
       if (std::ranges::any_of(starts, runs)) return occurrence.id;
       if (starts.empty() || !std::exchange(is_first, false)) continue;

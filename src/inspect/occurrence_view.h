@@ -9,7 +9,7 @@
 #include "config/config.h"
 #include "core/occurrence.h"
 #include "inspect/lock_view.h"
-#include "redis/occurrence_record.h"
+#include "store/occurrences.h"
 
 namespace redlock::inspect {
 
@@ -42,6 +42,6 @@ struct OccurrenceView {
 /// nullopt if there is none. `records` corresponds to `lock.servers`, which has all deployments.
 std::optional<OccurrenceView> occurrence_view(const config::OccurrenceConfig& requested,
                                               const LockView& lock,
-                                              const std::vector<redis::OccurrenceRecord>& records);
+                                              const std::vector<store::OccurrenceRecord>& records);
 
 }  // namespace redlock::inspect

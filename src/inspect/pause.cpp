@@ -14,23 +14,23 @@
 #include "os/clock.h"
 #include "os/identity.h"
 #include "redis/errors.h"
-#include "redis/pause.h"
 #include "report/holder_text.h"
+#include "store/pause.h"
 
 namespace redlock::inspect {
 namespace {
 
-using redis::scripts::Code;
+using store::scripts::Code;
 
 /// Each script has one key, so that it also works during a hash slot migration.
 class PauseUpdate : public Update {
  public:
-  PauseUpdate(const config::Config& config, const redis::Holder& origin, std::size_t /*index*/)
+  PauseUpdate(const config::Config& config, const store::Holder& origin, std::size_t /*index*/)
       : Update(config) {
-    const std::string key = redis::pause_key(config.lock.key);
+    const std::string key = store::pause_key(config.lock.key);
     const redis::Command copy =
-        redis::pause_command(config.lock.key.get(), origin, config.inspect.pause);
-    update(redis::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
+        store::pause_command(config.lock.key.get(), origin, config.inspect.pause);
+    update(store::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
       replaced = code == Code::ok;
       if (code != Code::held) return update(copy);
       failure = redis::misconfigured(fmt::format(
@@ -45,11 +45,11 @@ class ResumeUpdate : public Update {
  public:
   ResumeUpdate(const config::Config& config, std::size_t /*index*/) : Update(config) {
     const LockKey& key = config.lock.key;
-    update(redis::resume_command(redis::pause_key(key)), [this, &key](Code pause) {
-      update(redis::resume_command(key.get()), [this, &key, pause](Code copy) {
+    update(store::resume_command(store::pause_key(key)), [this, &key](Code pause) {
+      update(store::resume_command(key.get()), [this, &key, pause](Code copy) {
         was_paused = pause == Code::ok || copy == Code::ok;
         // If this fails, the waiters find out by polling.
-        if (was_paused) send(redis::notify_command(key), [](const redis::Reply&) {});
+        if (was_paused) send(store::notify_command(key), [](const redis::Reply&) {});
       });
     });
   }
@@ -62,14 +62,14 @@ JsonObject job_json(const config::LockConfig& lock) {
 }
 
 /// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
-bool reject_slot_name(const config::Config& config, redis::QueryClient& client, Log& log) {
-  if (!redis::split_slot(config.lock.key) || !query_lock(config, client).is_slot) return false;
+bool reject_slot_name(const config::Config& config, client::QueryClient& client, Log& log) {
+  if (!store::split_slot(config.lock.key) || !query_lock(config, client).is_slot) return false;
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
   return true;
 }
 
 /// Warns if the job is still running, or if NAME may be mistyped.
-void warn_about_paused_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+void warn_about_paused_job(const config::Config& config, client::QueryClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
   if (!snapshot.history_problem.empty())
     return log.warning("cannot determine whether the job is still running; see --status");
@@ -84,17 +84,17 @@ void warn_about_paused_job(const config::Config& config, redis::QueryClient& cli
 
 }  // namespace
 
-int pause_job(const config::Config& config, redis::QueryClient& client, Log& log) {
+int pause_job(const config::Config& config, client::QueryClient& client, Log& log) {
   if (reject_slot_name(config, client, log)) return config::kExitUsage;
   // Parsing yields the escaped and truncated text that other hosts will see.
-  const redis::Holder origin =
-      redis::parse_origin(redis::format_origin({.host = os::host_name(),
+  const store::Holder origin =
+      store::parse_origin(store::format_origin({.host = os::host_name(),
                                                 .pid = ::getpid(),
                                                 .since = os::wall_ms() / 1000,
                                                 .user = os::user_name(),
                                                 .note = config.lock.note.value_or("")}))
           .value();
-  const auto updates = client.query<PauseUpdate>(redis::Scope::update, config, origin);
+  const auto updates = client.query<PauseUpdate>(client::Scope::update, config, origin);
   if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
     log.error(
         "the pause is not confirmed, so the job may still start; repeat --pause, or use --resume "
@@ -113,8 +113,8 @@ int pause_job(const config::Config& config, redis::QueryClient& client, Log& log
   return 0;
 }
 
-int resume_job(const config::Config& config, redis::QueryClient& client, Log& log) {
-  const auto updates = client.query<ResumeUpdate>(redis::Scope::update, config);
+int resume_job(const config::Config& config, client::QueryClient& client, Log& log) {
+  const auto updates = client.query<ResumeUpdate>(client::Scope::update, config);
   if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
     log.error("the job may still be paused; repeat --resume");
     return code;

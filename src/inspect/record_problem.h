@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "redis/occurrence_record.h"
+#include "store/occurrences.h"
 
 namespace redlock::inspect {
 
@@ -16,7 +16,7 @@ struct RecordProblem {
   bool is_fault = false;
 
   /// Adds the error of a server, if any. A fault takes precedence over a denial.
-  void add(const std::string& server, const std::optional<redis::RecordError>& error) {
+  void add(const std::string& server, const std::optional<store::RecordError>& error) {
     if (!error || is_fault) return;
     text = server + ": " + error->reason;
     is_fault = !error->refused;

@@ -6,28 +6,28 @@
 #include <string>
 #include <vector>
 
+#include "client/batch_client.h"
 #include "core/incident.h"
-#include "redis/history.h"
-#include "redis/query_client.h"
+#include "store/history.h"
 
 namespace redlock::inspect {
 namespace {
 
-class NoticeUpdate : public redis::Pipeline {
+class NoticeUpdate : public client::Pipeline {
  public:
   NoticeUpdate(const config::LockConfig& lock, const report::Incidents& incidents,
                std::size_t /*index*/)
       : Pipeline(Routing::follow), reporters(incidents.all.size()) {
     for (std::size_t i = 0; i < incidents.all.size(); ++i) {
       const report::Incident& incident = incidents.all[i];
-      send(redis::notice_command(lock.key, incident.notice,
+      send(store::notice_command(lock.key, incident.notice,
                                  incident.message.empty() ? "" : incidents.run,
                                  incident.quiet_period, lock.occurrence.id),
-           [this, i](const redis::Reply& reply) { reporters[i] = redis::parse_reporter(reply); });
+           [this, i](const redis::Reply& reply) { reporters[i] = store::parse_reporter(reply); });
       if (incident.unfinished_run.empty()) continue;
       // If this fails, the next holder merely repeats the report.
-      for (const auto which : {redis::HistoryKey::standard, redis::HistoryKey::tagged}) {
-        send(redis::record_unknown_command(lock.key, which, incident.unfinished_run),
+      for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
+        send(store::record_unknown_command(lock.key, which, incident.unfinished_run),
              [](const redis::Reply&) {});
       }
     }
@@ -49,9 +49,9 @@ void report_once(const config::Config& config, const report::Incidents& incident
   // Signals are blocked, and a failure costs only a duplicate report.
   core::Timing timing = config.lock.timing;
   timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
-  redis::QueryClient client(servers, timing, tls, signals);
+  client::QueryClient client(servers, timing, tls, signals);
   const std::list<NoticeUpdate> updates =
-      client.query<NoticeUpdate>(redis::Scope::one, config.lock, incidents);
+      client.query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
   for (std::size_t i = 0; i < incidents.all.size(); ++i) {
     if (incidents.all[i].message.empty()) continue;
     std::vector<std::optional<std::string>> reporters;

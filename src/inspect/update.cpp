@@ -18,7 +18,7 @@ void Update::update(redis::Command script, OnCode on_code, Access access) {
       return;
     }
     needs_wait_ = config_.servers.wait_replicas > 0;
-    if (on_code) on_code(redis::scripts::Code{reply.elements[0].integer});
+    if (on_code) on_code(store::scripts::Code{reply.elements[0].integer});
   });
 }
 

@@ -4,17 +4,17 @@
 #include <cstdint>
 #include <functional>
 
+#include "client/batch_client.h"
 #include "config/config.h"
-#include "redis/query_client.h"
-#include "redis/scripts.h"
+#include "store/scripts.h"
 
 namespace redlock::inspect {
 
-class Update : public redis::Pipeline {
+class Update : public client::Pipeline {
  protected:
   explicit Update(const config::Config& config) : Pipeline(Routing::sticky), config_(config) {}
 
-  using OnCode = std::function<void(redis::scripts::Code)>;
+  using OnCode = std::function<void(store::scripts::Code)>;
   /// With `optional`, a script whose key the ACL denies is ignored.
   enum class Access { required, optional };
   /// Sends a script whose reply is {CODE}. Any other reply sets `failure`, and `on_code` is not

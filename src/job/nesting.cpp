@@ -11,7 +11,7 @@
 #include "core/timing.h"
 #include "job/environment.h"
 #include "os/procfs.h"
-#include "redis/lock_text.h"
+#include "store/token.h"
 
 namespace redlock::job {
 namespace {
@@ -22,7 +22,7 @@ std::optional<std::uint64_t> parse_variable(const char* text) {
 
 /// Whether the run that set the lock variables is alive but not an ancestor: at(1), batch systems
 /// and CI agents copy the environment. False if that cannot be determined, as in a container.
-bool is_unrelated_run(const redis::Holder& outer) {
+bool is_unrelated_run(const store::Holder& outer) {
   const auto pid = static_cast<pid_t>(outer.pid);
   char name[16] = "";
   os::process_name(pid, name);
@@ -53,7 +53,7 @@ std::vector<config::LeaseDetails> find_outer_leases(const config::LockConfig& lo
     const auto min_ttl_ms = static_cast<std::uint64_t>(core::kMinTtl.ms());
     const auto max_ttl_ms = static_cast<std::uint64_t>(core::kMaxTtl.ms());
     // Ignore values that redlock-run cannot have set.
-    const auto holder = redis::parse_holder(token == nullptr ? "" : token);
+    const auto holder = store::parse_holder(token == nullptr ? "" : token);
     if (!holder || !fence || !ttl) continue;
     if (*ttl < min_ttl_ms || *ttl > max_ttl_ms) continue;
     if (is_unrelated_run(*holder)) continue;

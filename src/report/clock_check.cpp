@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "redis/lock_text.h"
+#include "store/token.h"
 
 namespace redlock::report {
 
@@ -21,7 +21,7 @@ void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
     offsets_[reply.node.get()] = std::clamp(*time, sent, now) - *time;
 
   const std::optional<core::PastRun>& run = outcome.previous_run;
-  const std::optional<redis::Holder> origin = run ? redis::parse_origin(run->origin) : std::nullopt;
+  const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;
   if (!origin || run->unfinished) return;
   const std::int64_t time = std::min<std::int64_t>(origin->since, 1LL << 40) + run->age.ms() / 1000;
   const std::int64_t offset = time - std::clamp(time, sent, now);

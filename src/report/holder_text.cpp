@@ -10,19 +10,19 @@
 #include "base/json.h"
 #include "base/printable.h"
 #include "os/clock.h"
-#include "redis/lock_text.h"
-#include "redis/pause.h"
 #include "report/format.h"
+#include "store/pause.h"
+#include "store/token.h"
 
 namespace redlock::report {
 namespace {
 
 /// The note ends a message, so that it cannot be mistaken for any other part.
-std::string note_suffix(const redis::Holder& holder) {
+std::string note_suffix(const store::Holder& holder) {
   return holder.note.empty() ? "" : "; note: " + holder.note;
 }
 
-std::string user_and_host(const redis::Holder& holder) {
+std::string user_and_host(const store::Holder& holder) {
   return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
 }
 
@@ -33,7 +33,7 @@ std::int64_t end_time(Duration remaining) {
 
 }  // namespace
 
-std::string pause_text(const redis::Holder& origin, Duration remaining) {
+std::string pause_text(const store::Holder& origin, Duration remaining) {
   const std::string until = remaining.is_infinite()
                                 ? "--resume"
                                 : fmt::format("{} ({} left)", local_time(end_time(remaining)),
@@ -41,7 +41,7 @@ std::string pause_text(const redis::Holder& origin, Duration remaining) {
   return fmt::format("paused by {} until {}{}", user_and_host(origin), until, note_suffix(origin));
 }
 
-std::string pause_json(const redis::Holder& origin, Duration remaining) {
+std::string pause_json(const store::Holder& origin, Duration remaining) {
   const bool ends = !remaining.is_infinite();
   return JsonObject()
       .text("user", origin.user)
@@ -54,15 +54,15 @@ std::string pause_json(const redis::Holder& origin, Duration remaining) {
 }
 
 std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now) {
-  if (redis::is_reservation(report.holder)) return "just released and reserved for the next waiter";
+  if (store::is_reservation(report.holder)) return "just released and reserved for the next waiter";
   const Duration left = std::max(report.received_at + report.remaining - now, Duration());
-  if (const auto origin = redis::parse_pause(report.holder))
+  if (const auto origin = store::parse_pause(report.holder))
     return pause_text(*origin, report.remaining.is_infinite() ? report.remaining : left);
   std::string note;
   std::string text = "held by another program";
   if (report.holder.empty()) {
     text = "held by another program (unknown format)";
-  } else if (const std::optional<redis::Holder> holder = redis::parse_holder(report.holder)) {
+  } else if (const std::optional<store::Holder> holder = store::parse_holder(report.holder)) {
     note = note_suffix(*holder);
     if (holder->finished && !report.remaining.is_infinite()) {
       return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host,

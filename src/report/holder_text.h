@@ -6,7 +6,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/lease.h"
-#include "redis/lock_text.h"
+#include "store/token.h"
 
 namespace redlock::report {
 
@@ -18,9 +18,9 @@ std::string holder_text(const core::ServerReport& report, const LockKey& key, Ti
 
 /// "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 /// `remaining` may be infinite.
-std::string pause_text(const redis::Holder& origin, Duration remaining);
+std::string pause_text(const store::Holder& origin, Duration remaining);
 /// The same as a JSON object: user, host, since, until, ends_in_ms and note; the last three may be
 /// null.
-std::string pause_json(const redis::Holder& origin, Duration remaining);
+std::string pause_json(const store::Holder& origin, Duration remaining);
 
 }  // namespace redlock::report

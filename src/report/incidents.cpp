@@ -12,18 +12,18 @@
 #include "core/incident.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "redis/history.h"
-#include "redis/occurrence_record.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
 #include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "store/history.h"
+#include "store/occurrences.h"
 
 namespace redlock::report {
 namespace {
 
-using Kind = redis::Notice::Kind;
+using Kind = store::Notice::Kind;
 
 constexpr std::int64_t kHour = 3600;
 /// A --once-for ID that is deleted within this many seconds may still be in use.
@@ -36,7 +36,7 @@ std::int64_t wall_seconds() {
 }
 
 std::string hash_of(std::string_view text) {
-  return fmt::format("{:016x}", redis::stable_hash(text));
+  return fmt::format("{:016x}", store::stable_hash(text));
 }
 
 std::string offset_text(std::int64_t offset) {
@@ -58,7 +58,7 @@ bool are_different(const std::string& schedule, const std::string& other) {
 
 /// A scheduled time is in use until the next one is due.
 bool is_in_use(const std::string& id, const core::Start& start) {
-  const std::int64_t next_due = redis::details_of(start).next_due;
+  const std::int64_t next_due = store::details_of(start).next_due;
   if (next_due != 0) return wall_seconds() < next_due;
   const bool is_scheduled_time =
       ::fnmatch("2[0-9]*-[01]?-[0-3]?T[0-2]?:[0-5]*", id.c_str(), 0) == 0;
@@ -71,7 +71,7 @@ bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
                       const core::Verdict& verdict) {
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
   // While a fleet moves from --once-per to --schedule, some hosts run it without the occurrence.
-  const std::optional<redis::Holder> holder = redis::parse_holder(lease.last_held()->holder);
+  const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder);
   const std::int64_t due = lock.occurrence.details.due;
   return lock.once_per == Duration() || due == 0 || !holder ||
          holder->since < due - schedule::kLookAheadSeconds;
@@ -125,7 +125,7 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
   // The value of another program's lock may be long, or a secret.
   const bool is_run = holder.runs || holder.finished;
   return dropped(Kind::held, is_run ? holder.holder_id : hash_of(holder.holder),
-                 is_run ? redis::without_note(holder.holder) : "",
+                 is_run ? store::without_note(holder.holder) : "",
                  fmt::format("{} (use {}; --history lists further skips): {}",
                              holder.finished ? "the lock is retained after an earlier start"
                                              : "the lock is taken by other work",
@@ -138,7 +138,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
   const core::Starts starts = lease_.other_starts();
   if ((!held && !is_skipped(verdict)) || starts.empty()) return std::nullopt;
   // A success comes first.
-  const std::string other = redis::details_of(starts.front()).schedule;
+  const std::string other = store::details_of(starts.front()).schedule;
   const std::string& own = occurrence_.details.schedule;
   if (!are_different(own, other)) return std::nullopt;
   return dropped(
@@ -152,7 +152,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
 std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
-    incident.unfinished_run = last->run.substr(0, redis::kIdDigits);
+    incident.unfinished_run = last->run.substr(0, store::kIdDigits);
     incident.message = exhausted_text(occurrence_.id, lease_.other_starts());
   } else if (const auto run = lease_.unfinished_run(); run && is_skipped(verdict) && !granted_) {
     incident.unfinished_run = run->id;
@@ -187,7 +187,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
 std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdict) const {
   if (verdict.ending != core::Ending::already_done || !lease_.result()) return std::nullopt;
   const core::Start& success = *lease_.result();
-  const std::optional<std::int64_t> theirs = redis::details_of(success).clock_offset;
+  const std::optional<std::int64_t> theirs = store::details_of(success).clock_offset;
   const std::optional<std::int64_t> ours = clocks_.server_offset();
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
   std::int64_t ahead = 0;
@@ -201,7 +201,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
   return dropped(
-      Kind::wrong_clock, "early", redis::without_note(success.token),
+      Kind::wrong_clock, "early", store::without_note(success.token),
       fmt::format("it was done too early, at {}, by a run {}, whose clock was {} that of "
                   "this host; synchronize the clocks, and run the job without --schedule "
                   "to catch up",
@@ -222,8 +222,8 @@ std::optional<Incident> IncidentFinder::dialect(const core::Verdict& verdict) co
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {
-  const std::optional<redis::Occurrence> evicted =
-      redis::parse_occurrence(std::string_view(evicted_).substr(0, evicted_.find('\n')));
+  const std::optional<store::Occurrence> evicted =
+      store::parse_occurrence(std::string_view(evicted_).substr(0, evicted_.find('\n')));
   const auto in_use = [&evicted](const core::Start& start) {
     return start.counts() && is_in_use(evicted->id, start);
   };

@@ -10,8 +10,8 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "redis/notice.h"
 #include "report/clock_check.h"
+#include "store/notices.h"
 
 namespace redlock::report {
 
@@ -19,7 +19,7 @@ namespace redlock::report {
 inline constexpr Duration kQuietPeriod = Duration::seconds(12LL * 3600);
 
 struct Incident {
-  redis::Notice notice;
+  store::Notice notice;
   /// Printable. Empty if the notice only starts a quiet period.
   std::string message;
   Duration quiet_period = kQuietPeriod;
@@ -57,7 +57,7 @@ class IncidentFinder {
   std::optional<Incident> dialect(const core::Verdict& verdict) const;
   std::optional<Incident> eviction() const;
   /// An incident of this run's occurrence, which was not started because of `reason`.
-  Incident dropped(redis::Notice::Kind kind, std::string cause, std::string detail,
+  Incident dropped(store::Notice::Kind kind, std::string cause, std::string detail,
                    const std::string& reason) const;
 
   const config::Config& config_;

@@ -7,14 +7,14 @@
 #include "base/json.h"
 #include "base/printable.h"
 #include "os/signal_name.h"
-#include "redis/lock_text.h"
-#include "redis/occurrence_record.h"
 #include "report/format.h"
+#include "store/occurrences.h"
+#include "store/token.h"
 
 namespace redlock::report {
 namespace {
 
-std::string holder_origin_text(const std::optional<redis::Holder>& origin) {
+std::string holder_origin_text(const std::optional<store::Holder>& origin) {
   if (!origin) return "on an unknown host";
   return fmt::format("on {} at {}", origin->host, local_time(origin->since));
 }
@@ -30,16 +30,16 @@ std::string occurrence_name(std::string_view id) {
 }
 
 std::string origin_text(const core::Start& start) {
-  return holder_origin_text(redis::parse_holder(start.token));
+  return holder_origin_text(store::parse_holder(start.token));
 }
 
 std::string origin_text(std::string_view origin) {
-  return holder_origin_text(redis::parse_origin(origin));
+  return holder_origin_text(store::parse_origin(origin));
 }
 
 std::string ending_text(const core::Start& start) {
   if (start.state == core::Start::State::succeeded) {
-    const int signal = redis::details_of(start).forwarded_signal;
+    const int signal = store::details_of(start).forwarded_signal;
     return signal == 0 ? "succeeded" : "exited with status 0 after " + os::signal_name(signal);
   }
   if (start.state == core::Start::State::running) {
@@ -53,7 +53,7 @@ std::string ending_text(const core::Start& start) {
 }
 
 std::int64_t start_time(const core::Start& start) {
-  return redis::parse_holder(start.token).value_or(redis::Holder()).since;
+  return store::parse_holder(start.token).value_or(store::Holder()).since;
 }
 
 const core::Start& latest_start(const core::Starts& starts) {
@@ -82,10 +82,10 @@ std::string unfinished_text(std::string_view origin) {
 }
 
 std::string start_json(const core::Start& start) {
-  const std::optional<redis::Holder> origin = redis::parse_holder(start.token);
+  const std::optional<store::Holder> origin = store::parse_holder(start.token);
   const std::optional<std::int64_t> value = start.value;
   const bool exited = start.outcome == "success" || start.outcome == "failure";
-  const redis::StartDetails details = redis::details_of(start);
+  const store::StartDetails details = store::details_of(start);
   JsonObject object;
   object.json("host", origin ? json_string(origin->host) : "null")
       .number("pid", origin ? std::optional(origin->pid) : std::nullopt)

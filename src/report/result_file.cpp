@@ -12,6 +12,7 @@
 #include "os/clock.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
+#include "store/token.h"
 
 namespace redlock::report {
 namespace {
@@ -38,7 +39,7 @@ std::string json_of(const core::CommandStatus& status, Duration ran) {
 }
 
 std::string json_of(const core::PastRun& run) {
-  const redis::Holder origin = redis::parse_origin(run.origin).value_or(redis::Holder());
+  const store::Holder origin = store::parse_origin(run.origin).value_or(store::Holder());
   return JsonObject()
       .text("host", origin.host)
       .number("pid", origin.pid)

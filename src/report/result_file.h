@@ -38,7 +38,7 @@ struct RunRecord {
   core::Starts other_starts = {};
   /// Whether a quorum has stored this run's result for it; nullopt if COMMAND did not run.
   std::optional<bool> recorded = {};
-  /// redis::name_of() the reason for which the occurrence was dropped; empty if it was not.
+  /// store::name_of() the reason for which the occurrence was dropped; empty if it was not.
   std::string skip_reason = {};
   /// The previous holder, if it has recorded no result.
   std::optional<core::PastRun> unfinished_run = {};

@@ -10,11 +10,11 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
-#include "redis/lock_text.h"
 #include "report/holder_text.h"
 #include "report/incidents.h"
 #include "report/occurrence_text.h"
 #include "report/run_logger.h"
+#include "store/keys.h"
 
 namespace redlock::report {
 namespace {
@@ -205,7 +205,7 @@ void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
 void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
-                        servers_[reply.node.get()], printable(redis::pause_key(config_.lock.key))));
+                        servers_[reply.node.get()], printable(store::pause_key(config_.lock.key))));
 }
 
 void RunLogger::schedule_progress(TimePoint now) {

@@ -2,9 +2,9 @@
 #include <fmt/format.h>
 
 #include "core/incident.h"
-#include "redis/occurrence_record.h"
 #include "report/occurrence_text.h"
 #include "report/run_logger.h"
+#include "store/occurrences.h"
 
 namespace redlock::report {
 
@@ -21,7 +21,7 @@ void RunLogger::log_occurrence_start() {
 
 void RunLogger::log_already_done() {
   const core::Start success = run_.lease().result().value_or(core::Start());
-  const bool signalled = redis::details_of(success).forwarded_signal != 0;
+  const bool signalled = store::details_of(success).forwarded_signal != 0;
   log_.warning(fmt::format("already done: {} ran {}{}", occurrence_name(), origin_text(success),
                            signalled ? " and " + ending_text(success) : ""));
 }

@@ -5,6 +5,7 @@
 #include "os/clock.h"
 #include "report/metrics.h"
 #include "report/report_writer.h"
+#include "store/keys.h"
 
 namespace redlock::report {
 namespace {
@@ -24,8 +25,8 @@ RunRecord record_without_lock(const config::LockConfig& lock) {
 void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
   RunRecord record = result.record ? *result.record : record_without_lock(config.lock);
   for (const Incident& incident : result.incidents.all) {
-    const redis::Notice::Kind kind = incident.notice.kind;
-    if (kind != redis::Notice::Kind::other) record.skip_reason = redis::name_of(kind);
+    const store::Notice::Kind kind = incident.notice.kind;
+    if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);
   }
   const auto write = [&log](const std::string& path, WriteMode mode,
                             const ContentBuilder& build_content) {

@@ -156,33 +156,33 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
 
 Runtime::~Runtime() = default;
 
-redis::NodeTimeouts Runtime::node_limits() const {
+client::NodeTimeouts Runtime::node_limits() const {
   const Duration limit = run_.lease().connect_limit();
   return {.connect = limit, .reply = limit};
 }
 
 void Runtime::add_node(ServerIndex node, const redis::Url& server) {
   const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
-  const redis::Node::Sinks sinks{
+  const client::Node::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
             node_events_.emplace_back(core::ServerReply{node, request, std::move(outcome)});
           },
       .link =
-          [this, node](redis::Node::Link link) {
-            const bool up = link != redis::Node::Link::down;
+          [this, node](client::Node::Link link) {
+            const bool up = link != client::Node::Link::down;
             const bool suspect =
-                link == redis::Node::Link::suspect || (up && may_be_duplicate(node));
+                link == client::Node::Link::suspect || (up && may_be_duplicate(node));
             node_events_.emplace_back(core::ServerLink{node, up, suspect});
           },
       .notification =
-          [this, node](const redis::Node::Notification& notification) {
+          [this, node](const client::Node::Notification& notification) {
             node_events_.emplace_back(core::Notified{node, notification.turns, notification.slot});
           },
       .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
-  nodes_.push_back(std::make_unique<redis::Node>(server, config_.servers.sentinel, node_limits(),
-                                                 io, identity_, sinks));
+  nodes_.push_back(std::make_unique<client::Node>(server, config_.servers.sentinel, node_limits(),
+                                                  io, identity_, sinks));
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
@@ -200,7 +200,7 @@ Token Runtime::token(core::Attempt attempt) {
   if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
   if (attempt != token_attempt_) {
     token_attempt_ = attempt;
-    token_ = redis::make_token(identity_.run_id, attempt,
+    token_ = store::make_token(identity_.run_id, attempt,
                                {.host = host_,
                                 .pid = ::getpid(),
                                 .since = attempt_start_ms(attempt) / 1000,

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "client/lease_client.h"
 #include "config/config.h"
 #include "core/run.h"
 #include "job/environment.h"
@@ -23,9 +24,7 @@
 #include "os/foreign_children.h"
 #include "os/signals.h"
 #include "os/terminal.h"
-#include "redis/lock_text.h"
 #include "redis/lookups.h"
-#include "redis/node.h"
 #include "report/incidents.h"
 #include "report/result_file.h"
 #include "report/run_logger.h"
@@ -64,7 +63,7 @@ class Runtime {
   std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_node(ServerIndex node, const redis::Url& server);
-  redis::NodeTimeouts node_limits() const;
+  client::NodeTimeouts node_limits() const;
   bool may_be_duplicate(ServerIndex node) const;
   void process_events();
   void detect_clock_jump();
@@ -97,9 +96,9 @@ class Runtime {
   core::Random random_;
   core::Run run_;
   report::IncidentFinder incident_finder_;
-  redis::LockIdentity identity_;
+  store::LockIdentity identity_;
   std::deque<core::RunInput> node_events_;
-  std::vector<std::unique_ptr<redis::Node>> nodes_;
+  std::vector<std::unique_ptr<client::Node>> nodes_;
   std::unique_ptr<report::RunLogger> logger_;
   std::unique_ptr<report::Recorder> recorder_;
   ServiceManager service_manager_;

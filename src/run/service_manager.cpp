@@ -10,7 +10,7 @@
 #include <variant>
 
 #include "base/printable.h"
-#include "redis/lock_text.h"
+#include "store/token.h"
 
 namespace redlock::run {
 namespace {
@@ -128,7 +128,7 @@ void ServiceManager::tick(TimePoint now) {
       fields = fmt::format("STATUS=waiting for the lock {}", name_);
       const std::optional<core::ServerReport>& held = run_.lease().last_held();
       const auto holder =
-          held && held->may_be_held(now) ? redis::parse_holder(held->holder) : std::nullopt;
+          held && held->may_be_held(now) ? store::parse_holder(held->holder) : std::nullopt;
       if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
       if (held && held->paused && held->may_be_held(now)) fields += ", which is paused";
       fields += '\n';

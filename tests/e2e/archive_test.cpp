@@ -7,8 +7,9 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "redis/lease_scripts.h"
-#include "redis/lock_text.h"
+#include "store/keys.h"
+#include "store/lease_scripts.h"
+#include "store/token.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("archive");
@@ -20,20 +21,20 @@ const LockKey kLock(kJobKey);
 
 /// Records a success with the script of a real run, which is much faster than starting one.
 void record_success(RedisServer& server, const std::string& id, std::int64_t since) {
-  redis::LockIdentity run;
+  store::LockIdentity run;
   run.key = kLock;
   run.slots = {kLock};
   run.run_id = std::string(32, 'a');
   run.token = [&](core::Attempt attempt) {
-    return redis::make_token(run.run_id, attempt, {"web1", 1, since});
+    return store::make_token(run.run_id, attempt, {"web1", 1, since});
   };
   run.occurrence = id;
-  redis::Request request;
+  store::Request request;
   request.kind = core::RequestKind::release;
   request.start_only = true;
   request.start = core::Start{
       .run = run.run_id, .attempt = core::Attempt(1), .state = core::Start::State::succeeded};
-  const Reply reply = server.command(redis::Commands(run).script(request));
+  const Reply reply = server.command(store::Commands(run).script(request));
   if (reply.kind == Reply::Kind::error) FAIL(reply.text);
 }
 
@@ -42,7 +43,7 @@ std::vector<std::string> colliding_ids(std::size_t count) {
   std::vector<std::string> ids;
   for (int i = 0; ids.size() < count; ++i) {
     const std::string id = std::to_string(i);
-    if (redis::archive_key(kLock, id) == redis::archive_key(kLock, "0")) ids.push_back(id);
+    if (store::archive_key(kLock, id) == store::archive_key(kLock, "0")) ids.push_back(id);
   }
   return ids;
 }
@@ -69,8 +70,8 @@ TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
   job.launch({"--attempts", "1", "--once-for", "failed"}, "false").run();
   for (int i = 0; i < 10'000; ++i) record_success(server, "tenant-" + std::to_string(i), 1);
   long successes = 0;
-  for (std::uint32_t number = 0; number < redis::kArchives; ++number)
-    successes += std::ranges::count(server.get(redis::archive_key(kLock, number)).value(), '\t');
+  for (std::uint32_t number = 0; number < store::kArchives; ++number)
+    successes += std::ranges::count(server.get(store::archive_key(kLock, number)).value(), '\t');
   CHECK(successes == 10'001);
   CHECK(server.get(kJobRecord).value().size() < 8'000);
 
@@ -105,7 +106,7 @@ TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is r
     CHECK(output(ids[140]) == "");
     CHECK(contains(output(ids[141]), "recent occurrence '" + ids[1] + "' was deleted"));
     CHECK(output(ids[142]) == "");
-    CHECK(std::ranges::count(quorum[0].get(redis::archive_key(kLock, "0")).value(), '\n') == 141);
+    CHECK(std::ranges::count(quorum[0].get(store::archive_key(kLock, "0")).value(), '\n') == 141);
   }
 }
 
@@ -125,7 +126,7 @@ TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when tha
 
 TEST_CASE("an archive that contains other data is named, and left unchanged") {
   RedisServer server;
-  const std::string key = redis::archive_key(kLock, "x");
+  const std::string key = store::archive_key(kLock, "x");
   server.set(key, "text");
   const ProcessResult result = OnceJob(server).run("x");
   CHECK_EXIT(result, exit_with(69));
@@ -134,7 +135,7 @@ TEST_CASE("an archive that contains other data is named, and left unchanged") {
 }
 
 TEST_CASE("the key of an archive is part of the stored format") {
-  CHECK(redis::archive_key(kLock, "2026-12-25T02:30") ==
+  CHECK(store::archive_key(kLock, "2026-12-25T02:30") ==
         "{lock:job}:archive/67:once{lock:job}:fence");
 }
 

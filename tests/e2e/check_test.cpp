@@ -1,14 +1,13 @@
 // --check reports server problems with their remedies and leaves no keys behind.
 #include <doctest/doctest.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <atomic>
-
-#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
-#include "redis/scripts.h"
+#include "store/scripts.h"
 #include "support/certificates.h"
 #include "support/cluster.h"
 #include "support/fake_redis.h"
@@ -47,7 +46,7 @@ TEST_CASE("--check passes a correctly configured server and leaves no keys") {
 }
 
 TEST_CASE("--check fails if any script of a run fails or has a wrong result, and leaves no keys") {
-  namespace scripts = redis::scripts;
+  namespace scripts = store::scripts;
   RedisServer server;
   const auto check_with_broken = [&server](const std::string& script, const char* slots) {
     for (const char* fault : {"return {} < 1", "return {'1 0 0 0\\n', 1}"}) {
@@ -73,7 +72,7 @@ TEST_CASE("--check fails if any script of a run fails or has a wrong result, and
 TEST_CASE("--check deletes its keys after it has lost the connection") {
   RedisServer server;
   const Gateway gateway(server.port(), [](const Gateway::Command& command, bool) {
-    const bool cuts = std::ranges::count(command, redis::scripts::kReadHistory) > 0;
+    const bool cuts = std::ranges::count(command, store::scripts::kReadHistory) > 0;
     return cuts ? std::nullopt : std::optional(command);
   });
   CHECK_EXIT(check(gateway.url()), exit_with(69));

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "redis/lock_text.h"
+#include "store/keys.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("once");
@@ -160,7 +160,7 @@ TEST_CASE("the record and the archive of an ID expire 400 days after their last 
   const OnceJob job(server);
   CHECK_EXIT(job.run("x"), exit_with(0));
   const long long days_399 = 399LL * 86'400'000;
-  for (const std::string& key : {kJobRecord, redis::archive_key(LockKey(kJobKey), "x")}) {
+  for (const std::string& key : {kJobRecord, store::archive_key(LockKey(kJobKey), "x")}) {
     CHECK(server.pttl(key) > days_399);
     server.command({"PEXPIRE", key, "100000"});
     job.run("x");

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
-#include "redis/lease_scripts.h"
+#include "store/lease_scripts.h"
 #include "support/script_host.h"
 
 TEST_SUITE_BEGIN("portable_scripts");
@@ -164,15 +164,15 @@ void use_nesting(const Fleet& fleet) {
 
 /// Sends the requests that a release is split into during a slot migration.
 void use_split_release(Fleet& fleet) {
-  redis::LockIdentity run;
+  store::LockIdentity run;
   run.key = LockKey("lock:split");
   run.slots = {run.key};
   run.run_id = std::string(32, 'a');
   run.token = [&run](core::Attempt attempt) {
-    return redis::make_token(run.run_id, attempt, {"host", 1, 1'700'000'000});
+    return store::make_token(run.run_id, attempt, {"host", 1, 1'700'000'000});
   };
   run.occurrence = "a";
-  redis::Request request;
+  store::Request request;
   request.kind = core::RequestKind::release;
   request.attempt = core::Attempt(1);
   request.end = core::RunEnd{.verdict = {.ending = core::Ending::command_exited}, .took = {}};
@@ -181,7 +181,7 @@ void use_split_release(Fleet& fleet) {
   for (const bool start_only : {true, false}) {
     request.start_only = start_only;
     request.history_only = !start_only;
-    for (HostedServer& server : fleet.servers) server.execute(redis::Commands(run).script(request));
+    for (HostedServer& server : fleet.servers) server.execute(store::Commands(run).script(request));
   }
   CHECK(fleet.outcomes("split") == Args{"success"});
   fleet.run({"--once-for", "a", "split", "false"});

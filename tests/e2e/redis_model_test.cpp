@@ -14,13 +14,13 @@
 #include <vector>
 
 #include "model/serve.h"
-#include "redis/history.h"
-#include "redis/lease_scripts.h"
-#include "redis/notice.h"
-#include "redis/occurrence_record.h"
-#include "redis/pause.h"
 #include "redis/reply.h"
 #include "sim/world.h"
+#include "store/history.h"
+#include "store/lease_scripts.h"
+#include "store/notices.h"
+#include "store/occurrences.h"
+#include "store/pause.h"
 #include "support/redis_server.h"
 
 TEST_SUITE_BEGIN("e2e.redis_model");
@@ -82,9 +82,9 @@ std::string run_id_of(std::uint64_t run) {
 /// The value that a real server stores for `key`.
 std::string stored_value(const sim::Key& key) {
   if (key.run == sim::kForeignClient) return "another client";
-  if (key.run == sim::kPause) return "paused by " + redis::format_origin({"host", 1, 1});
+  if (key.run == sim::kPause) return "paused by " + store::format_origin({"host", 1, 1});
   if (key.attempt == core::Attempt()) return run_id_of(key.run) + ".0";
-  return redis::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
+  return store::make_token(run_id_of(key.run), key.attempt, {"host", 1, 1}).get() +
          (key.finished ? "+" : "");
 }
 
@@ -100,7 +100,7 @@ std::string normalize(const std::string& holder) {
 
 std::string format_starts(const core::Starts& starts) {
   std::string text;
-  for (const core::Start& start : starts) text += "\t" + redis::format_start(start);
+  for (const core::Start& start : starts) text += "\t" + store::format_start(start);
   return text;
 }
 
@@ -215,7 +215,7 @@ class Sequence {
     server_.command({"FLUSHALL"});
     // A name per sequence, because the previous subscriptions may not have been closed yet.
     identity_.key = LockKey(fmt::format("lock:{}", seed));
-    identity_.slots = redis::slot_keys(identity_.key, world_.plan.slots, pick(2) == 0);
+    identity_.slots = store::slot_keys(identity_.key, world_.plan.slots, pick(2) == 0);
     identity_.ttl = world_.plan.timing.ttl;
     identity_.min_uptime = world_.plan.min_uptime;
     identity_.multiple_servers = world_.plan.nodes > 1;
@@ -348,8 +348,8 @@ class Sequence {
         r.end.has_value());
     if (!message.occurrence.empty()) {
       transcript += fmt::format("  id={} limit={} notify_all={} start={}\n",
-                                redis::encode_occurrence(message.occurrence), r.max_starts,
-                                r.notifies_all, r.start ? redis::format_start(*r.start) : "");
+                                store::encode_occurrence(message.occurrence), r.max_starts,
+                                r.notifies_all, r.start ? store::format_start(*r.start) : "");
     }
     const core::Outcome real = execute_script(message);
     covered.emplace(r.kind, real.reply_code);
@@ -366,7 +366,7 @@ class Sequence {
   }
 
   core::Outcome execute_script(const sim::Message& message) {
-    redis::LockIdentity identity = identity_;
+    store::LockIdentity identity = identity_;
     identity.run_id = run_id_of(message.run);
     identity.occurrence = message.occurrence;
     identity.token = [&](core::Attempt attempt) {
@@ -374,12 +374,12 @@ class Sequence {
     };
     identity.wall_ms = [&](core::Attempt) { return static_cast<std::int64_t>(message.floor); };
     const auto history =
-        message.keeps_history ? redis::HistoryKey::standard : redis::HistoryKey::none;
+        message.keeps_history ? store::HistoryKey::standard : store::HistoryKey::none;
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
     const redis::Reply reply =
-        evaluate(redis::Commands(identity).script({message.request, history}));
-    if (message.request.reads_starts) return redis::parse_once_reply(reply).outcome;
-    return redis::parse_reply(message.request.kind, reply).outcome;
+        evaluate(store::Commands(identity).script({message.request, history}));
+    if (message.request.reads_starts) return store::parse_once_reply(reply).outcome;
+    return store::parse_reply(message.request.kind, reply).outcome;
   }
 
   void compare_model_checker(const sim::Message& message, const core::Outcome& real) {
@@ -429,12 +429,12 @@ class Sequence {
             fmt::format("{} ttl={} ", *value, server_.command({"HGET", "ttl", name.get()}).text);
       }
       simulated += fmt::format("counter={}\n", node_.fencing_counter(slot));
-      real += fmt::format("counter={}\n", server_.get(redis::fence_key(name)).value_or("0"));
+      real += fmt::format("counter={}\n", server_.get(store::fence_key(name)).value_or("0"));
     }
     for (const auto& [score, run] : node_.waiters())
       simulated += fmt::format("{} {} ", run_id_of(run), score);
     const Reply waiters =
-        server_.command({"ZRANGE", redis::waiters_key(identity_.key), "0", "-1", "WITHSCORES"});
+        server_.command({"ZRANGE", store::waiters_key(identity_.key), "0", "-1", "WITHSCORES"});
     for (const Reply& element : waiters.elements) real += element.text + " ";
     for (const std::string& notification : notifications_) simulated += "\n" + notification;
     for (const std::string& notification : pubsub_.command("PING", "sync"))
@@ -444,28 +444,28 @@ class Sequence {
     if (once_) compare_record();
   }
 
-  std::vector<redis::Occurrence> read_occurrences(const std::string& key) {
-    const redis::OccurrenceRecord record =
-        redis::parse_record(evaluate(redis::record_command(key)), key);
+  std::vector<store::Occurrence> read_occurrences(const std::string& key) {
+    const store::OccurrenceRecord record =
+        store::parse_record(evaluate(store::record_command(key)), key);
     REQUIRE(!record.error);
     return record.occurrences;
   }
 
   void compare_record() {
     const sim::OccurrenceRecord& record = node_.record();
-    const std::string key = redis::occurrence_key(identity_.key);
+    const std::string key = store::occurrence_key(identity_.key);
     const auto real = server_.get(key);
     REQUIRE((record.entries.empty() && record.notices.empty()) == !real);
     if (!real) return;
-    const std::vector<redis::Occurrence> recent = read_occurrences(key);
+    const std::vector<store::Occurrence> recent = read_occurrences(key);
     REQUIRE(recent.size() <= record.entries.size());
     std::size_t index = 0;
     for (const auto& [id, starts] : record.entries) {
       // The record has the latest IDs in order. The others are only in their archives.
-      const std::vector<redis::Occurrence> candidates =
+      const std::vector<store::Occurrence> candidates =
           index < recent.size() ? std::vector{recent[index++]}
-                                : read_occurrences(redis::archive_key(identity_.key, id));
-      const auto stored = std::ranges::find(candidates, id, &redis::Occurrence::id);
+                                : read_occurrences(store::archive_key(identity_.key, id));
+      const auto stored = std::ranges::find(candidates, id, &store::Occurrence::id);
       REQUIRE(stored != candidates.end());
       REQUIRE(format_starts(starts) == format_starts(stored->starts));
     }
@@ -508,17 +508,17 @@ class Sequence {
         pick(2) == 0 ? Duration::infinite() : Duration::milliseconds(100) * (1 + pick(20));
     transcript += fmt::format("pause for {} ms\n", duration.ms());
     node_.pause_job(duration);
-    for (const std::string& key : {redis::pause_key(identity_.key), identity_.key.get()})
-      evaluate(redis::pause_command(key, {.host = "host", .pid = 1, .since = 1}, duration));
+    for (const std::string& key : {store::pause_key(identity_.key), identity_.key.get()})
+      evaluate(store::pause_command(key, {.host = "host", .pid = 1, .since = 1}, duration));
   }
 
   void resume_job() {
     transcript += "resume\n";
     node_.resume_job();
     bool was_paused = false;
-    for (const std::string& key : {redis::pause_key(identity_.key), identity_.key.get()})
-      was_paused |= evaluate(redis::resume_command(key)).elements.at(0).integer == 1;
-    if (was_paused) evaluate(redis::notify_command(identity_.key));
+    for (const std::string& key : {store::pause_key(identity_.key), identity_.key.get()})
+      was_paused |= evaluate(store::resume_command(key)).elements.at(0).integer == 1;
+    if (was_paused) evaluate(store::notify_command(identity_.key));
   }
 
   /// Also marks the cause as reported in the history.
@@ -527,22 +527,22 @@ class Sequence {
     const std::uint64_t cause = 1 + pick(run_count_);
     const std::string id = std::to_string(generation_) + kIdSuffixes[pick(3)];
     transcript += fmt::format("notice run={} cause={} id={}\n", run, cause, id);
-    const redis::Notice notice{.kind = redis::Notice::Kind::held,
+    const store::Notice notice{.kind = store::Notice::Kind::held,
                                .cause = run_id_of(cause),
                                .subject = id,
                                .host = "host",
                                .time = 1};
     const redis::Reply reply = evaluate(
-        redis::notice_command(identity_.key, notice, run_id_of(run), Duration::seconds(60), id));
+        store::notice_command(identity_.key, notice, run_id_of(run), Duration::seconds(60), id));
     REQUIRE(normalize(node_.add_notice({sim::run_name(run), sim::run_name(cause), id}, id)) ==
-            redis::parse_reporter(reply).value());
+            store::parse_reporter(reply).value());
     node_.history().record_unknown(sim::run_name(cause));
-    evaluate(redis::record_unknown_command(identity_.key, redis::HistoryKey::standard,
+    evaluate(store::record_unknown_command(identity_.key, store::HistoryKey::standard,
                                            run_id_of(cause)));
   }
 
   std::string channel(std::uint64_t run) const {
-    return redis::notification_channel(identity_.key) + run_id_of(run);
+    return store::notification_channel(identity_.key) + run_id_of(run);
   }
 
   void subscribe(std::uint64_t run) {
@@ -556,9 +556,9 @@ class Sequence {
 
   /// The real connection receives each message once, so the simulator gets one subscriber per ID.
   void subscribe_to_occurrence(const std::string& id) {
-    redis::LockIdentity identity = identity_;
+    store::LockIdentity identity = identity_;
     identity.occurrence = id;
-    const std::string name = redis::Commands(identity).occurrence_channel();
+    const std::string name = store::Commands(identity).occurrence_channel();
     if (!occurrence_channels_.insert(name).second) return;
     REQUIRE(pubsub_.command("SUBSCRIBE", name).empty());
     const std::uint64_t unused_run = run_count_ + occurrence_channels_.size();
@@ -586,7 +586,7 @@ class Sequence {
   sim::World world_;
   sim::Node& node_;
   model::Server checker_;
-  redis::LockIdentity identity_;
+  store::LockIdentity identity_;
   std::set<std::string> occurrence_channels_;
   /// Sent by the simulator in the current step. Their order across channels is unspecified.
   std::multiset<std::string> notifications_;

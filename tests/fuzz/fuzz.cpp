@@ -11,16 +11,17 @@
 #include "base/duration.h"
 #include "redis/cluster_routing.h"
 #include "redis/errors.h"
-#include "redis/lease_scripts.h"
-#include "redis/lock_status.h"
-#include "redis/lock_text.h"
-#include "redis/pause.h"
 #include "redis/reply.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
 #include "schedule/dialects.h"
 #include "schedule/occurrence.h"
 #include "schedule/posix_tz.h"
+#include "store/keys.h"
+#include "store/lease_scripts.h"
+#include "store/lock_status.h"
+#include "store/pause.h"
+#include "store/token.h"
 
 namespace redlock {
 namespace {
@@ -72,11 +73,11 @@ void fuzz_duration(std::string_view text) {
 }
 
 void fuzz_names(std::string_view text) {
-  const Result<LockKey> key = redis::make_lock_key("lock:", LockName(std::string(text)));
-  if (key.ok() && redis::fits_cluster(key.value())) {
-    require(redis::fence_key(key.value()) != redis::waiters_key(key.value()));
+  const Result<LockKey> key = store::make_lock_key("lock:", LockName(std::string(text)));
+  if (key.ok() && store::fits_cluster(key.value())) {
+    require(store::fence_key(key.value()) != store::waiters_key(key.value()));
   }
-  for (const auto& holder : {redis::parse_holder(text), redis::parse_pause(text)}) {
+  for (const auto& holder : {store::parse_holder(text), store::parse_pause(text)}) {
     if (holder) require(is_printable(holder->host + holder->user + holder->note));
   }
 }
@@ -162,21 +163,21 @@ class ReplyBuilder {
 
 void fuzz_reply(std::string_view text) {
   const redis::Reply reply = ReplyBuilder(text).reply();
-  require(is_printable(redis::parse_once_reply(reply).outcome.reason));
+  require(is_printable(store::parse_once_reply(reply).outcome.reason));
   for (const auto kind :
        {core::RequestKind::acquire, core::RequestKind::heal, core::RequestKind::renew,
         core::RequestKind::release, core::RequestKind::queue}) {
-    const redis::ParsedReply verdict = redis::parse_reply(kind, reply);
+    const store::ParsedReply verdict = store::parse_reply(kind, reply);
     require(is_printable(verdict.outcome.reason));
-    redis::confirm_absence(verdict, reply);
-    redis::explain_no_eval(verdict, reply);
-    redis::confirm_replication(verdict, 1, reply);
+    store::confirm_absence(verdict, reply);
+    store::explain_no_eval(verdict, reply);
+    store::confirm_replication(verdict, 1, reply);
   }
   redis::check_auth_reply(reply);
   redis::check_select_reply(reply);
   redis::check_role_reply(reply);
-  redis::parse_break_result(reply);
-  if (const auto seen = redis::parse_lock_status(reply)) require(seen->remaining >= Duration());
+  store::parse_break_result(reply);
+  if (const auto seen = store::parse_lock_status(reply)) require(seen->remaining >= Duration());
   require(is_printable(redis::ServerInfo(reply).field("")));
   const redis::Endpoint from{.host = "h", .port = 1};
   if (const auto redirect = redis::parse_redirect(reply, from)) require(redirect->to.port != 0);

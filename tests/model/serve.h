@@ -1,4 +1,4 @@
-// Models the Lua scripts (src/redis/scripts.h): a server executes one request.
+// Models the Lua scripts (src/store/scripts.h): a server executes one request.
 #pragma once
 
 #include "model/rules.h"

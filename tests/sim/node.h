@@ -1,4 +1,4 @@
-// A simulated Redis server: the scripts in src/redis/lua, key expiry on its own clock, crashes and
+// A simulated Redis server: the scripts in src/store/lua, key expiry on its own clock, crashes and
 // restarts. e2e/redis_model_test.cpp compares it with the real scripts.
 #pragma once
 

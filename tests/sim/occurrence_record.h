@@ -1,4 +1,4 @@
-// One server's occurrence record, as in src/redis/lua/lib/occurrence.lua.
+// One server's occurrence record, as in src/store/lua/lib/occurrence.lua.
 #pragma once
 
 #include <cstdint>
@@ -12,7 +12,7 @@ namespace redlock::sim {
 
 inline constexpr Duration kRecordTtl = Duration::seconds(400LL * 24 * 3600);
 
-/// As redis::Notice, for an incident that has a subject.
+/// As store::Notice, for an incident that has a subject.
 struct Notice {
   std::string reporter;
   std::string cause;

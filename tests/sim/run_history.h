@@ -1,4 +1,4 @@
-// One server's run history, as far as acquisitions report it; see src/redis/lua/lib/history.lua.
+// One server's run history, as far as acquisitions report it; see src/store/lua/lib/history.lua.
 #pragma once
 
 #include <cstdint>

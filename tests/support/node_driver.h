@@ -1,4 +1,4 @@
-// Drives one redis::Node against a server as the runtime would, and collects the outcomes.
+// Drives one client::Node against a server as the runtime would, and collects the outcomes.
 // Header-only, so that the support library does not depend on the program's layers.
 #pragma once
 
@@ -14,8 +14,8 @@
 #include <utility>
 #include <vector>
 
+#include "client/lease_client.h"
 #include "os/event_loop.h"
-#include "redis/node.h"
 #include "support/wait.h"
 
 namespace redlock::test {
@@ -80,7 +80,7 @@ inline const std::string kOtherRun = "ffeeddccbbaa99887766554433221100";
 
 /// The text stored by attempt `attempt` of run `run_id`.
 inline std::string token_text(std::uint32_t attempt, const std::string& run_id = kRunId) {
-  return redis::make_token(run_id, core::Attempt(attempt), {"host-a", 4242, 1'700'000'000}).get();
+  return store::make_token(run_id, core::Attempt(attempt), {"host-a", 4242, 1'700'000'000}).get();
 }
 
 class NodeDriver {
@@ -89,7 +89,7 @@ class NodeDriver {
     std::string key = "lock:job";
     std::string run_id = kRunId;
     Duration ttl = Duration::seconds(30);
-    redis::NodeTimeouts limits = {Duration::seconds(20), Duration::seconds(20)};
+    client::NodeTimeouts limits = {Duration::seconds(20), Duration::seconds(20)};
     std::int64_t wall_ms = 1'000;
     Duration min_uptime = {};
     bool multiple_servers = false;
@@ -116,7 +116,7 @@ class NodeDriver {
     identity_.wait_replicas = options.wait_replicas;
     identity_.replica_timeout = Duration::milliseconds(500);
     identity_.wall_ms = [wall_ms = options.wall_ms](core::Attempt) { return wall_ms; };
-    const redis::Node::Sinks sinks{
+    const client::Node::Sinks sinks{
         .outcome =
             [this](core::RequestId id, core::Outcome outcome) {
               CHECK(sent_.contains(id));
@@ -124,18 +124,18 @@ class NodeDriver {
               CHECK_MESSAGE(first, "a second outcome for one request");
             },
         .link =
-            [this](redis::Node::Link link) {
-              if (link != redis::Node::Link::suspect)
-                links.push_back(link == redis::Node::Link::up);
+            [this](client::Node::Link link) {
+              if (link != client::Node::Link::suspect)
+                links.push_back(link == client::Node::Link::up);
             },
         .notification =
-            [this](const redis::Node::Notification& notification) {
+            [this](const client::Node::Notification& notification) {
               calls.push_back(
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             }};
-    node_ = std::make_unique<redis::Node>(parsed.value(), options.sentinel, options.limits,
-                                          redis::IoContext{.loop = loop_, .lookups = lookup_cache_},
-                                          identity_, sinks);
+    node_ = std::make_unique<client::Node>(
+        parsed.value(), options.sentinel, options.limits,
+        redis::IoContext{.loop = loop_, .lookups = lookup_cache_}, identity_, sinks);
   }
   NodeDriver(const NodeDriver&) = delete;
   NodeDriver& operator=(const NodeDriver&) = delete;
@@ -189,7 +189,7 @@ class NodeDriver {
     ++turns;
   }
 
-  redis::Node& node() { return *node_; }
+  client::Node& node() { return *node_; }
   /// The time of the next alarm.
   TimePoint wakeup() const { return loop_.next_alarm(); }
   void destroy_node() { node_.reset(); }
@@ -205,11 +205,11 @@ class NodeDriver {
  private:
   os::EventLoop loop_;
   redis::LookupCache lookup_cache_{loop_, lookups, Duration::seconds(15)};
-  redis::LockIdentity identity_;
+  store::LockIdentity identity_;
   std::uint64_t next_id_ = 1;
   std::map<core::RequestId, core::RequestKind> sent_;
   std::map<core::RequestId, core::Outcome> outcomes_;
-  std::unique_ptr<redis::Node> node_;
+  std::unique_ptr<client::Node> node_;
 };
 
 }  // namespace redlock::test

@@ -34,7 +34,7 @@ std::string constant_for_script(const std::string& stem) {
 std::map<std::string, std::string> embedded_scripts() {
   const std::string source = read_file(RR_EMBEDDED_SCRIPTS);
   std::map<std::string, std::string> scripts;
-  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/src/redis/lua")) {
+  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/src/store/lua")) {
     if (file.path().extension() != ".lua") continue;
     std::string& text = scripts[file.path().filename()];
     const std::string head = "::" + constant_for_script(file.path().stem()) + "[] = R\"lua(";

@@ -13,7 +13,7 @@
 
 namespace redlock::test {
 
-/// The text that is sent for each script, by the name of its file in src/redis/lua. It is empty if
+/// The text that is sent for each script, by the name of its file in src/store/lua. It is empty if
 /// the build has not embedded that file.
 std::map<std::string, std::string> embedded_scripts();
 

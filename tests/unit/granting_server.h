@@ -1,4 +1,4 @@
-// Fixtures for redis::Node tests: a server that grants every request, and timeouts.
+// Fixtures for client::Node tests: a server that grants every request, and timeouts.
 #pragma once
 
 #include <string>

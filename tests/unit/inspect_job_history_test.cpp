@@ -17,9 +17,9 @@ Duration seconds(std::int64_t count) {
 }
 
 /// A run on a host with a correct clock. It has ended if `took` is set.
-redis::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
+store::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
                            std::optional<std::int64_t> took = {}) {
-  redis::HistoryEntry run;
+  store::HistoryEntry run;
   run.id = id;
   run.origin = {.host = "host-" + id, .pid = 1, .since = kToday - began_ago};
   run.age = seconds(began_ago - took.value_or(0));
@@ -28,20 +28,20 @@ redis::HistoryEntry run_of(const std::string& id, std::int64_t began_ago,
   return run;
 }
 
-redis::LockStatus lock_of(const std::string& id, std::int64_t since, const std::string& end = "") {
-  redis::LockStatus lock;
+store::LockStatus lock_of(const std::string& id, std::int64_t since, const std::string& end = "") {
+  store::LockStatus lock;
   lock.exists = true;
   lock.holder = id + std::string(24, '0') + ".1@old:7:" + std::to_string(since) + end;
   return lock;
 }
 
-redis::LockStatus free_lock(std::uint64_t fence = 0) {
-  redis::LockStatus lock;
+store::LockStatus free_lock(std::uint64_t fence = 0) {
+  store::LockStatus lock;
   lock.fence = fence;
   return lock;
 }
 
-JobRecord record(std::vector<redis::HistoryEntry> runs, redis::LockStatus lock = free_lock(),
+JobRecord record(std::vector<store::HistoryEntry> runs, store::LockStatus lock = free_lock(),
                  std::uint64_t fence = 1) {
   return {.history = {.fence = fence, .success_age = {}, .runs = std::move(runs)},
           .locks = {std::move(lock)}};
@@ -55,7 +55,7 @@ std::string shown(const JobHistory& job) {
 }
 
 TEST_CASE("a run without a recorded end is running while it holds the lock, then unknown") {
-  const redis::HistoryEntry run = run_of("aaaaaaaa", 5);
+  const store::HistoryEntry run = run_of("aaaaaaaa", 5);
   CHECK(shown(merge_history({record({run}, lock_of("aaaaaaaa", kToday - 5))}, 1, 0, kToday)) ==
         "aaaaaaaa running;");
   CHECK(shown(merge_history({record({run}, lock_of("bbbbbbbb", kToday))}, 1, 0, kToday)) ==
@@ -83,11 +83,11 @@ TEST_CASE("an attempt on a minority of servers is omitted, unless other servers 
 }
 
 TEST_CASE("the start time is corrected for a wrong host clock, but not for a late record") {
-  const auto started = [](redis::HistoryEntry run, std::int64_t ahead) {
+  const auto started = [](store::HistoryEntry run, std::int64_t ahead) {
     run.origin.since += ahead;
     return merge_history({record({run})}, 1, 0, kToday).runs[0].started;
   };
-  const redis::HistoryEntry ended = run_of("aaaaaaaa", 60, 10);
+  const store::HistoryEntry ended = run_of("aaaaaaaa", 60, 10);
   CHECK(started(ended, 2) == kToday - 58);
   CHECK(started(ended, 3600) == kToday - 60);
   CHECK(started(ended, -3600) == kToday - 60);
@@ -115,7 +115,7 @@ TEST_CASE("the age of a reply is added to the times in it") {
 
 TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
   const auto counter = static_cast<std::uint64_t>(kToday - 60) * 1000;
-  const redis::HistoryEntry before = run_of("aaaaaaaa", 900, 10);
+  const store::HistoryEntry before = run_of("aaaaaaaa", 900, 10);
   SUBCASE("while it runs") {
     const auto job =
         merge_history({record({before}, lock_of("bbbbbbbb", kToday - 60))}, 1, 0, kToday);

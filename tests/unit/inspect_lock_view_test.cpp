@@ -19,10 +19,10 @@ LockView view_from(const std::string& servers) {
   for (const char c : servers) {
     LockView::Server server{.name = "s"};
     if (c != '?') {
-      server.status = redis::LockStatus();
+      server.status = store::LockStatus();
       server.status->exists = c != '-' && c != '|';
       if (server.status->exists) server.status->holder = std::string(1, c);
-      if (c == '|') server.status->pause = redis::Pause();
+      if (c == '|') server.status->pause = store::Pause();
     }
     all.push_back(server);
   }
@@ -56,11 +56,11 @@ TEST_CASE("the state of a lock is determined by a quorum") {
 }
 
 TEST_CASE("the longest remaining lease among the agreeing servers is reported") {
-  redis::LockStatus brief;
+  store::LockStatus brief;
   brief.exists = true;
   brief.holder = "a";
   brief.remaining = Duration::seconds(3);
-  redis::LockStatus lasting = brief;
+  store::LockStatus lasting = brief;
   lasting.remaining = Duration::seconds(9);
   const LockView view = view_of(LockKey("lock:job"), {{"1", brief}, {"2", lasting}}, 3);
   CHECK(view.agreeing == 2);

@@ -16,22 +16,22 @@ std::string token_of_run(char run) {
   return std::string(32, run) + ".1@" + run + ":7:" + run;
 }
 
-redis::Occurrence one_start(const std::string& id, const std::string& state, char run) {
-  return {id, redis::parse_starts("\t" + state + " " + token_of_run(run)).value()};
+store::Occurrence one_start(const std::string& id, const std::string& state, char run) {
+  return {id, store::parse_starts("\t" + state + " " + token_of_run(run)).value()};
 }
 
-redis::OccurrenceRecord record_of_v1(const std::string& state, char run) {
+store::OccurrenceRecord record_of_v1(const std::string& state, char run) {
   return {.occurrences = {one_start("v1", state, run)}};
 }
 
 /// `holders` are the lock's values on the first servers; it is free on the others.
-std::string occurrence_line(const std::vector<redis::OccurrenceRecord>& records,
+std::string occurrence_line(const std::vector<store::OccurrenceRecord>& records,
                             std::vector<std::string> holders = {},
                             const config::OccurrenceConfig& requested = {}) {
   holders.resize(records.size());
   std::vector<LockView::Server> servers;
   for (const std::string& holder : holders) {
-    redis::LockStatus status;
+    store::LockStatus status;
     status.exists = !holder.empty();
     status.holder = holder;
     servers.push_back({.name = "server", .status = status});
@@ -42,7 +42,7 @@ std::string occurrence_line(const std::vector<redis::OccurrenceRecord>& records,
 }
 
 TEST_CASE("one copy of a success is enough, but any other state needs a quorum") {
-  const redis::OccurrenceRecord bad{.error = redis::RecordError{"invalid"}};
+  const store::OccurrenceRecord bad{.error = store::RecordError{"invalid"}};
   CHECK(occurrence_line({bad, bad, record_of_v1("success", '1')})
             .starts_with("occurrence 'v1': done;"));
   CHECK(occurrence_line({bad, bad, record_of_v1("lost", '1')}) ==
@@ -78,13 +78,13 @@ TEST_CASE("a start without an end is running only while its run may hold the loc
 }
 
 TEST_CASE("the default occurrence is that of the holder, or else the most recent") {
-  const redis::OccurrenceRecord record{.occurrences = {one_start("v4", "cancelled", '4'),
+  const store::OccurrenceRecord record{.occurrences = {one_start("v4", "cancelled", '4'),
                                                        one_start("v3", "success", '3'),
                                                        one_start("v2", "running", '9')}};
   CHECK(occurrence_line({record}, {token_of_run('9')}).starts_with("occurrence 'v2': running"));
   // The clock of run 9 is ahead.
   CHECK(occurrence_line({record}).starts_with("occurrence 'v3': done"));
-  const redis::OccurrenceRecord stale = record_of_v1("success", '1');
+  const store::OccurrenceRecord stale = record_of_v1("success", '1');
   CHECK(occurrence_line({stale, record, stale}).starts_with("occurrence 'v3': done"));
 }
 

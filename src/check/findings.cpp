@@ -1,0 +1,498 @@
+#include "check/findings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cctype>
+#include <set>
+#include <string_view>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "redis/errors.h"
+#include "redis/query.h"
+#include "report/format.h"
+#include "store/keys.h"
+
+namespace redlock::check {
+namespace {
+
+/// Optional permissions, and the effect of missing them.
+struct OptionalPermission {
+  const char* commands;
+  const char* effect;
+};
+constexpr OptionalPermission kOptionalPermissions[] = {
+    {"zadd zrange zrank zrem publish subscribe unsubscribe",
+     "waiters poll instead of being notified"},
+    {"role",
+     "a lagging replica cannot be distinguished from a master that lost the key, and the replicas "
+     "are not checked"},
+    {"info", "--min-uptime and the detection of duplicate servers do not work"},
+    {"cluster",
+     "there is no fallback if the nodes in the URL fail, and the other masters are not checked"},
+};
+/// Appended to advice to change the settings, if the server refuses CONFIG.
+constexpr const char* kConfigUnavailable =
+    " (CONFIG is not available to this user; use an administrator account or the service's "
+    "settings)";
+constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
+                                                  "pexpire", "del", "wait"};
+
+std::string command_name(std::string command) {
+  for (char& c : command) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
+  return command;
+}
+
+/// +cluster would also allow the administrative subcommands.
+std::string command_rule(const std::string& command) {
+  return command == "cluster" ? "+cluster|slots" : "+" + command;
+}
+
+class ServerChecks {
+ public:
+  ServerChecks(const ServerFacts& facts, const config::Config& config, std::int64_t now)
+      : facts_(facts), config_(config), now_(now) {}
+
+  std::vector<Finding> all() {
+    if (facts_.not_redis) {
+      add(report::Severity::bad, "answers",
+          "invalid Redis protocol reply; check the host and port");
+      return std::move(findings_);
+    }
+    check_role();
+    check_address();
+    check_requests();
+    if (facts_.tried) {
+      check_permissions();
+    } else if (facts_.failures.contains("cluster")) {
+      report_unchecked("rights", "cluster", "the permissions and the other masters");
+    }
+    if (!facts_.failures.contains("eval")) check_keys();
+    if (!facts_.info.empty()) {
+      check_eviction();
+      check_persistence();
+      check_uptime();
+      check_replica_count();
+    } else {
+      report_unchecked("settings", "info", "eviction, persistence and uptime");
+    }
+    check_clock();
+    check_replica_access();
+    check_replica_clocks();
+    check_latency();
+    check_certificate();
+    return std::move(findings_);
+  }
+
+ private:
+  void add(report::Severity tone, std::string category, std::string text) {
+    findings_.push_back({tone, std::move(category), std::move(text)});
+  }
+
+  std::string user() const { return facts_.user.empty() ? "default" : facts_.user; }
+
+  /// Empty if the command has succeeded.
+  std::string error_of(const std::string& command) const {
+    const auto failure = facts_.failures.find(command);
+    return failure == facts_.failures.end() ? "" : failure->second;
+  }
+
+  /// Reports that `subject` cannot be checked without the reply to `command`.
+  void report_unchecked(const char* category, const std::string& command, const char* subject) {
+    const std::string error = error_of(command);
+    std::string cause = is_request_failure(error) ? "failed" : "is not supported";
+    std::string remedy = "check manually";
+    if (redis::is_denied_by_acl(error)) {
+      cause = "is denied";
+      remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
+    }
+    add(report::Severity::warning, category,
+        fmt::format("{} {}: cannot check {}; {}", command_name(command), cause, subject, remedy));
+  }
+
+  /// Reports each distinct error once. check_permissions() reports those of required commands.
+  void check_requests() {
+    std::set<std::string> reported;
+    for (const auto& [command, error] : facts_.failures) {
+      if (facts_.tried && is_required(command)) reported.insert(error);
+    }
+    const auto check = [&](const std::string& command, const std::string& error) {
+      if (!is_request_failure(error) || !reported.insert(error).second) return;
+      add(report::Severity::bad, kIncomplete,
+          fmt::format("{} failed: {}; repeat --check", command_name(command),
+                      redis::server_error_text(error)));
+    };
+    for (const auto& [command, error] : facts_.failures) check(command, error);
+    if (facts_.failures.contains("eval")) return;
+    for (const std::string& error : key_errors()) check("eval", error);
+  }
+
+  std::vector<std::string> key_errors() const {
+    return {facts_.keys_error, facts_.history_error, facts_.record_error, facts_.pause_error,
+            facts_.archive_error};
+  }
+
+  void check_role() {
+    if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
+      add(report::Severity::bad, "role",
+          "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
+    }
+    const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
+    if (role == "slave") {
+      add(report::Severity::bad, "role",
+          "the server is a replica; use the address of its master, or redis+sentinel://");
+    } else if (role == "active-replica") {
+      add(report::Severity::bad, "role",
+          "several masters accept writes, and each can grant the lock; disable active-replica, or "
+          "use the same master on all hosts");
+    } else if (role == "sentinel") {
+      add(report::Severity::bad, "role",
+          "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
+    }
+  }
+
+  /// If each host uses its own server, nothing fails but there is no mutual exclusion.
+  void check_address() {
+    if (!facts_.is_local) return;
+    add(report::Severity::warning, "address",
+        "local address; other hosts must connect to this same server by its host name");
+  }
+
+  /// The ACL SETUSER rule that fixes this error of `command`. It omits permissions that the user
+  /// has, because Redis rejects a pattern that a wider one covers.
+  std::string acl_rule_for(const std::string& command, const std::string& error_text) const {
+    const std::string locks = store::escape_pattern(config_.lock.prefix);
+    if (error_text.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
+    if (error_text.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
+    // Without EVAL none of the others could be tried.
+    if (command == "eval") return " +eval +get +set +pttl +pexpire +del";
+    return " " + command_rule(command);
+  }
+
+  static void add_rule(std::string& rules, const std::string& rule) {
+    if (rules.find(rule) == std::string::npos) rules += rule;
+  }
+
+  void check_permissions() {
+    std::string missing;
+    for (const std::string_view command : kRequiredCommands) {
+      const auto failure = facts_.failures.find(std::string(command));
+      if (failure == facts_.failures.end()) continue;
+      if (redis::is_script_rejected(failure->second)) {
+        add(report::Severity::warning, "scripts",
+            fmt::format("--slots does not work on this server, and waiters poll: {}",
+                        redis::classify_error(failure->second).reason));
+        return;
+      }
+      if (redis::is_denied_by_acl(failure->second)) {
+        add_rule(missing, acl_rule_for(failure->first, failure->second));
+      } else {
+        add(report::Severity::bad, "locks",
+            fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
+        return;
+      }
+    }
+    if (!missing.empty()) {
+      add(report::Severity::bad, "rights",
+          fmt::format("missing permissions: ACL SETUSER {}{}", user(), missing));
+    }
+    bool has_optional = true;
+    for (const OptionalPermission& permission : kOptionalPermissions)
+      has_optional = check_optional(permission) && has_optional;
+    if (!missing.empty() || !has_optional || redis::is_key_denied(facts_.record_error)) return;
+    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
+    const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
+                          facts_.replicas_without_pause.empty() &&
+                          std::ranges::none_of(key_errors(), redis::is_key_denied);
+    add(report::Severity::good, "rights", complete ? "complete" : "sufficient on this node");
+  }
+
+  void check_keys() {
+    if (std::ranges::any_of(key_errors(), is_request_failure)) return;
+    if (!facts_.keys_error.empty()) {
+      add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
+    } else if (!facts_.history_error.empty()) {
+      add(report::Severity::warning, "history",
+          fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
+                      redis::server_error_text(facts_.history_error)));
+    }
+    if (!facts_.keys_error.empty()) return;
+    if (!facts_.record_error.empty()) {
+      report_record_error();
+    } else if (!facts_.archive_error.empty()) {
+      add(report::Severity::warning, "occurrences",
+          fmt::format("only the last 128 IDs of a job stay done: {}; allow its archives with ACL "
+                      "SETUSER {} ~{{{}}}:archive/*",
+                      redis::classify_error(facts_.archive_error).reason, user(),
+                      lock_pattern().get()));
+    }
+    check_pause_key();
+  }
+
+  LockKey lock_pattern() const { return LockKey(store::escape_pattern(config_.lock.prefix) + "*"); }
+
+  void check_pause_key() {
+    const std::string effect = "--pause and --resume fail, and runs can start during a pause";
+    const std::string remedy =
+        fmt::format("; allow it with ACL SETUSER {} ~{}", user(), store::pause_key(lock_pattern()));
+    if (!facts_.pause_error.empty()) {
+      add(report::Severity::warning, "pause",
+          fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
+                      redis::is_denied_by_acl(facts_.pause_error) ? remedy : ""));
+    }
+    for (const std::string& replica : facts_.replicas_without_pause) {
+      add(report::Severity::warning, "pause",
+          fmt::format("replica {} denies access to the pause key: after a failover to it, {}{}",
+                      replica, effect, remedy));
+    }
+  }
+
+  void report_record_error() {
+    std::string text = "--schedule and --once-for cannot access their record: " +
+                       redis::classify_error(facts_.record_error).reason;
+    if (redis::is_denied_by_acl(facts_.record_error)) {
+      text += fmt::format("; allow it with ACL SETUSER {} ~{}", user(),
+                          store::occurrence_key(lock_pattern()));
+    }
+    add(config_.lock.occurrence.exists() ? report::Severity::bad : report::Severity::warning,
+        "occurrences", std::move(text));
+  }
+
+  /// Returns whether all of the commands have succeeded.
+  bool check_optional(const OptionalPermission& permission) {
+    bool succeeded = true;
+    std::string missing;
+    std::vector<std::string> unsupported;
+    for (std::string_view rest = permission.commands; !rest.empty();) {
+      const std::string command(take_field(rest, " "));
+      const std::string error = error_of(command);
+      if (error.empty()) continue;
+      succeeded = false;
+      if (redis::is_denied_by_acl(error)) {
+        add_rule(missing, acl_rule_for(command, error));
+      } else if (!is_request_failure(error)) {
+        unsupported.push_back(command_name(command));
+      }
+    }
+    if (!unsupported.empty()) {
+      add(report::Severity::warning, "rights",
+          fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
+                      permission.effect));
+    } else if (!missing.empty()) {
+      add(report::Severity::warning, "rights",
+          fmt::format("without{}: {}", missing, permission.effect));
+    }
+    return succeeded;
+  }
+
+  std::string config_hint() const {
+    return facts_.snapshots || is_request_failure(error_of("config")) ? "" : kConfigUnavailable;
+  }
+
+  /// How to keep `setting` across a restart. CONFIG REWRITE fails without a configuration file.
+  std::string persist_setting(const char* setting) const {
+    if (!facts_.info.field("config_file").empty()) return "CONFIG REWRITE";
+    return fmt::format(
+        "add --{} to the server's command line, because it has no configuration file", setting);
+  }
+
+  /// AOF must be enabled at run time. If it is first enabled at startup, the server loads an empty
+  /// AOF instead of its snapshot.
+  std::string aof_remedy() const {
+    return fmt::format(
+        "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
+        "aof_rewrite_in_progress:0 and aof_rewrite_scheduled:0, {} (enabling it without CONFIG SET "
+        "can lose all data at the next start){}",
+        persist_setting("appendonly yes"), config_hint());
+  }
+
+  /// On a cache noeviction would make every write of its application fail when memory is full.
+  std::string eviction_remedy() const {
+    if (!facts_.has_other_keys) {
+      return "use a server that is not a cache, and set its maxmemory-policy to noeviction";
+    }
+    if (*facts_.has_other_keys) return "it is used as a cache, so use another server for locks";
+    return "it stores only locks, so run in redis-cli: CONFIG SET maxmemory-policy noeviction, "
+           "and " +
+           persist_setting("maxmemory-policy noeviction") + config_hint();
+  }
+
+  void check_eviction() {
+    const std::string policy = facts_.info.field("maxmemory_policy");
+    const std::int64_t max_memory = facts_.info.number("maxmemory");
+    if (facts_.info.may_evict()) {
+      return add(report::Severity::warning, "eviction",
+                 fmt::format("{}: the server may evict locks when its memory is full{}; {}", policy,
+                             config_.lock.occurrence.exists()
+                                 ? ", and a job can run again if its occurrence record is evicted"
+                                 : "",
+                             eviction_remedy()));
+    }
+    if (policy.empty()) {
+      return add(
+          report::Severity::warning, "eviction",
+          "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
+    }
+    if (max_memory == 0 && policy != "noeviction") {
+      return add(report::Severity::good, "eviction",
+                 policy + ", but memory is not limited (maxmemory)");
+    }
+    const bool nearly_full =
+        max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
+    add(nearly_full ? report::Severity::warning : report::Severity::good, "eviction",
+        nearly_full ? "none, but memory is nearly full, and a full server cannot grant locks; "
+                      "raise maxmemory"
+                    : "none");
+  }
+
+  void check_persistence() {
+    if (facts_.info.field("aof_enabled") == "1") {
+      return add(report::Severity::good, "persistence", "AOF is enabled (appendonly)");
+    }
+    const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
+    const char* const setting = snapshots          ? "snapshots only"
+                                : facts_.snapshots ? "none"
+                                                   : "AOF disabled, snapshot setting unknown";
+    const bool covers_ttl = config_.lock.min_uptime >= config_.lock.timing.ttl;
+    // --min-uptime protects a lease, but not a record.
+    if (config_.lock.occurrence.exists()) {
+      return add(report::Severity::warning, "persistence",
+                 fmt::format("{}: after a crash, {}a job can run again if no server still has its "
+                             "occurrence record; run {}",
+                             setting, covers_ttl ? "" : "a held lock can be acquired again, and ",
+                             aof_remedy()));
+    }
+    if (covers_ttl) {
+      return add(report::Severity::good, "persistence",
+                 "not needed for running jobs, because a restarted server is excluded from the "
+                 "quorum for one ttl; for --schedule, --once-for, --once-per and --min-hold, "
+                 "enable it in redis-cli, not in the "
+                 "configuration file: see PERSISTENCE in redlock-run-limits(7)");
+    }
+    add(report::Severity::warning, "persistence",
+        fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
+                    "all hosts, or run {}",
+                    setting, printable(config_.lock.timing.ttl), aof_remedy()));
+  }
+
+  void check_uptime() {
+    const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
+    if (up >= config_.lock.min_uptime) return;
+    add(report::Severity::warning, "uptime",
+        fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
+                    "(--min-uptime)",
+                    format_duration(up), format_duration(config_.lock.min_uptime)));
+  }
+
+  void check_replica_count() {
+    const std::int64_t replicas = facts_.info.number("connected_slaves");
+    if (replicas < config_.servers.wait_replicas) {
+      add(report::Severity::bad, "replicas",
+          fmt::format(
+              "{} of the {} that --wait-replicas requires; start more replicas, or lower the value",
+              replicas, config_.servers.wait_replicas));
+    }
+  }
+
+  void check_replica_access() {
+    for (const auto& [replica, reason] : facts_.unchecked_replicas) {
+      add(report::Severity::warning, kIncomplete,
+          fmt::format("replica {}: {}; check its clock and permissions manually", replica,
+                      report::strip_trailing_period(reason)));
+    }
+    for (const auto& [replica, failure] : facts_.unusable_replicas) {
+      const char* const remedy = failure.kind == redis::Failure::Kind::refused
+                                     ? "ACLs are not replicated, so set up the user, password and "
+                                       "certificates on every node"
+                                     : "make it reachable from this host";
+      add(report::Severity::warning, "replica",
+          fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
+                      report::strip_trailing_period(failure.reason), remedy));
+    }
+  }
+
+  /// Master and replicas expire a key at the same time of day, each by its own clock.
+  void check_replica_clocks() {
+    for (const auto& [replica, ahead] : facts_.replica_offsets) {
+      const Duration offset = std::max(ahead, Duration() - ahead);
+      if (offset < Duration::seconds(1)) continue;
+      add(report::Severity::warning, "clock",
+          fmt::format("replica {} is {} {}: after a failover to it, locks expire {} by that "
+                      "amount; use NTP on both",
+                      replica, format_duration(offset), ahead > Duration() ? "ahead" : "behind",
+                      ahead > Duration() ? "early" : "late"));
+    }
+  }
+
+  void check_clock() {
+    if (!facts_.ahead) {
+      return report_unchecked("clock", "time", "the clocks, here or in a run with --schedule");
+    }
+    const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
+    if (offset < Duration::seconds(1))
+      return add(report::Severity::good, "clock", "in sync with this host");
+    add(report::Severity::warning, "clock",
+        fmt::format("{} {} this host: harmless for locks, but a run with --schedule reports an "
+                    "offset above 60s; use NTP on both",
+                    format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
+  }
+
+  void check_latency() {
+    if (facts_.round_trips.empty()) return;
+    std::vector<Duration> sorted = facts_.round_trips;
+    std::sort(sorted.begin(), sorted.end());
+    const auto ms = [](Duration span) { return static_cast<double>(span.ns()) / 1e6; };
+    const Duration worst = sorted.back();
+    const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms ({} samples)",
+                                         ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
+    if (worst * 2 < config_.lock.timing.node_timeout)
+      return add(report::Severity::good, "distance", text);
+    add(report::Severity::warning, "distance",
+        fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
+                    format_duration(config_.lock.timing.node_timeout)));
+  }
+
+  void check_certificate() {
+    if (!facts_.certificate_expiry) return;
+    constexpr std::int64_t kDay = 86'400;
+    const std::int64_t days = (*facts_.certificate_expiry - now_) / kDay;
+    add(days < 14 ? report::Severity::warning : report::Severity::good, "certificate",
+        fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
+  }
+
+  const ServerFacts& facts_;
+  const config::Config& config_;
+  const std::int64_t now_;
+  std::vector<Finding> findings_;
+};
+
+}  // namespace
+
+bool is_request_failure(std::string_view error) {
+  return !error.empty() && !redis::is_command_unavailable(error) &&
+         redis::classify_error(error).kind != redis::Failure::Kind::misconfigured;
+}
+
+bool is_required(std::string_view command) {
+  return std::ranges::find(kRequiredCommands, command) != std::end(kRequiredCommands);
+}
+
+std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
+                                 std::int64_t now) {
+  return ServerChecks(facts, config, now).all();
+}
+
+std::string summary_of(const ServerFacts& facts) {
+  std::vector<std::string> parts;
+  const std::string redis = facts.info.field("redis_version");
+  const std::string valkey = facts.info.field("valkey_version");
+  if (!redis.empty()) parts.push_back(valkey.empty() ? "redis " + redis : "valkey " + valkey);
+  if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
+  const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
+  if (!redis.empty()) parts.push_back("up for " + format_duration(up));
+  return report::comma_separated(parts);
+}
+
+}  // namespace redlock::check

@@ -1,0 +1,86 @@
+// Evaluates whether a server is suitable for locks. Performs no I/O.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/time.h"
+#include "config/config.h"
+#include "redis/server_info.h"
+#include "report/table.h"
+
+namespace redlock::check {
+
+struct ServerFacts {
+  /// Empty if INFO has failed.
+  redis::ServerInfo info;
+  /// Empty for the default user.
+  std::string user;
+  /// The address, such as localhost, refers to a different server on each host.
+  bool is_local = false;
+  /// The URL is a cluster URL.
+  bool in_cluster = false;
+  /// From ROLE; empty if that has failed.
+  std::string role;
+  /// From CONFIG GET save; nullopt if that has failed.
+  std::optional<std::string> snapshots;
+  /// Whether the server stores keys other than locks; nullopt if unknown.
+  std::optional<bool> has_other_keys;
+  /// The error for each tested command that failed.
+  std::map<std::string, std::string> failures;
+  /// The errors for the keys of a run without and with the history key; empty if accepted.
+  std::string keys_error;
+  std::string history_error;
+  /// The same for the keys of the occurrence record, the pause and an archive.
+  std::string record_error;
+  std::string pause_error;
+  std::string archive_error;
+  /// The replies are not those of a Redis server.
+  bool not_redis = false;
+  /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
+  bool tried = true;
+  /// How far its clock is ahead of ours.
+  std::optional<Duration> ahead;
+  /// Its replicas, and how far their clocks are ahead of its own.
+  std::vector<std::pair<std::string, Duration>> replica_offsets;
+  /// The replicas that could not be used after a failover, and why.
+  std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
+  /// The other replicas whose checks could not be completed, and why.
+  std::vector<std::pair<std::string, std::string>> unchecked_replicas;
+  /// The replicas that deny access to the pause key.
+  std::vector<std::string> replicas_without_pause;
+  std::vector<Duration> round_trips;
+  /// In seconds since the epoch; nullopt without TLS.
+  std::optional<std::int64_t> certificate_expiry;
+};
+
+struct Finding {
+  report::Severity tone = report::Severity::good;
+  /// The category. These values are part of the JSON output.
+  std::string category;
+  /// The result and, for a warning or failure, the remedy.
+  std::string text;
+};
+
+/// The category for checks that have no result because a request failed.
+inline constexpr const char* kIncomplete = "incomplete";
+
+/// Whether `error` is the failure of one request, and says nothing about the permissions, the
+/// supported commands or the placement of keys. False for an empty string.
+bool is_request_failure(std::string_view error);
+
+/// Whether locking requires this command, given in lower case.
+bool is_required(std::string_view command);
+
+/// `now`: seconds since the epoch.
+std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
+                                 std::int64_t now);
+
+/// `redis 7.0.15, master, up for 12d01h`, as far as known.
+std::string summary_of(const ServerFacts& facts);
+
+}  // namespace redlock::check

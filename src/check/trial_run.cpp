@@ -1,0 +1,290 @@
+#include "check/trial_run.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/printable.h"
+#include "client/batch_client.h"
+#include "os/clock.h"
+#include "os/entropy.h"
+#include "os/identity.h"
+#include "redis/errors.h"
+#include "store/history.h"
+
+namespace redlock::check {
+namespace {
+
+/// Independent of --ttl, so that the lock cannot expire during a trial.
+constexpr Duration kTrialTtl = Duration::seconds(600);
+
+/// Continues the checksum from which Redis Cluster derives a hash slot (CRC-16/XMODEM).
+std::uint16_t crc16(std::string_view text, std::uint16_t crc = 0) {
+  for (const char c : text) {
+    crc ^= static_cast<std::uint16_t>(static_cast<unsigned char>(c) << 8);
+    for (int bit = 0; bit < 8; ++bit)
+      crc = static_cast<std::uint16_t>((crc << 1) ^ ((crc & 0x8000) != 0 ? 0x1021 : 0));
+  }
+  return crc;
+}
+
+/// `key` with a random suffix that keeps its hash slot. A hash tag would be simpler, but it changes
+/// the form of the auxiliary keys, on which ACLs and sharding proxies depend.
+LockKey unique_key_beside(const LockKey& key) {
+  constexpr std::uint16_t kSlotMask = 0x3fff;
+  const std::string stem = fmt::format("{} {}-", key.get(), os::random_bits());
+  const int slot = crc16(key.get()) & kSlotMask;
+  const std::uint16_t stem_crc = crc16(stem);
+  std::uint32_t number = 0;
+  while ((crc16(std::to_string(number), stem_crc) & kSlotMask) != slot) ++number;
+  return LockKey(stem + std::to_string(number));
+}
+
+/// Whether nothing was executed, because the keys or the script are not accepted. A run then
+/// continues without the wait queue; see Node::simplify().
+bool is_rejected(const redis::Reply& reply) {
+  return reply.kind == redis::Reply::Kind::error &&
+         (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
+          redis::is_script_rejected(reply.text));
+}
+
+class KeyRemoval : public client::Pipeline {
+ public:
+  KeyRemoval(const std::set<std::string>& keys, std::size_t /*index*/) : KeyRemoval() {
+    remove(keys);
+  }
+
+  bool has_removed_all() const { return !failure && !has_failed_; }
+
+ protected:
+  KeyRemoval() : Pipeline(Routing::follow) {}
+
+  /// One script for each key: some proxies accept only EVAL, and the ACL may deny some keys.
+  void remove(const std::set<std::string>& keys) {
+    for (const std::string& key : keys) {
+      send(redis::eval_command("return redis.call('DEL', KEYS[1])", {key}),
+           [this](const redis::Reply& reply) {
+             if (reply.kind == redis::Reply::Kind::error && !is_rejected(reply)) has_failed_ = true;
+           });
+    }
+  }
+
+ private:
+  bool has_failed_ = false;
+};
+
+/// All requests, including the deletions, form one batch. The keys therefore exist only briefly,
+/// and their removal does not depend on this process surviving a round trip.
+class Trial : public KeyRemoval {
+ public:
+  Trial(const config::Config& config, TrialOptions options, std::size_t index)
+      : options_(std::move(options)),
+        slots_(store::slot_keys(options_.key,
+                                static_cast<std::uint32_t>(config.lock.slot_keys.size()),
+                                config.servers.urls[index].kind == redis::Url::Kind::cluster)),
+        reads_info_(config.servers.urls.size() > 1 || config.lock.min_uptime > Duration()) {
+    fail_and_retry("");
+    if (options_.occurrences && slots_.size() == 1) {
+      fail_and_retry("check");
+      const store::LockIdentity late = new_run("check");
+      expect("skipping a done occurrence", late, acquire(late), core::ReplyCode::finished);
+    }
+    if (options_.history != store::HistoryKey::none) {
+      send(store::history_command(options_.key, options_.history),
+           [this](const redis::Reply& reply) { verify_history(reply); });
+    }
+    remove(keys);
+  }
+
+  /// The keys that the scripts have declared.
+  std::set<std::string> keys;
+  std::optional<Finding> finding;
+
+ private:
+  static constexpr core::Attempt kAttempt{1};
+
+  /// One run fails while another waits, which then succeeds. `occurrence` may be empty.
+  void fail_and_retry(const std::string& occurrence) {
+    const store::LockIdentity first = new_run(occurrence);
+    const store::LockIdentity second = new_run(occurrence);
+    expect("acquiring a lock", first, acquire(first), core::ReplyCode::granted);
+    store::Request renewal = request_for(first, core::RequestKind::renew);
+    renewal.fence = FencingToken(static_cast<std::uint64_t>(started_ms_));
+    expect("renewing a lock", first, renewal, core::ReplyCode::granted);
+    expect("finding a held lock", second, acquire(second), core::ReplyCode::held);
+    queue(second);
+    hand_over(first, release(first, 1));
+    expect("acquiring a lock again", second, acquire(second), core::ReplyCode::granted);
+    expect("releasing a lock", second, release(second, 0), core::ReplyCode::granted);
+  }
+
+  store::LockIdentity new_run(const std::string& occurrence) const {
+    store::LockIdentity run;
+    run.key = options_.key;
+    run.slots = slots_;
+    run.run_id = os::random_id();
+    run.ttl = kTrialTtl;
+    const store::Holder origin{
+        .host = os::host_name(), .pid = ::getpid(), .since = started_ms_ / 1000};
+    run.token = [id = run.run_id, origin](core::Attempt attempt) {
+      return store::make_token(id, attempt, origin);
+    };
+    run.wall_ms = [ms = started_ms_](core::Attempt) { return ms; };
+    // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
+    run.multiple_servers = reads_info_;
+    run.occurrence = occurrence;
+    // With a schedule, the script also reads the server's clock.
+    run.details.schedule = "* * * * *";
+    return run;
+  }
+
+  store::Request request_for(const store::LockIdentity& run, core::RequestKind kind) const {
+    store::Request request;
+    request.kind = kind;
+    request.attempt = kAttempt;
+    request.history = options_.history;
+    request.pause = options_.pause;
+    request.archives = options_.archives;
+    if (!run.occurrence.empty())
+      request.start = core::Start{.run = run.run_id, .attempt = kAttempt};
+    return request;
+  }
+
+  store::Request acquire(const store::LockIdentity& run) const {
+    store::Request request = request_for(run, core::RequestKind::acquire);
+    request.checks_pause = true;
+    request.reads_starts = request.start.has_value();
+    return request;
+  }
+
+  /// Also notes the result that the history must show.
+  store::Request release(const store::LockIdentity& run, int exit_status) {
+    const core::Verdict verdict{.ending = core::Ending::command_exited, .value = exit_status};
+    store::Request request = request_for(run, core::RequestKind::release);
+    request.end = core::RunEnd{.verdict = verdict, .took = Duration::milliseconds(1)};
+    if (request.start && verdict.is_success()) {
+      request.start->state = core::Start::State::succeeded;
+    } else if (request.start) {
+      request.start->state = core::Start::State::failed;
+      request.start->outcome = core::outcome_of(verdict);
+      request.start->value = exit_status;
+    }
+    results_.emplace_back(run.run_id.substr(0, store::kIdDigits), core::outcome_of(verdict));
+    return request;
+  }
+
+  void queue(const store::LockIdentity& run) {
+    const store::Request request = request_for(run, core::RequestKind::queue);
+    // With several slots, another one is free.
+    const auto expected = slots_.size() > 1 ? core::ReplyCode::gone : core::ReplyCode::held;
+    execute(run, request, [this, request, expected](const redis::Reply& reply) {
+      if (!is_rejected(reply)) verify("joining the wait queue", request, reply, expected);
+    });
+  }
+
+  /// The fallback without notifications is always sent, because a repeated release is harmless.
+  void hand_over(const store::LockIdentity& run, const store::Request& fallback) {
+    store::Request request = fallback;
+    request.hand_over = true;
+    request.notifies_all = request.start.has_value();
+    const auto rejected = std::make_shared<bool>();
+    execute(run, request, [this, request, rejected](const redis::Reply& reply) {
+      *rejected = is_rejected(reply);
+      if (!*rejected) verify("handing over a lock", request, reply, core::ReplyCode::granted);
+    });
+    execute(run, fallback, [this, fallback, rejected](const redis::Reply& reply) {
+      if (*rejected) verify("releasing a lock", fallback, reply, core::ReplyCode::granted);
+    });
+  }
+
+  void expect(const char* step, const store::LockIdentity& run, const store::Request& request,
+              core::ReplyCode expected) {
+    execute(run, request, [this, step, request, expected](const redis::Reply& reply) {
+      verify(step, request, reply, expected);
+    });
+  }
+
+  void execute(const store::LockIdentity& run, const store::Request& request, OnReply on_reply) {
+    redis::Command command = store::Commands(run).script(request);
+    const auto first_key = command.begin() + 3;
+    keys.insert(first_key, first_key + std::stoi(command[2]));
+    send(std::move(command), std::move(on_reply));
+  }
+
+  void verify(std::string step, const store::Request& request, const redis::Reply& reply,
+              core::ReplyCode expected) {
+    const store::ParsedReply parsed = request.reads_starts
+                                          ? store::parse_once_reply(reply)
+                                          : store::parse_reply(request.kind, reply);
+    if (parsed.outcome.reply_code == expected) return;
+    if (request.start) step += " with --once-for";
+    report(step, reply);
+  }
+
+  void verify_history(const redis::Reply& reply) {
+    const std::optional<store::History> history = store::parse_history(reply);
+    const auto is_recorded = [&history](const auto& result) {
+      const auto run = std::ranges::find(history->runs, result.first, &store::HistoryEntry::id);
+      return run != history->runs.end() && run->outcome == result.second && run->age < kTrialTtl;
+    };
+    const bool intact = history && std::cmp_greater_equal(history->fence, started_ms_) &&
+                        history->success_age && std::ranges::all_of(results_, is_recorded);
+    if (!intact) report("reading back the history", reply);
+  }
+
+  /// Keeps the first problem, because the later requests depend on the earlier ones.
+  void report(const std::string& step, const redis::Reply& reply) {
+    if (finding) return;
+    const bool is_error = reply.kind == redis::Reply::Kind::error;
+    const redis::Failure error = redis::classify_unexpected(reply);
+    const std::string text = step + " failed: " + (is_error ? error.reason : "unexpected result");
+    if (is_error && redis::is_key_denied(reply.text)) {
+      // The ACL covers the name kScratchName, so it lists the locks one by one.
+      finding = {report::Severity::warning, kIncomplete,
+                 fmt::format("{}; to test the scripts, allow all keys of the locks '{}*'", text,
+                             store::kScratchName)};
+    } else if (error.transient) {
+      finding = {report::Severity::bad, kIncomplete, text + "; repeat --check"};
+    } else {
+      finding = {report::Severity::bad, "scripts",
+                 text + "; runs would fail too, see redlock-run-servers(7) for compatible servers"};
+    }
+  }
+
+  const TrialOptions options_;
+  const std::vector<LockKey> slots_;
+  const bool reads_info_;
+  const std::int64_t started_ms_ = os::wall_ms();
+  /// HistoryEntry::id and HistoryEntry::outcome of each run that has ended.
+  std::vector<std::pair<std::string, std::string>> results_;
+};
+
+}  // namespace
+
+std::optional<Finding> run_trial(const config::Config& config, client::QueryClient& client,
+                                 const client::ServerResult& master, const TrialOptions& options) {
+  TrialOptions own = options;
+  own.key = unique_key_beside(options.key);
+  const auto trials = client.query_nodes<Trial>(master.deployment, {master.endpoint}, config, own);
+  const Trial& trial = trials.front();
+  std::optional<Finding> finding = trial.finding;
+  if (trial.failure) {
+    finding = {report::Severity::bad, kIncomplete,
+               fmt::format("cannot test the scripts: {}; repeat --check", trial.failure->reason)};
+  }
+  if (trial.has_removed_all()) return finding;
+  const auto again =
+      client.query_nodes<KeyRemoval>(master.deployment, {master.endpoint}, trial.keys);
+  if (again.front().has_removed_all()) return finding;
+  if (!finding) finding = {report::Severity::bad, kIncomplete, "cannot delete the scratch keys"};
+  finding->text += fmt::format("; delete any keys that contain '{}'", printable(own.key.get()));
+  return finding;
+}
+
+}  // namespace redlock::check

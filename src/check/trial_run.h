@@ -1,0 +1,31 @@
+// For --check: executes the scripts of real runs on scratch keys, and verifies the replies.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+
+#include "base/strong.h"
+#include "check/findings.h"
+#include "client/batch_client.h"
+#include "config/config.h"
+#include "store/lease_scripts.h"
+
+namespace redlock::check {
+
+/// What one master is known to accept for the scratch lock `key`.
+struct TrialOptions {
+  LockKey key;
+  store::HistoryKey history = store::HistoryKey::standard;
+  store::PauseCheck pause = store::PauseCheck::read;
+  /// Whether to include runs with an occurrence. Ignored with --slots.
+  bool occurrences = true;
+  bool archives = true;
+};
+
+/// Blocks until the runs on `master`, which must own `options.key`, have ended. They use new keys
+/// in the same hash slot, so concurrent trials are independent. Returns the first problem, or
+/// nullopt. The keys are deleted; the finding says so if that has failed.
+std::optional<Finding> run_trial(const config::Config& config, client::QueryClient& client,
+                                 const client::ServerResult& master, const TrialOptions& options);
+
+}  // namespace redlock::check

@@ -1,0 +1,358 @@
+#include "client/batch_client.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <deque>
+#include <memory>
+#include <utility>
+
+#include "core/deadlines.h"
+#include "store/lock_status.h"
+
+namespace redlock::client {
+
+using redis::Endpoint;
+using redis::Query;
+using redis::Reply;
+using redis::Sentinels;
+using redis::Url;
+
+/// Runs a query handler against one server, and resends each redirected command where the Router
+/// directs it. It has one connection at a time.
+class RoutedQuery {
+ public:
+  /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
+  /// applies to each connection attempt and each batch.
+  RoutedQuery(const redis::IoContext& io, redis::Router& router, redis::SessionOptions options,
+              QueryHandler& handler, Duration timeout);
+
+  QueryHandler& handler() { return handler_; }
+  bool finished() const { return !query_; }
+  bool succeeded() const { return finished() && !handler_.failure; }
+  void limit_to(Duration timeout);
+
+ private:
+  struct Pending {
+    /// The position in the handler's batch.
+    std::size_t index = 0;
+    redis::Redirect route;
+    int redirects = 0;
+  };
+
+  void connect(const Endpoint& server);
+  Query::Batch next(const std::vector<Reply>& replies, Duration elapsed);
+  void on_replies(const std::vector<Reply>& replies);
+  void resend(Pending request);
+  void on_closed();
+
+  const redis::IoContext io_;
+  redis::Router& router_;
+  const redis::SessionOptions options_;
+  QueryHandler& handler_;
+  Duration timeout_;
+  std::unique_ptr<Query> query_;
+  /// The handler's current batch, and the latest reply to each command.
+  Query::Batch commands_;
+  std::vector<Reply> replies_;
+  std::vector<Pending> unsent_;
+  std::vector<Pending> sent_;
+};
+
+RoutedQuery::RoutedQuery(const redis::IoContext& io, redis::Router& router,
+                         redis::SessionOptions options, QueryHandler& handler, Duration timeout)
+    : io_(io), router_(router), options_(std::move(options)), handler_(handler), timeout_(timeout) {
+  connect(handler.endpoint);
+}
+
+void RoutedQuery::limit_to(Duration timeout) {
+  timeout_ = std::min(timeout_, timeout);
+  if (query_) query_->limit_to(timeout_);
+}
+
+void RoutedQuery::connect(const Endpoint& server) {
+  query_ = std::make_unique<Query>(io_, server, options_, std::bind_front(&RoutedQuery::next, this),
+                                   [this] { on_closed(); });
+  query_->start(timeout_);
+}
+
+/// Returns the commands for the connected server. If there are none, the connection closes.
+Query::Batch RoutedQuery::next(const std::vector<Reply>& replies, Duration elapsed) {
+  if (handler_.routing == QueryHandler::Routing::none) return handler_.next(replies, elapsed);
+  on_replies(replies);
+  if (unsent_.empty()) {
+    commands_ = handler_.next(replies_, elapsed);
+    replies_.assign(commands_.size(), {});
+    for (std::size_t i = 0; i < commands_.size(); ++i) unsent_.push_back({i, {handler_.endpoint}});
+  }
+  Query::Batch batch;
+  for (const Pending& request : std::exchange(unsent_, {})) {
+    if (request.route.unresolved_slot) {
+      batch.push_back(redis::address_request(request.route));
+    } else if (request.route.to == query_->server()) {
+      if (request.route.is_ask) batch.push_back({"ASKING"});
+      batch.push_back(commands_[request.index]);
+    } else {
+      unsent_.push_back(request);
+      continue;
+    }
+    sent_.push_back(request);
+  }
+  return batch;
+}
+
+void RoutedQuery::on_replies(const std::vector<Reply>& replies) {
+  auto reply = replies.begin();
+  for (Pending& request : std::exchange(sent_, {})) {
+    const Reply& first = *reply++;
+    if (request.route.unresolved_slot) {
+      redis::resolve_address(request.route, first, query_->server());
+      request.route.unresolved_slot.reset();
+      resend(request);
+      continue;
+    }
+    Reply& result = replies_[request.index];
+    result = request.route.is_ask ? *reply++ : first;
+    const std::optional<redis::Redirect> redirect = router_.redirect_for(result, query_->server());
+    if (!redirect) continue;
+    if (request.route.is_ask && first.kind == Reply::Kind::error) {
+      result = first;  // the rejected ASKING is the root cause
+    } else {
+      request.route = *redirect;
+      resend(request);
+    }
+  }
+}
+
+void RoutedQuery::resend(Pending request) {
+  const redis::Redirect& route = request.route;
+  if (route.unresolved_slot) return unsent_.push_back(std::move(request));
+  if (!router_.follow(route, request.redirects)) {
+    replies_[request.index] = {.kind = Reply::Kind::error, .text = redis::kTooManyRedirects};
+    return;
+  }
+  // Earlier commands may read a history key that hashes to another node (see HistoryKey).
+  const bool moved = !route.is_ask && request.index + 1 == commands_.size();
+  if (moved && handler_.routing == QueryHandler::Routing::sticky) handler_.endpoint = route.to;
+  unsent_.push_back(std::move(request));
+}
+
+void RoutedQuery::on_closed() {
+  const std::unique_ptr<Query> closed = std::exchange(query_, nullptr);
+  std::optional<redis::Failure> failure = closed->failure();
+  if (!failure && !unsent_.empty()) return connect(unsent_.front().route.to);
+  handler_.server = handler_.endpoint.display();
+  handler_.certificate_expiry = closed->certificate_expiry();
+  if (!failure) return;
+  if (closed->server() != handler_.endpoint) {
+    failure->reason =
+        fmt::format("redirected to {}: {}", closed->server().display(), failure->reason);
+  }
+  handler_.failure = std::move(failure);
+}
+
+/// Runs the queries for the servers of one URL.
+class QueryClient::Deployment {
+ public:
+  Deployment(QueryClient& client, std::size_t index, Scope scope, const AddHandler& add_handler)
+      : client_(client),
+        url_(client.servers_.urls[index]),
+        index_(index),
+        scope_(scope),
+        add_handler_(add_handler),
+        timeout_(client.timing_.connect_timeout),
+        sentinels_(client.io(), url_, client.servers_.sentinel,
+                   [this](const Sentinels::Found& found) { on_found(found); }),
+        router_(url_) {}
+
+  void start() {
+    if (scope_ == Scope::sentinels) {
+      if (url_.kind == Url::Kind::sentinel) query(url_.endpoints);
+      return;
+    }
+    if (url_.kind == Url::Kind::sentinel) return sentinels_.start(timeout_, Sentinels::Need::any);
+    seeds_ = router_.cluster().in_order();
+    if (url_.kind == Url::Kind::cluster) return try_seed();
+    query({seeds_.front()});
+  }
+
+  void query(const std::vector<Endpoint>& nodes) {
+    const redis::SessionOptions options =
+        scope_ == Scope::sentinels
+            ? redis::sentinel_session_options(url_, client_.servers_.sentinel)
+            : redis::session_options(url_);
+    for (const Endpoint& node : nodes) {
+      QueryHandler& handler = new_handler();
+      handler.endpoint = node;
+      queries_.emplace_back(client_.io(), router_, options, handler, timeout_);
+    }
+  }
+
+  /// A replaced master accepts writes for several seconds, and then discards them.
+  void confirm_master() {
+    if (url_.kind == Url::Kind::sentinel && succeeded())
+      sentinels_.start(timeout_, Sentinels::Need::all);
+  }
+
+  bool finished() const {
+    return !seed_query_ && !sentinels_.in_progress() &&
+           std::ranges::all_of(queries_, &RoutedQuery::finished);
+  }
+
+  bool succeeded() const {
+    return !queries_.empty() && std::ranges::all_of(queries_, &RoutedQuery::succeeded);
+  }
+
+  void limit_to(Duration timeout) {
+    timeout_ = std::min(timeout_, timeout);
+    if (seed_query_) seed_query_->limit_to(timeout_);
+    for (RoutedQuery& running : queries_) running.limit_to(timeout_);
+  }
+
+ private:
+  QueryHandler& new_handler() {
+    QueryHandler& handler = *add_handler_(index_);
+    handler.deployment = index_;
+    handler.server = url_.display();
+    return handler;
+  }
+
+  void on_confirmation(const Sentinels::Found& found) {
+    QueryHandler& handler = queries_.front().handler();
+    if (found.masters.empty()) {
+      handler.failure = found.failure;
+    } else if (found.superseded || found.masters.front() != handler.endpoint) {
+      handler.failure = redis::transient("a failover is in progress, which may discard the change");
+    }
+  }
+
+  void on_found(const Sentinels::Found& found) {
+    if (!queries_.empty()) return on_confirmation(found);
+    if (!found.masters.empty()) return query({found.masters.front()});
+    new_handler().failure = found.failure;
+  }
+
+  void try_seed() {
+    const Endpoint seed = seeds_.front();
+    seeds_.pop_front();
+    const auto next = [this, seed](const std::vector<Reply>& replies, Duration) {
+      if (replies.empty()) return Query::Batch{{"CLUSTER", "SLOTS"}};
+      on_slots(replies.front(), seed);
+      return Query::Batch();
+    };
+    seed_query_ = std::make_unique<Query>(client_.io(), seed, redis::session_options(url_), next,
+                                          [this] { on_seed_closed(); });
+    const Duration share = std::min(timeout_, client_.timing_.initial_connect_limit());
+    seed_query_->start(seeds_.empty() ? timeout_ : share);
+  }
+
+  /// Starts the queries, unless they need the list of masters and the request for it has failed.
+  void on_slots(const Reply& reply, const Endpoint& seed) {
+    if (scope_ != Scope::masters || redis::is_command_unavailable(reply.text)) return query({seed});
+    if (reply.kind == Reply::Kind::array) {
+      const std::vector<Endpoint> masters = redis::parse_masters(reply, seed);
+      return query(masters.empty() ? std::vector{seed} : masters);
+    }
+    if (first_failure_) return;
+    first_failure_ = redis::classify_unexpected(reply);
+    first_failure_->reason.insert(0, "cannot find the masters: CLUSTER SLOTS failed: ");
+  }
+
+  void on_seed_closed() {
+    const std::unique_ptr<Query> closed = std::exchange(seed_query_, nullptr);
+    if (!queries_.empty()) return;
+    if (!first_failure_) first_failure_ = closed->failure();
+    if (!seeds_.empty()) return try_seed();
+    new_handler().failure = first_failure_;
+  }
+
+  QueryClient& client_;
+  const Url& url_;
+  const std::size_t index_;
+  const Scope scope_;
+  const AddHandler& add_handler_;
+  Duration timeout_;
+  Sentinels sentinels_;
+  redis::Router router_;
+  std::deque<Endpoint> seeds_;
+  std::unique_ptr<Query> seed_query_;
+  std::optional<redis::Failure> first_failure_;
+  std::list<RoutedQuery> queries_;
+};
+
+QueryClient::QueryClient(const redis::ServerConfig& servers, const core::Timing& timing,
+                         redis::Tls* tls, const os::InheritedSignals& signals)
+    : servers_(servers),
+      timing_(timing),
+      lookups_(loop_, servers.password, signals),
+      lookup_cache_(loop_, lookups_, timing.connect_timeout),
+      tls_(tls) {}
+
+QueryClient::~QueryClient() = default;
+
+void QueryClient::run(Scope scope, const AddHandler& add_handler) {
+  std::list<Deployment> deployments;
+  for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
+    deployments.emplace_back(*this, i, scope, add_handler).start();
+  }
+  const TimePoint started = os::EventLoop::now();
+  while (!std::ranges::all_of(deployments, &Deployment::finished)) {
+    loop_.wait_until(TimePoint::never());
+    const auto succeeded = std::ranges::count_if(deployments, &Deployment::succeeded);
+    if (static_cast<std::size_t>(succeeded) < core::quorum_of(deployments.size())) continue;
+    // A quorum is enough for a result, so an unresponsive minority gets a shorter timeout.
+    const Duration timeout = os::EventLoop::now() - started + timing_.connect_limit();
+    for (Deployment& deployment : deployments) deployment.limit_to(timeout);
+  }
+  if (scope != Scope::update) return;
+  for (Deployment& deployment : deployments) deployment.confirm_master();
+  while (!std::ranges::all_of(deployments, &Deployment::finished))
+    loop_.wait_until(TimePoint::never());
+}
+
+void QueryClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
+                      const AddHandler& add_handler) {
+  Deployment deployment(*this, index, Scope::masters, add_handler);
+  deployment.query(nodes);
+  while (!deployment.finished()) loop_.wait_until(TimePoint::never());
+}
+
+Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
+  elapsed_ = took;
+  if (!replies.empty()) {
+    auto reply = replies.begin();
+    for (const OnReply& callback : std::exchange(callbacks_, {})) callback(*reply++);
+  }
+  finish_batch();
+  return std::exchange(batch_, {});
+}
+
+void Pipeline::send(redis::Command command, OnReply on_reply) {
+  batch_.push_back(std::move(command));
+  callbacks_.push_back(std::move(on_reply));
+}
+
+void Pipeline::read_status(const redis::Command& command, const OnReply& on_reply) {
+  send(command, [this, command, on_reply](const Reply& reply) {
+    if (!redis::needs_fewer_keys(reply) && !redis::is_key_denied(reply.text))
+      return on_reply(reply);
+    // Key 0, the lock, yields the first two reply elements; each further key yields one more.
+    constexpr std::size_t kKeys = 3;
+    const auto merged = std::make_shared<Reply>();
+    for (std::size_t i = 0; i < kKeys; ++i) {
+      const auto merge = [merged, i, on_reply](const Reply& part) {
+        const bool valid = store::parse_lock_status(part).has_value();
+        // As in the script, an error for the wait queue replaces only its element.
+        if (i == 0 || (!valid && i + 1 < kKeys)) {
+          *merged = part;
+        } else if (store::parse_lock_status(*merged)) {
+          merged->elements[i + 1] = valid ? part.elements[i + 1] : part;
+        }
+        if (i + 1 == kKeys) on_reply(*merged);
+      };
+      send(redis::with_single_key(command, i), merge);
+    }
+  });
+}
+
+}  // namespace redlock::client

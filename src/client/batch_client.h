@@ -1,0 +1,138 @@
+// A blocking client for inspection: queries all deployments in parallel.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/timing.h"
+#include "os/event_loop.h"
+#include "os/signals.h"
+#include "redis/cluster_routing.h"
+#include "redis/lookups.h"
+#include "redis/query.h"
+#include "redis/sentinel.h"
+#include "redis/server_config.h"
+#include "redis/tls.h"
+
+namespace redlock::client {
+
+struct ServerResult {
+  /// The index of the URL in ServerConfig::urls.
+  std::size_t deployment = 0;
+  redis::Endpoint endpoint;
+  /// The name for messages; that of the URL if no server was found.
+  std::string server;
+  /// Why the query did not complete.
+  std::optional<redis::Failure> failure;
+  /// In seconds since the epoch; nullopt without TLS.
+  std::optional<std::int64_t> certificate_expiry;
+};
+
+/// Produces the commands for one server and stores the results.
+class QueryHandler : public ServerResult {
+ public:
+  enum class Routing {
+    none,    ///< the handler receives redirects as errors
+    follow,  ///< redirects are followed, but each batch starts at the original server
+    sticky,  ///< in addition, MOVED for the last command of a batch changes the server
+  };
+
+  explicit QueryHandler(Routing policy = Routing::none) : routing(policy) {}
+  QueryHandler(const QueryHandler&) = delete;
+  QueryHandler& operator=(const QueryHandler&) = delete;
+  virtual ~QueryHandler() = default;
+
+  /// See Query::Next.
+  virtual redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration elapsed) = 0;
+
+  const Routing routing;
+};
+
+/// A query handler with one callback per command.
+class Pipeline : public QueryHandler {
+ public:
+  using QueryHandler::QueryHandler;
+
+  redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took) final;
+
+ protected:
+  using OnReply = std::function<void(const redis::Reply&)>;
+
+  /// Adds `command` to the next batch. Callbacks run in order, receive error replies too, and may
+  /// send further commands. They are not called after a connection error.
+  void send(redis::Command command, OnReply on_reply);
+  /// Sends a store::status_command(), key by key if a slot migration or the ACL requires it.
+  void read_status(const redis::Command& command, const OnReply& on_reply);
+  /// May send the last commands of each batch.
+  virtual void finish_batch() {}
+  /// Whether the next batch has any commands yet.
+  bool has_commands() const { return !batch_.empty(); }
+  /// The response time of the last batch.
+  Duration elapsed() const { return elapsed_; }
+
+ private:
+  redis::Query::Batch batch_;
+  std::vector<OnReply> callbacks_;
+  Duration elapsed_;
+};
+
+enum class Scope {
+  one,        ///< one server of each deployment; in a cluster, the first seed that replies
+  update,     ///< like `one`, but fails unless any Sentinels still report that master afterwards
+  masters,    ///< like `one`, but all masters of a cluster that own a hash slot
+  sentinels,  ///< only the Sentinels
+};
+
+class QueryClient {
+ public:
+  /// `servers` must outlive the client. `tls` may be nullptr if no server uses TLS.
+  QueryClient(const redis::ServerConfig& servers, const core::Timing& timing, redis::Tls* tls,
+              const os::InheritedSignals& signals);
+  ~QueryClient();
+
+  /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
+  /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
+  /// takes at most twice --connect-timeout; cluster seeds are tried in turn. If CLUSTER SLOTS is
+  /// denied or not supported, only the seed is queried, and the handler must report that.
+  template <class Handler, class... Args>
+  std::list<Handler> query(Scope scope, const Args&... args) {
+    std::list<Handler> results;
+    run(scope, [&](std::size_t index) { return &results.emplace_back(args..., index); });
+    results.sort([](const Handler& a, const Handler& b) { return a.deployment < b.deployment; });
+    return results;
+  }
+
+  /// Like query(), for the given nodes of one deployment.
+  template <class Handler, class... Args>
+  std::list<Handler> query_nodes(std::size_t deployment, const std::vector<redis::Endpoint>& nodes,
+                                 const Args&... args) {
+    std::list<Handler> results;
+    run(deployment, nodes,
+        [&](std::size_t index) { return &results.emplace_back(args..., index); });
+    return results;
+  }
+
+ private:
+  class Deployment;
+  /// The caller owns the handler.
+  using AddHandler = std::function<QueryHandler*(std::size_t deployment)>;
+
+  void run(Scope scope, const AddHandler& add_handler);
+  void run(std::size_t index, const std::vector<redis::Endpoint>& nodes,
+           const AddHandler& add_handler);
+  redis::IoContext io() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
+
+  const redis::ServerConfig& servers_;
+  const core::Timing timing_;
+  os::EventLoop loop_;
+  redis::ForkedLookups lookups_;
+  redis::LookupCache lookup_cache_;
+  redis::Tls* const tls_;
+};
+
+}  // namespace redlock::client

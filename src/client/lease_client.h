@@ -1,0 +1,212 @@
+// The lock client for one deployment, which has one vote. It reports exactly one outcome for each
+// request, keeps one connection while it works, and uses the Sentinels or the Router to find the
+// server again. It makes no locking decisions and never repeats a request that may have been
+// executed.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/time.h"
+#include "core/requests.h"
+#include "redis/cluster_routing.h"
+#include "redis/endpoint.h"
+#include "redis/reply.h"
+#include "redis/sentinel.h"
+#include "redis/session.h"
+#include "redis/url.h"
+#include "store/keys.h"
+#include "store/lease_scripts.h"
+
+namespace redlock::client {
+
+struct NodeTimeouts {
+  /// Covers discovery, connecting and authentication, from the first request without a connection.
+  Duration connect;
+  /// The connection is dropped when its oldest request has had no reply for this long. The lease's
+  /// timeout for a vote is separate and shorter.
+  Duration reply;
+
+  friend bool operator==(const NodeTimeouts&, const NodeTimeouts&) = default;
+};
+
+class Node {
+ public:
+  /// Receives the outcome of a request. All sinks are called from send() or the event loop, and
+  /// must not call back into the node.
+  using Sink = std::function<void(core::RequestId, core::Outcome)>;
+
+  /// The connection state. While it is up, every pending request counts as sent.
+  enum class Link {
+    down,
+    up,
+    suspect,  ///< up, but the replies suggest that the server cannot hold locks
+  };
+  using LinkSink = std::function<void(Link)>;
+
+  /// A wait queue notification: try to acquire `slot` after this many turns.
+  struct Notification {
+    std::uint32_t turns = 0;
+    std::uint32_t slot = 0;
+  };
+  using NotificationSink = std::function<void(const Notification& notification)>;
+
+  /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
+  using NoticeSink = std::function<void(const std::string& text)>;
+
+  struct Sinks {
+    Sink outcome;
+    LinkSink link = {};
+    NotificationSink notification = {};
+    NoticeSink notice = {};
+  };
+
+  /// `identity` must outlive the node. The destructor flushes a ready connection without blocking,
+  /// closes it and calls no sink.
+  Node(redis::Url url, redis::SentinelCredentials sentinel_credentials, NodeTimeouts timeouts,
+       const redis::IoContext& io, const store::LockIdentity& identity, Sinks sinks);
+  Node(const Node&) = delete;
+  Node& operator=(const Node&) = delete;
+  ~Node();
+
+  /// Queues a request. Requests on one connection execute in order; if it fails, all pending
+  /// requests complete as `unknown`.
+  void send(const core::Request& request);
+  /// Also applies to a pending connection attempt or reply.
+  void set_timeouts(NodeTimeouts timeouts);
+  /// The timeout message for the current connection attempt; empty if there is none.
+  std::string pending() const;
+  /// The connection's peer; nullopt without a connection, and if the lock has only one server.
+  const std::optional<redis::Peer>& peer() const { return peer_; }
+  /// The name for messages; never contains a password.
+  const std::string& name() const { return name_; }
+
+ private:
+  enum class State {
+    idle,         ///< no connection and no request
+    discovering,  ///< waiting for the Sentinels
+    backoff,      ///< waiting before the next connection attempt
+    connecting,   ///< waiting for the session to become ready
+    verifying,    ///< waiting for the Sentinels to confirm that the server is still the master
+    ready,        ///< requests are sent immediately
+  };
+  enum class CommandKind {
+    script,
+    role,
+    wait,
+    subscribe,
+    ignored,  ///< its reply affects no outcome
+    cluster_slots,
+    cluster_nodes,
+    memory
+  };
+  struct PendingReply {
+    CommandKind command = CommandKind::script;
+    /// script, role, wait, subscribe: the request whose outcome depends on it.
+    store::Request request = {};
+    /// role, wait, subscribe: the provisional result from the script's reply.
+    store::ParsedReply provisional = {};
+    TimePoint since = {};
+    /// subscribe: the script before it was not executed here.
+    bool redirected = false;
+    /// wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
+    Duration wait_timeout = {};
+    Duration wait_budget = {};
+    redis::Reply last_reply = {.kind = redis::Reply::Kind::integer};
+
+    /// Whether its reply is the last one that the outcome of `request` waits for.
+    bool completes_request() const;
+  };
+
+  // Discovery and connection setup.
+  void discover();
+  void open_next();
+  redis::Sentinels::Need required_sentinels() const;
+  void confirm_master(const redis::Sentinels::Found& found);
+  void on_found(const redis::Sentinels::Found& found);
+  void on_connect_failed(redis::Failure failure);
+  redis::SessionOptions make_options() const;
+  void on_ready();
+  void become_ready();
+
+  // Requests and replies.
+  void send_script(const store::Request& request);
+  void send_for_occurrence_channel(const char* command);
+  store::ParsedReply parse_script_reply(const store::Request& request,
+                                        const redis::Reply& reply) const;
+  void expect(CommandKind command, const store::Request& request);
+  void on_events(const redis::Session::Events& events);
+  void warn_if_denied(const redis::Reply& reply, const char* what) const;
+  void on_reply(const redis::Reply& reply);
+  bool simplify(store::Request& request, const redis::Reply& reply);
+  void on_script_reply(const store::Request& request, const redis::Reply& reply);
+  void send_wait(PendingReply pending_reply);
+  bool is_redirected(store::Request request, const redis::Reply& reply);
+  void reroute(const store::Request& request);
+  void complete(const store::Request& request, store::ParsedReply parsed);
+  bool wants_new_lock() const;
+  void report_unconfirmed();
+  void follow_redirect();
+  void disconnect();
+  void fail_all(const redis::Failure& failure);
+  void set_alarm();
+  void on_alarm();
+
+  const redis::Url url_;
+  NodeTimeouts timeouts_;
+  const redis::IoContext io_;
+  const store::LockIdentity& identity_;
+  const Sinks sinks_;
+  const std::string name_;
+  const store::Commands commands_;
+  redis::Sentinels sentinels_;
+  redis::Router router_;
+
+  State state_ = State::idle;
+  /// The servers not yet tried, and the first failure.
+  std::deque<redis::Endpoint> candidates_;
+  redis::Failure failure_;
+  /// Why the target of a redirect was unreachable; cleared when a request completes.
+  redis::Failure unreachable_;
+  TimePoint opened_at_;
+  /// By when the server must be ready; never() while no request needs a connection.
+  TimePoint deadline_ = TimePoint::never();
+  /// backoff: the next discovery attempt; ready: the reply timeout.
+  os::Alarm alarm_;
+  std::unique_ptr<redis::Session> session_;
+  bool password_used_ = false;
+  bool eviction_checked_ = false;
+  std::optional<redis::Peer> peer_;
+  /// Requests that wait for a connection, then replies that are due on it, both oldest first.
+  std::deque<store::Request> waiting_;
+  std::deque<PendingReply> pending_replies_;
+  /// Sentinel: outcomes of renewals and releases whose server may no longer be the master. They are
+  /// deferred until the Sentinels reply, or until `confirm_until_`.
+  std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
+  TimePoint confirm_until_;
+  /// The first history key that the server has not rejected.
+  store::HistoryKey history_ = store::HistoryKey::standard;
+  /// `skip` once the ACL has denied the pause key.
+  store::PauseCheck pause_check_ = store::PauseCheck::read;
+  /// False once the ACL has denied the archive of the occurrence.
+  bool archives_ = true;
+  /// A subscribed connection accepts no other command before UNSUBSCRIBE.
+  bool subscribed_ = false;
+  /// Set by a reply that makes the connection unusable.
+  std::optional<std::string> drop_reason_;
+
+  // Redis Cluster.
+  /// The redirect to follow once no reply is pending, and the requests to send there first.
+  std::optional<redis::Redirect> redirect_;
+  std::deque<store::Request> redirected_;
+  int redirects_ = 0;
+  /// The connection follows an ASK and is used only for the redirected requests.
+  bool follows_ask_ = false;
+  bool knows_hash_slots_ = false;
+};
+
+}  // namespace redlock::client

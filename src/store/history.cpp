@@ -1,0 +1,121 @@
+#include "store/history.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "base/printable.h"
+#include "base/text.h"
+#include "os/clock.h"
+#include "store/scripts.h"
+
+namespace redlock::store {
+namespace {
+
+/// In place of the value of a success. Older versions read it as no value.
+constexpr std::string_view kSignalMark = "signal=";
+
+std::optional<Duration> take_ms(std::string_view& text) {
+  const auto ms = parse_integer<std::int64_t>(take_field(text, " "));
+  if (!ms || *ms < 0) return std::nullopt;
+  return Duration::milliseconds(*ms);
+}
+
+/// Parses "ID AT DURATION OUTCOME HOST:PID:SINCE". `clock` is the current time on the scale of AT.
+std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
+  HistoryEntry run;
+  std::string_view id = take_field(line, " ");
+  run.id = printable(take_field(id, "."));
+  take_field(id, "#");
+  run.slot = parse_integer<std::uint32_t>(id).value_or(0);
+  const std::optional<Duration> at = take_ms(line);
+  if (!at) return std::nullopt;
+  run.age = std::max(clock - *at, Duration());
+  run.took = take_ms(line);
+  std::string_view outcome = take_field(line, " ");
+  run.lost_lock = outcome.ends_with('!');
+  if (run.lost_lock) outcome.remove_suffix(1);
+  run.outcome = printable(take_field(outcome, ":"));
+  run.value = parse_integer<int>(outcome);
+  if (outcome.starts_with(kSignalMark))
+    run.forwarded_signal = parse_integer<int>(outcome.substr(kSignalMark.size())).value_or(0);
+  std::optional<Holder> origin = parse_origin(line);
+  if (!origin) return std::nullopt;
+  run.origin = std::move(*origin);
+  return run;
+}
+
+/// The current time on the scale of AT. `entries` is the text after the header.
+Duration current_clock(Duration updated_at, Duration ttl, std::string_view entries) {
+  if (ttl >= Duration() && ttl <= kHistoryTtl) return updated_at + kHistoryTtl - ttl;
+  // As estimate_clock() in the script. Without an entry, a success must not appear recent.
+  const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
+  if (!latest) return updated_at + kHistoryTtl;
+  const Duration written =
+      Duration::seconds(latest->origin.since) + latest->took.value_or(Duration()) + latest->age;
+  return updated_at + std::max(Duration::milliseconds(os::wall_ms()) - written, Duration());
+}
+
+}  // namespace
+
+void History::merge(const History& other) {
+  fence = std::max(fence, other.fence);
+  if (other.success_age && (!success_age || other.success_age < success_age)) {
+    success_age = other.success_age;
+  }
+  runs.insert(runs.end(), other.runs.begin(), other.runs.end());
+}
+
+std::string format_run_end(const core::RunEnd& end) {
+  std::string text = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
+  if (end.verdict.value != 0) text += ":" + std::to_string(end.verdict.value);
+  if (end.verdict.is_success() && end.verdict.forwarded_signal != 0)
+    text.append(":").append(kSignalMark).append(std::to_string(end.verdict.forwarded_signal));
+  return end.lost_lock ? text + "!" : text;
+}
+
+redis::Command record_break_command(const LockKey& key, HistoryKey which,
+                                    const std::string& token) {
+  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)}, {token, "broken"});
+}
+
+redis::Command record_unknown_command(const LockKey& key, HistoryKey which,
+                                      const std::string& run) {
+  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)}, {run, "unknown"});
+}
+
+std::optional<core::PastRun> parse_previous_run(std::string_view text) {
+  const std::optional<Duration> clock = take_ms(text);
+  const std::optional<HistoryEntry> run = clock ? parse_run(text, *clock) : std::nullopt;
+  if (!run) return std::nullopt;
+  return core::PastRun{.id = run->id,
+                       .age = run->age + run->took.value_or(Duration()),
+                       .unfinished = run->outcome == "running",
+                       .origin = format_origin(run->origin)};
+}
+
+redis::Command history_command(const LockKey& key, HistoryKey which) {
+  return redis::eval_command(scripts::kReadHistory, {history_key(key, which)});
+}
+
+std::optional<History> parse_history(const redis::Reply& reply) {
+  const auto& parts = reply.elements;
+  if (reply.kind != redis::Reply::Kind::array || parts.size() != 2) return std::nullopt;
+  History history;
+  std::string_view text = parts[0].text;
+  std::string_view header = take_field(text, "\n");
+  const std::optional<Duration> updated_at = take_ms(header);
+  const auto fence = parse_integer<std::uint64_t>(take_field(header, " "));
+  const std::optional<Duration> success = take_ms(header);
+  if (!updated_at || !fence || !success) return history;
+  const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
+  history.fence = *fence;
+  if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
+  while (!text.empty()) {
+    std::optional<HistoryEntry> run = parse_run(take_field(text, "\n"), clock);
+    if (run) history.runs.push_back(std::move(*run));
+  }
+  return history;
+}
+
+}  // namespace redlock::store

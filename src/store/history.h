@@ -1,0 +1,77 @@
+// The run history that a server stores for a lock. store/lua/lib/history.lua defines the format.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/strong.h"
+#include "base/time.h"
+#include "core/requests.h"
+#include "redis/reply.h"
+#include "store/keys.h"
+#include "store/token.h"
+
+namespace redlock::store {
+
+/// How long a history is kept after its last update. Must equal HISTORY_TTL_MS in the script.
+inline constexpr Duration kHistoryTtl = Duration::milliseconds(7'776'000'000);
+
+/// The length of HistoryEntry::id.
+inline constexpr std::size_t kIdDigits = 8;
+
+/// One history entry from one server.
+struct HistoryEntry {
+  /// A prefix of the run ID.
+  std::string id;
+  /// Counted from 1; 0 for a lock without slots.
+  std::uint32_t slot = 0;
+  Holder origin;
+  /// Time since the run ended or, if no end is recorded, since it started.
+  Duration age;
+  /// nullopt if no end is recorded.
+  std::optional<Duration> took;
+  /// A value of core::outcome_of(), or if no end is recorded, `running`, `broken` (by --break) or
+  /// `unknown` (reported by another run). Later versions may add more.
+  std::string outcome;
+  /// failure: the exit status; killed: the signal; not_started: the errno.
+  std::optional<int> value;
+  /// COMMAND continued after the lock was lost.
+  bool lost_lock = false;
+  /// success: see core::Verdict::forwarded_signal.
+  int forwarded_signal = 0;
+};
+
+struct History {
+  /// The largest recorded fencing token; 0 if there is none.
+  std::uint64_t fence = 0;
+  /// Time since the last successful run, which may no longer be in `runs`.
+  std::optional<Duration> success_age;
+  std::vector<HistoryEntry> runs;
+
+  /// Adds what the same server stores under the other HistoryKey.
+  void merge(const History& other);
+};
+
+/// The "DURATION OUTCOME" fields of a history entry.
+std::string format_run_end(const core::RunEnd& end);
+
+/// The command that marks the run of `token` as `broken`, unless it has recorded its end.
+/// parse_holder() must accept `token`.
+redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token);
+
+/// The same for `unknown`, after which no other run reports that `run`, a run ID, has no result.
+redis::Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);
+
+/// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.
+std::optional<core::PastRun> parse_previous_run(std::string_view text);
+
+/// The command that reads the history of the lock `key`, which has no slot suffix.
+redis::Command history_command(const LockKey& key, HistoryKey which);
+/// Returns an empty history if none is stored, and nullopt for an error or an unexpected reply.
+/// Malformed entries are skipped. If the key's TTL was removed or extended, the ages depend on the
+/// clocks of this host and of the latest run's.
+std::optional<History> parse_history(const redis::Reply& reply);
+
+}  // namespace redlock::store

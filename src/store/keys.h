@@ -1,0 +1,77 @@
+// The names of a lock's keys and channels. They must stay compatible with the released versions.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+#include "base/strong.h"
+
+namespace redlock::store {
+
+/// The name of the lock on which --check tests the permissions. The names of its other scratch
+/// locks start with it.
+inline constexpr std::string_view kScratchName = "redlock-run --check";
+
+/// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if the key could
+/// collide with an auxiliary key (such as the fencing counter) of another lock.
+Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
+
+/// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
+/// contains '}' but no hash tag.
+bool fits_cluster(const LockKey& key);
+
+/// The key of the same lock in a Redis Cluster. NAME#N denotes a slot of the lock NAME, so it gets
+/// the hash tag that all of those slots share.
+LockKey key_in_cluster(const LockKey& key);
+/// The lock name for `key`; nullopt if the key does not start with `prefix` or is auxiliary.
+std::optional<std::string> name_of(std::string_view key, std::string_view prefix);
+
+/// The key of a slot, counted from 1: KEY#1, or {KEY}#1 if `same_hash_slot` is set.
+LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot);
+/// The inverse of slot_key(); nullopt if `key` has no slot suffix.
+std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key);
+/// The keys of all slots, each an independent lock; only `key` itself if `count` is 1.
+std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot);
+
+/// The key of the fencing counter. It shares the hash slot of `key` if fits_cluster(key).
+std::string fence_key(const LockKey& key);
+/// The key of the wait queue, with the same hash slot as the fencing counter.
+std::string waiters_key(const LockKey& key);
+/// Where the history of a lock is stored. A run uses the first that the server accepts; readers
+/// merge both keys.
+enum class HistoryKey {
+  standard,  ///< {KEY}:history{}:fence, shared with all versions that keep a history
+  tagged,    ///< {KEY}:history{KEY}:fence, for servers that hash the last braces (Redis Enterprise)
+  none,      ///< no history is kept
+};
+/// The history key for `key`, which has no slot suffix. `which` must not be `none`.
+std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
+/// The key of the occurrence record, {KEY}:once{KEY}:fence. It has the hash slot of `key` whether a
+/// server hashes the first or the last braces.
+std::string occurrence_key(const LockKey& key);
+/// The number of archives of an occurrence record; see lua/lib/occurrence.lua.
+inline constexpr std::uint32_t kArchives = 128;
+/// The key of an archive, counted from 0: {KEY}:archive/N:once{KEY}:fence. It has the form of an
+/// occurrence record, so that ACL patterns cover it and version 1.0.0 does not list it as a job.
+std::string archive_key(const LockKey& key, std::uint32_t number);
+/// The key of the archive that stores the occurrence `id`.
+std::string archive_key(const LockKey& key, std::string_view id);
+/// A hash of `text` for stored names. It must not change between versions.
+std::uint64_t stable_hash(std::string_view text);
+/// The key of the pause, {KEY}:pause{KEY}:fence, with the same hash slot as the occurrence record.
+std::string pause_key(const LockKey& key);
+/// The inverse of fence_key(), history_key(), occurrence_key() and pause_key(); nullopt for any
+/// other key.
+std::optional<LockKey> lock_of_auxiliary_key(std::string_view key);
+/// The prefix of the lock's notification channels. Each waiter appends its run ID.
+std::string notification_channel(const LockKey& key);
+
+/// Escapes `text` for use in a SCAN or ACL pattern.
+std::string escape_pattern(std::string_view text);
+
+}  // namespace redlock::store

@@ -1,0 +1,511 @@
+#include "store/lease_scripts.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/printable.h"
+#include "base/text.h"
+#include "store/history.h"
+#include "store/pause.h"
+#include "store/scripts.h"
+
+namespace redlock::store {
+namespace {
+
+using core::Outcome;
+using core::ReplyCode;
+using core::RequestKind;
+using redis::Command;
+using redis::Failure;
+using redis::Reply;
+using scripts::Code;
+
+/// pause_check in lua/lib/acquire.lua.
+const char* pause_argument(const Request& request) {
+  if (!request.checks_pause) return "granted";
+  if (request.reads_pause()) return "read";
+  return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
+}
+
+/// min_uptime in lua/lib/acquire.lua.
+std::string min_uptime_argument(const LockIdentity& identity, bool heals) {
+  const std::int64_t ms = identity.min_uptime.ms();
+  // The uptime that Redis reports may be up to 1 s too large.
+  if (ms > 0 && !heals) return std::to_string((ms + 999) / 1000 + 1);
+  return identity.multiple_servers ? "0" : "";
+}
+
+/// KEEP_MS in lua/lib/release.lua.
+std::string keep_argument(const core::Request& request) {
+  if (request.keep.is_infinite()) return "all";
+  return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
+}
+
+Outcome with_reason(ReplyCode reply_code, std::string reason) {
+  Outcome outcome;
+  outcome.reply_code = reply_code;
+  outcome.reason = std::move(reason);
+  return outcome;
+}
+
+ReplyCode reply_code_of(Failure::Kind kind) {
+  switch (kind) {
+    case Failure::Kind::no_reply:
+      return ReplyCode::unknown;
+    case Failure::Kind::failed:
+      return ReplyCode::failed;
+    case Failure::Kind::refused:
+      return ReplyCode::refused;
+    case Failure::Kind::misconfigured:
+      return ReplyCode::misconfigured;
+  }
+  RR_UNREACHABLE();
+}
+
+ParsedReply unexpected() {
+  return {to_outcome(redis::unexpected_reply())};
+}
+
+ParsedReply parse_error(const Reply& reply) {
+  const Failure failure = redis::classify_unexpected(reply);
+  ParsedReply parsed{to_outcome(failure)};
+  if (failure.cause == Failure::Cause::stale_connection) parsed.follow_up = FollowUp::reconnect;
+  if (failure.cause == Failure::Cause::unknown_command)
+    parsed.follow_up = FollowUp::explain_no_eval;
+  return parsed;
+}
+
+Duration remaining_from(const Reply& pttl) {
+  if (pttl.integer == scripts::kPttlNoExpiry) return Duration::infinite();
+  return Duration::milliseconds(pttl.integer < 0 ? 0 : pttl.integer);
+}
+
+constexpr auto kInteger = Reply::Kind::integer;
+constexpr auto kText = Reply::Kind::text;
+constexpr std::size_t kMaxHolderLength = 512;
+
+bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
+  if (reply.kind != Reply::Kind::array || reply.elements.size() != types.size()) return false;
+  std::size_t i = 0;
+  for (const Reply::Kind kind : types) {
+    if (reply.elements[i++].kind != kind) return false;
+  }
+  return true;
+}
+
+/// `reply_code` is held or foreign.
+Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
+  Outcome outcome;
+  outcome.reply_code = reply_code;
+  outcome.remaining = remaining_from(pttl);
+  outcome.holder = holder.text.substr(0, kMaxHolderLength);
+  if (parse_pause(outcome.holder)) {
+    outcome.paused = true;
+    outcome.notifies_next = true;
+    // Servers that have different pauses still agree that the job is paused.
+    outcome.holder_id = "pause";
+    return outcome;
+  }
+  // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
+  // servers.
+  const std::optional<Holder> parsed = parse_holder(outcome.holder);
+  outcome.runs = parsed && !parsed->finished;
+  outcome.finished = parsed && parsed->finished;
+  outcome.notifies_next = parsed.has_value() || is_reservation(outcome.holder);
+  outcome.holder_id =
+      outcome.notifies_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
+  return outcome;
+}
+
+/// `server` is the server's run_id, empty if unknown, or "-" if INFO is denied.
+void set_server_id(const std::string& server, Outcome& outcome) {
+  outcome.uptime_hidden = server == "-";
+  if (!outcome.uptime_hidden) outcome.server = server;
+}
+
+ParsedReply absent(ReplyCode reply_code) {
+  Outcome outcome;
+  outcome.reply_code = reply_code;
+  return {std::move(outcome), FollowUp::confirm_absence};
+}
+
+/// With several slots the reply lists all of them, and the outcome describes the first to expire.
+std::optional<Outcome> parse_held(const Reply& reply) {
+  std::vector<Reply::Kind> types{kInteger, kInteger, kText, kText};
+  const std::size_t slots = types.size();
+  while (types.size() < reply.elements.size()) types.insert(types.end(), {kInteger, kText});
+  if (!has_types(reply, types)) return std::nullopt;
+  Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
+  set_server_id(reply.elements[3].text, outcome);
+  if (types.size() > slots) outcome.slot_remaining = outcome.remaining;
+  for (std::size_t i = slots; i < types.size(); i += 2) {
+    const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
+    outcome.paused = outcome.paused && slot.paused;
+    if (reply.elements[i].integer == scripts::kPttlNoKey) {
+      outcome.slots.emplace_back();
+      continue;
+    }
+    outcome.slots.push_back(slot.holder_id.empty() ? "?" : slot.holder_id);
+    if (slot.remaining >= outcome.remaining) continue;
+    outcome.remaining = slot.remaining;
+    outcome.holder = slot.holder;
+    outcome.notifies_next = slot.notifies_next;
+  }
+  return outcome;
+}
+
+ParsedReply parse_acquire(Code code, const Reply& reply) {
+  const bool has_previous_run = has_types(reply, {kInteger, kText, kText, kText});
+  if (code == Code::ok && (has_previous_run || has_types(reply, {kInteger, kText, kText}))) {
+    const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(reply.elements[1].text);
+    if (!fence) return unexpected();
+    Outcome outcome;
+    outcome.reply_code = ReplyCode::granted;
+    outcome.fence = FencingToken(*fence);
+    set_server_id(reply.elements[2].text, outcome);
+    if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
+    return {std::move(outcome), FollowUp::none};
+  }
+  if (code == Code::held) {
+    std::optional<Outcome> held = parse_held(reply);
+    if (!held) return unexpected();
+    return {std::move(*held), FollowUp::none};
+  }
+  if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
+    return {with_reason(ReplyCode::failed, "a newer attempt of this run holds the key"),
+            FollowUp::none};
+  }
+  if (code == Code::invalid_counter && has_types(reply, {kInteger})) {
+    return {with_reason(ReplyCode::misconfigured,
+                        "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
+                        "delete or rename it"),
+            FollowUp::none};
+  }
+  if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
+    const std::int64_t uptime = reply.elements[1].integer;
+    // The uptime can be negative, because the server computes it from its wall clock.
+    const std::string cause =
+        uptime < 0 ? fmt::format("the server's clock was set back by at least {} since it started",
+                                 printable(Duration() - Duration::seconds(uptime)))
+                   : fmt::format("the server started {}s ago", uptime);
+    return {with_reason(ReplyCode::below_min_uptime,
+                        cause + ", so --min-uptime excludes it from the quorum; use -w to wait"),
+            FollowUp::none};
+  }
+  return unexpected();
+}
+
+ParsedReply parse_renew(Code code, const Reply& reply) {
+  const bool has_start = has_types(reply, {kInteger, kInteger, kText});
+  if (code == Code::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
+    Outcome outcome;
+    if (has_start) outcome.evicted = reply.elements[2].text;
+    outcome.reply_code = ReplyCode::granted;
+    outcome.raised = reply.elements[1].integer == 1;
+    return {std::move(outcome), FollowUp::none};
+  }
+  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
+    return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
+            FollowUp::confirm_absence};
+  }
+  if (code == Code::wrong_type && has_types(reply, {kInteger})) return absent(ReplyCode::foreign);
+  if (code == Code::not_found && has_types(reply, {kInteger})) return absent(ReplyCode::gone);
+  return unexpected();
+}
+
+ParsedReply parse_release(Code code, const Reply& reply) {
+  if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
+    return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
+            FollowUp::confirm_absence};
+  }
+  if (!has_types(reply, {kInteger})) return unexpected();
+  if (code == Code::ok) {
+    Outcome outcome;
+    outcome.reply_code = ReplyCode::granted;
+    return {std::move(outcome), FollowUp::none};
+  }
+  if (code == Code::held) return absent(ReplyCode::foreign);
+  if (code == Code::not_found) return absent(ReplyCode::gone);
+  return unexpected();
+}
+
+ParsedReply parse_queue(const Reply& reply) {
+  if (!has_types(reply, {kInteger, kText, kText, kInteger, kText})) return unexpected();
+  const std::optional<std::uint64_t> ticket = parse_integer<std::uint64_t>(reply.elements[2].text);
+  const std::int64_t ahead = reply.elements[3].integer;
+  if (!ticket || ahead < 0) return unexpected();
+  Outcome outcome = held_by(ReplyCode::held, reply.elements[0], reply.elements[1]);
+  if (reply.elements[0].integer == scripts::kPttlNoKey) outcome.reply_code = ReplyCode::gone;
+  outcome.queue_entry = {
+      .ticket = *ticket, .ahead = static_cast<std::uint64_t>(ahead), .subscribed = *ticket > 0};
+  outcome.reason = redis::server_error_text(reply.elements[4].text);
+  return {std::move(outcome), FollowUp::none};
+}
+
+}  // namespace
+
+Commands::Commands(const LockIdentity& identity)
+    : identity_(identity), channel_(notification_channel(identity.key) + identity.run_id) {}
+
+Command Commands::script(const Request& request) const {
+  switch (request.kind) {
+    case core::RequestKind::acquire:
+    case core::RequestKind::heal:
+      return identity_.outer_fence ? renew(request, FencingToken()) : acquire(request);
+    case core::RequestKind::renew:
+      return renew(request, request.fence);
+    case core::RequestKind::release:
+      return release(request);
+    case core::RequestKind::queue:
+      return queue(request);
+  }
+  RR_UNREACHABLE();
+}
+
+Command Commands::acquire(const Request& request) const {
+  const LockKey& key = identity_.key_of(request.attempt);
+  // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
+  const bool heals = request.kind == core::RequestKind::heal;
+  const std::string min_fence = heals ? std::to_string(request.fence.get())
+                                      : std::to_string(identity_.wall_ms(request.attempt));
+  std::vector keys{key.get(), history_argument(request), fence_key(key),
+                   request.reads_pause() ? pause_key(identity_.key) : key.get()};
+  std::vector arguments{
+      identity_.token(request.attempt).get(), ttl_argument(request),
+      min_fence + ":" + min_uptime_argument(identity_, heals) + ":" + pause_argument(request)};
+  const bool alone = request.pause == PauseCheck::alone;
+  if (alone) keys.assign(keys.size(), pause_key(identity_.key));
+  if (request.reads_starts) {
+    Command command = with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
+                                      std::to_string(request.max_starts));
+    if (!identity_.details.schedule.empty()) command.emplace_back("time");
+    return command;
+  }
+  if (!has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);
+  for (const LockKey& slot : identity_.slots) keys.push_back(alone ? keys.front() : slot.get());
+  arguments.push_back("#" + std::to_string(slot_of(request) + 1));
+  return redis::eval_command(scripts::kAcquireSlot, keys, arguments);
+}
+
+Command Commands::renew(const Request& request, FencingToken fence) const {
+  const LockKey& key = identity_.key_of(request.attempt);
+  std::vector keys{key.get()};
+  if (fence != FencingToken()) keys.push_back(fence_key(key));
+  std::vector arguments{identity_.token(request.attempt).get(), ttl_argument(request),
+                        std::to_string(fence.get())};
+  if (request.start) return with_occurrence(scripts::kRenewOnce, keys, arguments, request);
+  if (identity_.outer_fence) arguments.emplace_back("joined");
+  return redis::eval_command(scripts::kRenew, keys, arguments);
+}
+
+Command Commands::release(const Request& request) const {
+  if (request.start_only) return with_occurrence(scripts::kRecordStart, {}, {}, request);
+  const std::string& key = identity_.key_of(request.attempt).get();
+  const std::string history = history_argument(request);
+  const std::string token = identity_.token(request.attempt).get();
+  const std::string result = request.end ? format_run_end(*request.end) : "";
+  if (request.history_only) {
+    std::vector arguments{token};
+    if (request.history != HistoryKey::none) arguments.push_back(result);
+    return redis::eval_command(scripts::kRecordEnd, {history, history}, arguments);
+  }
+  std::vector keys{key, history};
+  std::vector arguments{token, keep_argument(request), result};
+  if (!request.hand_over) {
+    if (request.start) return with_occurrence(scripts::kReleaseOnce, keys, arguments, request);
+    return redis::eval_command(scripts::kRelease, keys, arguments);
+  }
+  keys.push_back(waiters_key(identity_.key));
+  arguments.push_back(has_slots() ? ":" + std::to_string(slot_of(request)) : "");
+  if (!request.start && !request.notifies_all)
+    return redis::eval_command(scripts::kReleaseAndNotify, keys, arguments);
+  return with_occurrence(scripts::kReleaseOnceAndNotify, keys, arguments, request,
+                         request.notifies_all ? occurrence_channel() : "");
+}
+
+Command Commands::queue(const Request& request) const {
+  // All waiters derive their score from the first slot's counter, so that scores are comparable.
+  const LockKey& first = identity_.slots.front();
+  std::vector keys{first.get(), fence_key(first), waiters_key(identity_.key)};
+  const std::vector arguments{identity_.run_id, std::to_string(request.ticket)};
+  if (request.reads_pause()) keys.front() = pause_key(identity_.key);
+  if (!has_slots() || request.reads_pause())
+    return redis::eval_command(scripts::kQueue, keys, arguments);
+  for (const LockKey& slot : identity_.slots) keys.push_back(slot.get());
+  return redis::eval_command(scripts::kQueueForSlots, keys, arguments);
+}
+
+/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
+Command Commands::with_occurrence(const char* script, std::vector<std::string> keys,
+                                  std::vector<std::string> arguments, const Request& request,
+                                  const std::string& last) const {
+  std::optional<core::Start> start = request.start;
+  if (start && start->token.empty()) {
+    StartDetails details = identity_.details;
+    if (request.end) {
+      details.took_ms = request.end->took.ms();
+      details.forwarded_signal = request.end->verdict.forwarded_signal;
+    }
+    start->token = with_details(identity_.token(start->attempt).get(), details);
+  }
+  keys.resize(5, occurrence_key(identity_.key));
+  keys.push_back(request.archives ? archive_key(identity_.key, identity_.occurrence) : keys.back());
+  arguments.resize(4);
+  arguments.insert(arguments.end(), {encode_occurrence(identity_.occurrence),
+                                     start ? format_start(*start) : "", last});
+  return redis::eval_command(script, keys, arguments);
+}
+
+std::string Commands::occurrence_channel() const {
+  if (identity_.occurrence.empty()) return {};
+  return notification_channel(identity_.key) + "once:" + encode_occurrence(identity_.occurrence);
+}
+
+/// Without a history, the lock key is the placeholder, because the user is permitted to access it.
+std::string Commands::history_argument(const Request& request) const {
+  if (request.history == HistoryKey::none) return identity_.key_of(request.attempt).get();
+  return history_key(identity_.key, request.history);
+}
+
+std::string Commands::ttl_argument(const Request& request) const {
+  return std::to_string(std::max(identity_.ttl, request.keep).ms());
+}
+
+/// Counted from 0.
+std::uint32_t Commands::slot_of(const Request& request) const {
+  return core::slot_of(request.attempt, static_cast<std::uint32_t>(identity_.slots.size()));
+}
+
+bool drop_optional_key(Request& request) {
+  if (request.kind == core::RequestKind::renew) {
+    return !request.start && std::exchange(request.fence, {}) != FencingToken();
+  }
+  if (std::exchange(request.hand_over, false)) return true;
+  if (request.kind == core::RequestKind::release && request.start) {
+    return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
+  }
+  if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
+      request.reads_pause()) {
+    request.pause = PauseCheck::migrating;
+    request.archives = false;
+    return true;
+  }
+  if (request.pause == PauseCheck::migrating) {
+    // The lock cannot be acquired now, but a pause must still prevent --on-error run.
+    request.pause = PauseCheck::alone;
+    request.reads_starts = false;
+    return true;
+  }
+  if (request.history == HistoryKey::none || request.history_only) return false;
+  if (request.kind == core::RequestKind::release) {
+    request.history_only = true;
+  } else {
+    request.history = HistoryKey::none;
+  }
+  return true;
+}
+
+ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
+  if (reply.kind == Reply::Kind::error) return parse_error(reply);
+  if (reply.kind != Reply::Kind::array || reply.elements.empty() ||
+      reply.elements.front().kind != kInteger) {
+    return unexpected();
+  }
+  const Code code{reply.elements.front().integer};
+  const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
+  if (invalid && has_types(reply, {kInteger})) {
+    return {with_reason(ReplyCode::invalid_record, "invalid occurrence record")};
+  }
+  switch (kind) {
+    case RequestKind::acquire:
+    case RequestKind::heal:
+      return parse_acquire(code, reply);
+    case RequestKind::renew:
+      return parse_renew(code, reply);
+    case RequestKind::release:
+      return parse_release(code, reply);
+    case RequestKind::queue:
+      return parse_queue(reply);
+  }
+  RR_UNREACHABLE();
+}
+
+ParsedReply parse_once_reply(Reply reply) {
+  // Errors and the replies for an invalid key have no starts.
+  if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
+  constexpr std::ptrdiff_t kAppended = 4;
+  if (std::ssize(reply.elements) <= kAppended) return unexpected();
+  const Reply appended{.kind = Reply::Kind::array,
+                       .elements = {reply.elements.end() - kAppended, reply.elements.end()}};
+  reply.elements.resize(reply.elements.size() - kAppended);
+  std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
+  if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
+  const bool finished =
+      has_types(reply, {kInteger}) && Code{reply.elements[0].integer} == Code::finished;
+  ParsedReply parsed = finished ? ParsedReply{with_reason(ReplyCode::finished, "")}
+                                : parse_reply(RequestKind::acquire, reply);
+  parsed.outcome.starts = std::move(starts);
+  parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
+  if (const auto seconds = parse_integer<std::uint32_t>(appended.elements[2].text))
+    parsed.outcome.server_time = *seconds;
+  parsed.outcome.evicted = appended.elements[3].text;
+  return parsed;
+}
+
+ParsedReply parse_join_reply(const Reply& reply, FencingToken fence) {
+  ParsedReply result = parse_reply(RequestKind::renew, reply);
+  if (result.outcome.reply_code == ReplyCode::granted) result.outcome.fence = fence;
+  if (result.outcome.reply_code == ReplyCode::gone ||
+      result.outcome.reply_code == ReplyCode::foreign) {
+    result.outcome = with_reason(ReplyCode::misconfigured, "the lease of the outer run has ended");
+  }
+  return result;
+}
+
+void apply_subscribe_reply(const Reply& reply, Outcome& queued) {
+  const bool subscribed = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
+                          reply.elements.front().text == "subscribe";
+  if (subscribed) return;
+  queued.queue_entry.subscribed = false;
+  queued.reason = reply.kind == Reply::Kind::error ? redis::server_error_text(reply.text)
+                                                   : "the server does not support SUBSCRIBE";
+}
+
+ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t required,
+                                const Reply& reply) {
+  const std::optional<Failure> failure = redis::check_wait_reply(reply, required);
+  return failure ? ParsedReply{to_outcome(*failure)} : granted;
+}
+
+ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role) {
+  const std::string_view name = redis::role_name(role);
+  if (name == "slave" || name == "replica") {
+    return {with_reason(ReplyCode::failed,
+                        fmt::format("the server is a replica ({})", redis::kReplicaRemedy)),
+            FollowUp::reconnect};
+  }
+  if (name == "sentinel") {
+    return {with_reason(ReplyCode::failed, "the server is now a Sentinel"), FollowUp::reconnect};
+  }
+  return {tentative.outcome, FollowUp::none};
+}
+
+ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
+  if (redis::role_name(role) != "sentinel") return {tentative.outcome, FollowUp::none};
+  return {
+      with_reason(
+          ReplyCode::is_sentinel,
+          "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER"),
+      FollowUp::none};
+}
+
+Outcome to_outcome(Failure failure) {
+  Outcome outcome = with_reason(reply_code_of(failure.kind), std::move(failure.reason));
+  outcome.transient = failure.transient;
+  return outcome;
+}
+
+}  // namespace redlock::store

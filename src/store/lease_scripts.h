@@ -1,0 +1,158 @@
+// Builds the script for each request of a lease, and converts its reply to an outcome, without I/O.
+// An outcome's `reason` is one printable line of bounded length; its `holder` is not sanitized.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "core/requests.h"
+#include "redis/errors.h"
+#include "redis/reply.h"
+#include "store/keys.h"
+#include "store/occurrences.h"
+#include "store/token.h"
+
+namespace redlock::store {
+
+/// The parameters shared by all requests of one run.
+struct LockIdentity {
+  /// The key without a slot suffix. It determines the keys of the wait queue and the history.
+  LockKey key;
+  /// The slot_keys() of `key`.
+  std::vector<LockKey> slots;
+  /// 128 random bits as 32 lower-case hex digits.
+  std::string run_id;
+  Duration ttl;
+  /// Returns a make_token() result with this run_id, always the same for a given attempt.
+  std::function<Token(core::Attempt)> token;
+  /// The start of an attempt in ms since the epoch, the same for all servers. It is the lower bound
+  /// for a new fencing token, so tokens increase even after a server has lost its data.
+  std::function<std::int64_t(core::Attempt)> wall_ms;
+  /// A server with less uptime does not grant a new lock. Zero disables the check.
+  Duration min_uptime;
+  /// The number of replicas that must acknowledge the lock.
+  std::int64_t wait_replicas = 0;
+  /// The timeout for replicas and Sentinels to confirm a lock.
+  Duration replica_timeout;
+  /// That timeout was set explicitly, so replicas that exceed it are not a transient failure.
+  bool explicit_replica_timeout = false;
+  /// Set if this run joins the lease of another run, which it renews but neither acquires nor
+  /// releases: the fencing token of that lease. `token` is then that run's for every attempt.
+  std::optional<FencingToken> outer_fence;
+  /// Whether to check each server's eviction policy once.
+  bool checks_eviction = false;
+  /// There are several servers, so each must report its run_id to detect duplicates.
+  bool multiple_servers = false;
+  /// The ID of the run's occurrence; empty if it has none.
+  std::string occurrence;
+  /// With a schedule, each acquire also requests the server's time.
+  StartDetails details;
+
+  const LockKey& key_of(core::Attempt attempt) const {
+    return slots[core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()))];
+  }
+};
+
+/// How a request with `checks_pause` uses the pause key.
+enum class PauseCheck {
+  read,
+  skip,       ///< the ACL denies the key, so only a pause in the lock key applies
+  migrating,  ///< a slot migration separates the keys, so an acquire only reports the holder or
+              ///< fails
+  alone,      ///< the same, but the request reads only the pause key, in place of the lock
+};
+
+/// A request of the lease, adapted to what one server accepts.
+struct Request : core::Request {
+  /// acquire, heal, release: where the run is recorded.
+  HistoryKey history = HistoryKey::standard;
+  /// release: only record the end of the run, without accessing the lock.
+  bool history_only = false;
+  /// release: only record `start`, without accessing the lock.
+  bool start_only = false;
+  PauseCheck pause = PauseCheck::read;
+  /// With an occurrence: whether to use its archive in addition to the record.
+  bool archives = true;
+
+  bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
+};
+
+class Commands {
+ public:
+  /// `identity` must outlive this object.
+  explicit Commands(const LockIdentity& identity);
+
+  /// The EVAL command that executes `request`.
+  redis::Command script(const Request& request) const;
+  /// The Pub/Sub channel on which this run receives wait queue notifications.
+  const std::string& channel() const { return channel_; }
+  /// The channel shared by all that wait for the occurrence; empty if the run has none.
+  std::string occurrence_channel() const;
+
+ private:
+  redis::Command acquire(const Request& request) const;
+  redis::Command renew(const Request& request, FencingToken fence) const;
+  redis::Command release(const Request& request) const;
+  redis::Command queue(const Request& request) const;
+  redis::Command with_occurrence(const char* script, std::vector<std::string> keys,
+                                 std::vector<std::string> arguments, const Request& request,
+                                 const std::string& last = "") const;
+  std::string history_argument(const Request& request) const;
+  std::string ttl_argument(const Request& request) const;
+  std::uint32_t slot_of(const Request& request) const;
+  bool has_slots() const { return identity_.slots.size() > 1; }
+
+  const LockIdentity& identity_;
+  const std::string channel_;
+};
+
+/// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
+/// key from it. Returns false if it has none.
+bool drop_optional_key(Request& request);
+
+/// What the caller must do in addition to reporting the outcome.
+enum class FollowUp {
+  none,
+  /// Report, then close the connection, so that the server is discovered again.
+  reconnect,
+  /// Send ROLE first: a missing lock counts only on a master. See confirm_absence().
+  confirm_absence,
+  /// Send ROLE first: a server without EVAL may be a Sentinel. See explain_no_eval().
+  explain_no_eval,
+};
+
+struct ParsedReply {
+  core::Outcome outcome;
+  FollowUp follow_up = FollowUp::none;
+};
+
+/// Parses the reply to the script for `kind` (store/lua).
+ParsedReply parse_reply(core::RequestKind kind, const redis::Reply& reply);
+
+/// Parses the reply to an acquire with `reads_starts`.
+ParsedReply parse_once_reply(redis::Reply reply);
+
+/// Parses the reply to the renewal with which a run joins another run's lease: granted, with
+/// `fence`, or misconfigured if that lease has ended.
+ParsedReply parse_join_reply(const redis::Reply& reply, FencingToken fence);
+
+/// Updates `queued`, the outcome of a queue request, if `reply` rejects the following SUBSCRIBE.
+void apply_subscribe_reply(const redis::Reply& reply, core::Outcome& queued);
+
+/// Returns `granted` if the reply to WAIT reports at least `required` replicas, otherwise `failed`.
+ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t required,
+                                const redis::Reply& reply);
+
+/// Returns `tentative` (foreign or gone) unless the reply to ROLE identifies a replica or a
+/// Sentinel. It is also returned if ROLE is denied or unsupported.
+ParsedReply confirm_absence(const ParsedReply& tentative, const redis::Reply& role);
+/// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
+ParsedReply explain_no_eval(const ParsedReply& tentative, const redis::Reply& role);
+
+/// The outcome of a request that has failed.
+core::Outcome to_outcome(redis::Failure failure);
+
+}  // namespace redlock::store

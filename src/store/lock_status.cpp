@@ -1,0 +1,63 @@
+#include "store/lock_status.h"
+
+#include <charconv>
+
+#include "store/keys.h"
+#include "store/pause.h"
+#include "store/scripts.h"
+#include "store/token.h"
+
+namespace redlock::store {
+
+using redis::Reply;
+
+redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
+  const std::string queue = base_key ? waiters_key(*base_key) : key.get();
+  return redis::eval_command(scripts::kStatus, {key.get(), fence_key(key), queue});
+}
+
+redis::Command single_key_status_command(const std::string& key) {
+  return redis::eval_command(scripts::kStatus, {key, key, key});
+}
+
+std::optional<LockStatus> parse_lock_status(const Reply& reply) {
+  const auto& parts = reply.elements;
+  if (reply.kind != Reply::Kind::array || parts.size() != 4) return std::nullopt;
+  LockStatus status;
+  const std::int64_t pttl = parts[0].integer;
+  status.exists = pttl != scripts::kPttlNoKey;
+  status.remaining = pttl == scripts::kPttlNoExpiry ? Duration::infinite()
+                                                    : Duration::milliseconds(pttl < 0 ? 0 : pttl);
+  if (const std::optional<Holder> origin = parse_pause(parts[1].text)) {
+    status.pause = {*origin, status.remaining};
+    status.exists = false;
+  }
+  status.holder = parts[1].text;
+  const std::string& counter = parts[2].text;
+  status.has_valid_counter =
+      std::from_chars(counter.data(), counter.data() + counter.size(), status.fence).ec ==
+      std::errc();
+  status.waiting = parts[3].integer;
+  if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
+  status.queue_error = parts[3].text;
+  return status;
+}
+
+redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
+                             std::optional<std::size_t> slot) {
+  // No history key is passed: the holder records how its run ended.
+  return redis::eval_command(scripts::kReleaseAndNotify,
+                             {key.get(), key.get(), waiters_key(base_key)},
+                             {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
+}
+
+std::optional<BreakResult> parse_break_result(const Reply& reply) {
+  const bool valid = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
+                     reply.elements[0].kind == Reply::Kind::integer;
+  if (!valid) return std::nullopt;
+  const scripts::Code code{reply.elements[0].integer};
+  if (code == scripts::Code::ok) return BreakResult::removed;
+  return code == scripts::Code::not_found ? BreakResult::gone : BreakResult::changed;
+}
+
+}  // namespace redlock::store

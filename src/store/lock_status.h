@@ -1,0 +1,66 @@
+// Commands that inspect or break a lock, and parsers for their replies.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "base/strong.h"
+#include "base/time.h"
+#include "redis/reply.h"
+#include "store/token.h"
+
+namespace redlock::store {
+
+/// The scripts truncate a key's value to this many bytes.
+inline constexpr std::size_t kMaxHolderBytes = 512;
+
+struct Pause {
+  Holder origin;
+  /// Infinite if only --resume ends it.
+  Duration remaining;
+};
+
+/// The state of a lock key on one server.
+struct LockStatus {
+  /// False for a pause, which is not a holder.
+  bool exists = false;
+  /// Infinite when it never expires.
+  Duration remaining;
+  /// The key's value, possibly truncated; empty if the key is not a string.
+  std::string holder;
+  /// The last fencing token issued; 0 if there is none.
+  std::uint64_t fence = 0;
+  /// If false, `fence` is unknown.
+  bool has_valid_counter = true;
+  /// The length of the wait queue, including waiters that have died; nullopt after `queue_error`.
+  std::optional<std::int64_t> waiting = 0;
+  /// The server's error reply, not sanitized.
+  std::string queue_error;
+  std::optional<Pause> pause;
+  /// Set by the caller. Counted from 1; 0 for a lock without slots.
+  std::uint32_t slot = 0;
+};
+
+/// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
+/// the wait queue, which all slots share. Without it, the number of waiters is meaningless.
+redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key);
+/// Reads `key` as a lock key, and no other key. The counter and the waiters are meaningless.
+redis::Command single_key_status_command(const std::string& key);
+/// Returns nullopt for an error or an unexpected reply.
+std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
+
+/// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
+/// `slot` is the index of `key` if the lock has several slots.
+redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
+                             std::optional<std::size_t> slot);
+
+enum class BreakResult {
+  removed,
+  gone,     ///< the key no longer existed
+  changed,  ///< the key has a different holder and was not deleted
+};
+std::optional<BreakResult> parse_break_result(const redis::Reply& reply);
+
+}  // namespace redlock::store

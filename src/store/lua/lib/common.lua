@@ -1,0 +1,26 @@
+-- Result codes, equal to scripts::Code in store/scripts.h.
+local OK = 1
+local HELD = 0
+local WRONG_TYPE = -1
+local NOT_FOUND = -2
+local STALE_ATTEMPT = -3
+local INVALID_COUNTER = -4
+local BELOW_MIN_UPTIME = -5
+local FINISHED = -6
+local INVALID_RECORD = -7
+local INVALID_ARCHIVE = -8
+
+-- The reply of PTTL for a key that does not exist.
+local PTTL_NO_KEY = -2
+-- Other clients can store values of any size, so replies truncate them.
+local MAX_HOLDER_BYTES = 512
+
+-- Returns the error text if `reply`, a result of redis.pcall(), is an error.
+local function is_error(reply)
+  return type(reply) == 'table' and reply.err
+end
+
+-- A key that is not a string belongs to another application and is never modified.
+local function is_wrong_type(reply)
+  return is_error(reply) and reply.err:find('WRONGTYPE')
+end

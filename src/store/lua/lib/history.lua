@@ -1,0 +1,111 @@
+-- The run history of a lock is one string: a header, then COUNT entries, last updated first.
+--
+--   CLOCK FENCE SUCCESS COUNT
+--   ID AT DURATION OUTCOME HOST:PID:SINCE
+--
+-- CLOCK is the time of the last update in ms since the history was created; SUCCESS (the last
+-- successful run) and AT are on the same scale. Every update resets the key's TTL, so PTTL gives
+-- the elapsed time without the permission for TIME and without any client's clock. FENCE is the
+-- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
+-- lock has slots. DURATION is '-' and AT is the start until the run records its end.
+--
+-- Creating long strings dominates the run time, so the entries are not split into a table.
+--#include lib/common.lua
+
+-- Every script that includes this file takes these two arguments.
+local HISTORY_KEY = KEYS[2]
+local TOKEN = ARGV[1]
+
+-- 90 days, as in store/history.h.
+local HISTORY_TTL_MS = 7776000000
+local MAX_HISTORY_BYTES = 2048
+local MAX_ENTRIES_BYTES = 1984
+local MAX_ENTRIES = 20
+local MAX_PROTECTED_ENTRIES = 10
+local ID_DIGITS = 8
+
+-- Removes the least recently updated entry, but not that of a run that may still hold its slot.
+local function evict(entries)
+  local head, protected = entries, ''
+  for _ = 0, MAX_PROTECTED_ENTRIES do
+    local rest, last = head:match('^(.*\n)([^\n]+\n)$')
+    if not rest then break end
+    local slot = last:match('^%S+(#%d+ )%d+ %- running')
+    if not slot or rest:find(slot, 1, true) then return rest .. protected end
+    head, protected = rest, last .. protected
+  end
+  return entries:match('^(.*\n)[^\n]+\n$') or ''
+end
+
+-- For a key whose TTL was removed or extended: the current CLOCK according to the hosts' clocks,
+-- from SINCE + DURATION of this run and of the first entry. 0 if there is no entry.
+local function estimate_clock(text, result)
+  local at, took, since = text:match('\n%S+ (%d+) (%d*)[^\n]*:(%d+)\n')
+  if not at then return 0 end
+  local seconds = tonumber(TOKEN:match(':(%d+)$') or 0) - tonumber(since)
+  return tonumber(at) + seconds * 1000 + tonumber(result:match('^%d+') or 0) - (tonumber(took) or 0)
+end
+
+-- Returns the text, the current CLOCK, FENCE, SUCCESS, COUNT and the position of the first entry;
+-- nothing if the history cannot be read. `result` is as for record_run().
+local function read_history(result)
+  local text = redis.pcall('GET', HISTORY_KEY) or ''
+  if is_error(text) then return end
+  local clock, max_fence, success, count, offset = text:match('^(%d+) (%d+) (%d+) (%d+)\n()')
+  -- A missing or corrupt history is replaced.
+  if not clock or #text > MAX_HISTORY_BYTES then return '', 1, 0, 0, 0, 1 end
+  local ttl = redis.pcall('PTTL', HISTORY_KEY)
+  if is_error(ttl) then return end
+  if ttl < 0 or ttl > HISTORY_TTL_MS then
+    clock = math.max(tonumber(clock), estimate_clock(text, result))
+  else
+    clock = tonumber(clock) + HISTORY_TTL_MS - ttl
+  end
+  return text, clock, tonumber(max_fence), tonumber(success), tonumber(count), offset
+end
+
+-- Adds or replaces this run's entry. `result` is 'DURATION OUTCOME', or '' to remove the entry of
+-- an attempt that did not run COMMAND. `slot` and `fence` are given only on acquisition, which
+-- returns the previous text and CLOCK. Errors are ignored, because the lock does not depend on the
+-- history.
+local function record_run(result, slot, fence)
+  local text, clock, max_fence, success, count, offset = read_history(result)
+  if not text then return end
+  local id, attempt = TOKEN:sub(1, ID_DIGITS), TOKEN:match('%.%d+')
+  -- The position of the newline before this run's entry.
+  local found = text:find('\n' .. id .. '.', 1, true)
+
+  local entries, at = '', clock
+  if found then
+    local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
+    -- A delayed release of a failed attempt must not remove a later attempt's entry.
+    if result == '' and old_attempt ~= attempt then return end
+    -- '!' marks a lost lock. A run that ends before its next renewal is unaware of a --break.
+    if text:find('^%S+ %d+ %- broken', found + 1) and result:find('^%d.*[^!]$') then
+      result = result .. '!'
+    end
+    slot, count = slot or old_slot, count - 1
+    -- Acquiring the key again in the same attempt keeps the start time.
+    if fence and old_attempt == attempt then at = tonumber(old_at) end
+    if found >= offset then entries = text:sub(offset, found) end
+    offset = text:find('\n', found + 1, true) + 1
+  end
+  if result ~= '' then
+    if result:find('success', 1, true) then success = clock end
+    -- The note is omitted, because it would displace other entries.
+    local origin = (TOKEN:match('@(.*)') or ''):gsub(' %[.*%]', ''):gsub('%c', '?')
+    entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
+    count = count + 1
+  elseif not found then
+    return
+  end
+
+  entries = entries .. text:sub(offset)
+  while entries ~= '' and (count > MAX_ENTRIES or #entries > MAX_ENTRIES_BYTES) do
+    entries, count = evict(entries), count - 1
+  end
+  max_fence = math.max(tonumber(fence or 0), max_fence)
+  entries = ('%.0f %.0f %.0f %.0f\n'):format(clock, max_fence, success, count) .. entries
+  redis.pcall('SET', HISTORY_KEY, entries, 'PX', HISTORY_TTL_MS)
+  return text, clock
+end

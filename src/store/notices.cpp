@@ -1,0 +1,74 @@
+#include "store/notices.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+
+#include "base/text.h"
+#include "store/keys.h"
+#include "store/occurrences.h"
+#include "store/scripts.h"
+
+namespace redlock::store {
+namespace {
+
+/// By Notice::Kind.
+constexpr const char* kKindNames[] = {"held", "other_schedule", "wrong_clock", "dialect", "other"};
+/// The placeholder for an empty field.
+constexpr std::string_view kNone = "-";
+
+std::string encode_field(std::string_view text) {
+  if (text.empty()) return std::string(kNone);
+  return percent_encode(text, text == kNone ? kNone : " ");
+}
+
+std::string take_decoded(std::string_view& text) {
+  const std::string_view field = take_field(text, " ");
+  return field == kNone ? "" : percent_decode(field);
+}
+
+}  // namespace
+
+const char* name_of(Notice::Kind kind) {
+  return kKindNames[static_cast<std::size_t>(kind)];
+}
+
+redis::Command notice_command(const LockKey& key, const Notice& notice, const std::string& run,
+                              Duration quiet_period, std::string_view occurrence) {
+  const std::string details = fmt::format("{} {} {}", name_of(notice.kind),
+                                          encode_field(notice.host), encode_field(notice.detail));
+  return redis::eval_command(
+      scripts::kAddNotice, {occurrence_key(key)},
+      {encode_field(run), std::to_string(notice.time + quiet_period.ms() / 1000),
+       encode_field(notice.cause), encode_field(notice.subject), std::to_string(notice.time),
+       details, encode_occurrence(occurrence)});
+}
+
+std::optional<std::string> parse_reporter(const redis::Reply& reply) {
+  if (reply.elements.size() != 2 || reply.elements[1].kind != redis::Reply::Kind::text)
+    return std::nullopt;
+  return reply.elements[1].text;
+}
+
+std::vector<Notice> parse_notices(std::string_view text) {
+  std::vector<Notice> notices;
+  while (!text.empty()) {
+    std::string_view fields = take_field(text, "\t");
+    // Only the script needs the reporter and the end of the quiet period.
+    for (const char* const separator : {"@", " ", " "}) take_field(fields, separator);
+    Notice notice{.cause = take_decoded(fields)};
+    notice.subject = take_decoded(fields);
+    const auto time = parse_integer<std::uint32_t>(take_field(fields, " "));
+    if (!time) continue;
+    notice.time = *time;
+    const auto* const name = std::ranges::find(kKindNames, take_field(fields, " "));
+    if (name != std::end(kKindNames)) notice.kind = static_cast<Notice::Kind>(name - kKindNames);
+    notice.host = take_decoded(fields);
+    notice.detail = take_decoded(fields);
+    notices.push_back(std::move(notice));
+  }
+  return notices;
+}
+
+}  // namespace redlock::store

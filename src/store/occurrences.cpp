@@ -1,0 +1,209 @@
+#include "store/occurrences.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "base/printable.h"
+#include "base/text.h"
+#include "redis/errors.h"
+#include "store/scripts.h"
+#include "store/token.h"
+
+namespace redlock::store {
+namespace {
+
+constexpr std::string_view kRecordHeader = "occurrences\n";
+
+constexpr std::pair<core::Start::State, std::string_view> kStartStates[] = {
+    {core::Start::State::running, "running"},
+    {core::Start::State::cancelled, "cancelled"},
+    {core::Start::State::succeeded, "success"},
+};
+
+bool is_ascii_control(char c) {
+  return static_cast<unsigned char>(c) < ' ' || c == '\x7f';
+}
+
+std::optional<core::Start> parse_start(std::string_view text) {
+  std::string_view state = take_field(text, " ");
+  if (state.empty() || text.find('@') == std::string_view::npos) return std::nullopt;
+  core::Start start{.state = core::Start::State::failed, .token = std::string(text)};
+  for (const auto& [value, name] : kStartStates) {
+    if (state == name) start.state = value;
+  }
+  start.outcome = printable(take_field(state, ":"));
+  start.value = parse_integer<int>(state).value_or(0);
+  start.run = take_field(text, ".");
+  const auto attempt = parse_integer<std::uint32_t>(take_field(text, "@"));
+  const bool is_hex = start.run.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos;
+  if (!attempt || start.run.empty() || !is_hex) return std::nullopt;
+  start.attempt = core::Attempt(*attempt);
+  return start;
+}
+
+/// Rejects values whose sums could overflow.
+std::optional<std::int64_t> parse_stored_number(std::string_view text) {
+  constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
+  const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
+  return number && *number > -kLimit && *number < kLimit ? number : std::nullopt;
+}
+
+OccurrenceRecord invalid_record(std::string_view key) {
+  return {.error = RecordError{.reason = invalid_record_text(key), .invalid = true}};
+}
+
+}  // namespace
+
+std::string percent_encode(std::string_view text, std::string_view reserved) {
+  std::string encoded;
+  for (const char c : text) {
+    if (c == '%' || is_ascii_control(c) || reserved.find(c) != std::string_view::npos) {
+      encoded += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    } else {
+      encoded += c;
+    }
+  }
+  return encoded;
+}
+
+std::string percent_decode(std::string_view text) {
+  std::string decoded;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%') {
+      const std::string_view digits = text.substr(i + 1, 2);
+      std::from_chars(digits.data(), digits.data() + digits.size(), byte, 16);
+      i += 2;
+    }
+    decoded += static_cast<char>(byte);
+  }
+  return decoded;
+}
+
+std::string encode_occurrence(std::string_view id) {
+  return percent_encode(id, "");
+}
+
+std::string with_details(const std::string& token, const StartDetails& details) {
+  std::string text;
+  const auto add = [&text](std::string_view name, const auto& value) {
+    text += fmt::format("{}{}={}", text.empty() ? "" : ";", name,
+                        percent_encode(fmt::to_string(value), ";[]"));
+  };
+  if (!details.schedule.empty()) {
+    add("schedule", details.schedule);
+    add("zone", details.zone);
+    add("due", details.due);
+    add("next", details.next_due);
+  }
+  if (details.clock_offset) add("offset", *details.clock_offset);
+  if (details.took_ms) add("took", *details.took_ms);
+  if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
+  std::string result = without_note(token);
+  // The token ends with :PID:SINCE.
+  if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
+  return result;
+}
+
+StartDetails details_of(const core::Start& start) {
+  std::string_view text = start.token;
+  take_field(text, "[");
+  text = take_field(text, "]");
+  StartDetails details;
+  while (!text.empty()) {
+    std::string_view value = take_field(text, ";");
+    const std::string_view name = take_field(value, "=");
+    const std::optional<std::int64_t> number = parse_stored_number(value);
+    if (name == "schedule") details.schedule = percent_decode(value);
+    if (name == "zone") details.zone = percent_decode(value);
+    if (name == "due") details.due = number.value_or(0);
+    if (name == "next") details.next_due = number.value_or(0);
+    if (name == "offset") details.clock_offset = number;
+    if (name == "took") details.took_ms = number;
+    if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);
+  }
+  return details;
+}
+
+std::string format_start(const core::Start& start) {
+  std::string text = start.outcome;
+  if (start.value != 0) text += fmt::format(":{}", start.value);
+  for (const auto& [value, name] : kStartStates) {
+    if (start.state == value) text = name;
+  }
+  text += " " + start.token;
+  std::ranges::replace_if(text, is_ascii_control, '?');
+  return text;
+}
+
+std::optional<core::Starts> parse_starts(std::string_view text) {
+  if (text.ends_with('\t') || !take_field(text, "\t").empty()) return std::nullopt;
+  core::Starts starts;
+  while (!text.empty()) {
+    std::optional<core::Start> start = parse_start(take_field(text, "\t"));
+    if (!start) return std::nullopt;
+    // The run ID 0 marks an extension of the format; see lua/lib/record.lua.
+    if (start->run != "0") starts.push_back(std::move(*start));
+  }
+  return starts;
+}
+
+std::optional<Occurrence> parse_occurrence(std::string_view line) {
+  const std::string_view encoded = line.substr(0, line.find('\t'));
+  std::string id = percent_decode(encoded);
+  std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
+  // Runs match no other spelling of an ID.
+  if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
+    return std::nullopt;
+  return Occurrence{std::move(id), std::move(*starts)};
+}
+
+std::string invalid_record_text(std::string_view key) {
+  return fmt::format("the key '{}' does not contain a valid occurrence record; delete or rename it",
+                     printable(key));
+}
+
+std::string OccurrenceRecord::id_of_run(std::string_view run) const {
+  for (const Occurrence& occurrence : occurrences) {
+    for (const core::Start& start : occurrence.starts) {
+      if (start.run == run) return occurrence.id;
+    }
+  }
+  return {};
+}
+
+redis::Command record_command(const std::string& key) {
+  // This script returns the value and the PTTL of any string key.
+  return redis::eval_command(scripts::kReadHistory, {key});
+}
+
+OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
+                              std::string_view id) {
+  if (reply.text.find("WRONGTYPE") != std::string::npos) return invalid_record(key);
+  if (reply.elements.size() != 2) {
+    const redis::Failure error = redis::classify_unexpected(reply);
+    return {.error = RecordError{error.reason, error.kind == redis::Failure::Kind::refused}};
+  }
+  if (reply.elements[1].integer == scripts::kPttlNoKey) return {};
+  std::string_view text = reply.elements[0].text;
+  if (!text.starts_with(kRecordHeader) || !text.ends_with('\n')) return invalid_record(key);
+  text.remove_prefix(kRecordHeader.size());
+  OccurrenceRecord record;
+  while (!text.empty()) {
+    const std::string_view line = take_field(text, "\n");
+    const std::string_view encoded = line.substr(0, line.find('\t'));
+    if (encoded == kNoticesId) {
+      record.notices = parse_notices(line.substr(encoded.size()));
+    } else if (std::optional<Occurrence> occurrence = parse_occurrence(line)) {
+      record.occurrences.push_back(std::move(*occurrence));
+    } else if (id.empty() || encode_occurrence(id) == encoded) {
+      return invalid_record(key);
+    }
+  }
+  return record;
+}
+
+}  // namespace redlock::store

@@ -1,0 +1,46 @@
+// The format of a token, the value of a lock key. Values read from a server are untrusted, because
+// any client may have written them.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/strong.h"
+#include "core/requests.h"
+
+namespace redlock::store {
+
+/// The process that acquired a lock, as recorded in its token.
+struct Holder {
+  /// When parsed, control characters and invalid UTF-8 are escaped.
+  std::string host;
+  std::int64_t pid = 0;
+  /// Seconds since the epoch, by that host's clock.
+  std::int64_t since = 0;
+  /// COMMAND has ended, but the lock is retained until it expires.
+  bool finished = false;
+  /// Both are empty for a run without --note, and `note` requires `user`. They are escaped and
+  /// truncated when formatted or parsed.
+  std::string user = {};
+  std::string note = {};
+};
+
+/// `HOST:PID:SINCE`, or `HOST [USER: NOTE]:PID:SINCE`, in which older versions read the note as
+/// part of the host name. `holder.host` is not escaped.
+std::string format_origin(const Holder& holder);
+/// The token `RUNID.ATTEMPT@ORIGIN`.
+Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
+
+/// Removes the user and the note from a token.
+std::string without_note(std::string token);
+/// The inverse of format_origin(); nullopt if malformed.
+std::optional<Holder> parse_origin(std::string_view text);
+/// Parses a token written by make_token(); nullopt for any other value.
+std::optional<Holder> parse_holder(std::string_view token);
+
+/// Whether `token` is RUNID.0, with which a release briefly reserves the lock for the next waiter.
+bool is_reservation(std::string_view token);
+
+}  // namespace redlock::store

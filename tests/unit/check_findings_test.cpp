@@ -1,0 +1,138 @@
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "check/findings.h"
+
+TEST_SUITE_BEGIN("check.findings");
+
+namespace redlock::check {
+namespace {
+
+constexpr std::int64_t kNow = 1'800'000'000;
+
+config::Config default_config() {
+  config::Config config;
+  config.lock.prefix = "lock:";
+  config.lock.timing = core::Timing::for_ttl(Duration::seconds(30));
+  config.servers.urls.emplace_back();
+  return config;
+}
+
+redis::ServerInfo info(const std::string& text) {
+  return redis::ServerInfo({.kind = redis::Reply::Kind::text, .text = text});
+}
+
+/// A server that passes every check.
+ServerFacts good_server() {
+  ServerFacts facts;
+  facts.info = info(
+      "# Server\r\nredis_version:7.0.15\r\nuptime_in_seconds:90000\r\nmaxmemory:0\r\n"
+      "maxmemory_policy:noeviction\r\naof_enabled:1\r\nconnected_slaves:1\r\n");
+  facts.role = "master";
+  facts.ahead = Duration::milliseconds(-20);
+  facts.round_trips = {Duration::milliseconds(2), Duration::milliseconds(1)};
+  return facts;
+}
+
+/// The warnings and failures, each as "category: text".
+std::vector<std::string> faults(const ServerFacts& facts,
+                                const config::Config& config = default_config()) {
+  std::vector<std::string> texts;
+  for (const Finding& finding : findings_of(facts, config, kNow)) {
+    if (finding.tone != report::Severity::good)
+      texts.push_back(finding.category + ": " + finding.text);
+  }
+  return texts;
+}
+
+TEST_CASE("a correctly configured server has no warnings and a one-line summary") {
+  CHECK(faults(good_server()).empty());
+  CHECK(summary_of(good_server()) == "redis 7.0.15, master, up for 1d01h");
+  CHECK(summary_of(ServerFacts()).empty());
+}
+
+TEST_CASE("each fault produces exactly one finding") {
+  struct Row {
+    std::string name;
+    void (*inject_fault)(ServerFacts&);
+    std::string begins;
+  };
+  for (const Row& row : {
+           Row{"replica", [](ServerFacts& f) { f.role = "slave"; },
+               "role: the server is a replica"},
+           Row{"full", [](ServerFacts& f) { f.failures["set"] = "OOM command not allowed"; },
+               "locks: cannot be acquired now: OOM"},
+           Row{"rights", [](ServerFacts& f) { f.failures["del"] = "NOPERM this user"; },
+               "rights: missing permissions: ACL SETUSER default +del"},
+           Row{"keys",
+               [](ServerFacts& f) {
+                 f.failures["get"] = f.failures["set"] = "NOPERM No permissions to access a key";
+               },
+               "rights: missing permissions: ACL SETUSER default ~lock:* ~{lock:*"},
+           Row{"channels",
+               [](ServerFacts& f) {
+                 f.failures["subscribe"] = "NOPERM No permissions to access a channel";
+               },
+               "rights: without &{lock:*: waiters poll"},
+           Row{"certificate", [](ServerFacts& f) { f.certificate_expiry = kNow + 259'200; },
+               "certificate: expires in 3 days"},
+           Row{"clock", [](ServerFacts& f) { f.ahead = Duration::seconds(-90); },
+               "clock: 1m30s behind this host: harmless for locks, but a run with --schedule "
+               "reports an offset above 60s"},
+           Row{"distance",
+               [](ServerFacts& f) { f.round_trips.push_back(Duration::milliseconds(900)); },
+               "distance: round trip: median 2.00 ms, max 900.00 ms (3 samples): near"},
+       }) {
+    CAPTURE(row.name);
+    ServerFacts facts = good_server();
+    row.inject_fault(facts);
+    const std::vector<std::string> found = faults(facts);
+    REQUIRE(found.size() == 1);
+    CHECK_MESSAGE(found[0].starts_with(row.begins), found[0]);
+  }
+}
+
+TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl") {
+  ServerFacts facts = good_server();
+  facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
+  REQUIRE(faults(facts).size() == 1);
+  CHECK(faults(facts)[0].find("--min-uptime 30s") != std::string::npos);
+  config::Config with_min_uptime = default_config();
+  with_min_uptime.lock.min_uptime = with_min_uptime.lock.timing.ttl;
+  CHECK(faults(facts, with_min_uptime).empty());
+  facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");
+  CHECK(faults(facts, with_min_uptime).size() == 1);
+}
+
+TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file") {
+  for (const std::string file : {"", "/etc/redis.conf"}) {
+    ServerFacts facts = good_server();
+    facts.has_other_keys = false;
+    facts.info = info("maxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
+    const std::vector<std::string> found = faults(facts);
+    REQUIRE(found.size() == 2);
+    for (const std::string& text : found) {
+      CHECK((text.find("CONFIG REWRITE") == std::string::npos) == file.empty());
+      CHECK((text.find("command line") != std::string::npos) == file.empty());
+    }
+  }
+}
+
+TEST_CASE("with an occurrence, eviction and missing persistence warn of a repeated job") {
+  ServerFacts facts = good_server();
+  facts.info = info("uptime_in_seconds:90000\nmaxmemory:9\nmaxmemory_policy:volatile-lru\n");
+  config::Config config = default_config();
+  config.lock.min_uptime = config.lock.timing.ttl;
+  config.lock.occurrence.id = "v1";
+  const std::vector<std::string> found = faults(facts, config);
+  REQUIRE(found.size() == 2);
+  for (const std::string& text : found) CHECK(text.find("job can run again") != std::string::npos);
+  CHECK(faults(good_server(), config).empty());
+}
+
+}  // namespace
+}  // namespace redlock::check
+
+TEST_SUITE_END();
