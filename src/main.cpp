@@ -149,7 +149,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
     if (!tls.ok()) return misconfigured(tls.error());
     context.tls = tls.value().get();
     const auto find_success = [&] {
-      client::QueryClient client(config.servers, config.lock.timing, context.tls, context.signals);
+      client::BatchClient client(config.servers, config.lock.timing, context.tls, context.signals);
       return inspect::query_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
@@ -185,7 +185,7 @@ int run_inspection(const config::Config& config, const os::InheritedSignals& sig
     log.write(::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
               report::kDefaultServerWarning);
   }
-  client::QueryClient client(config.servers, config.lock.timing, tls.value().get(), signals);
+  client::BatchClient client(config.servers, config.lock.timing, tls.value().get(), signals);
   int code = 0;
   switch (config.action) {
     case config::Action::status:

@@ -161,7 +161,7 @@ class MasterCheck : public client::QueryHandler {
     return {};
   }
 
-  /// The fallbacks that a run would arrive at; see Node::simplify().
+  /// The fallbacks that a run would arrive at; see LeaseClient::simplify().
   TrialOptions trial_options() const {
     const bool skips_pause = redis::is_key_denied(facts.pause_error);
     return {.key = key,
@@ -289,7 +289,7 @@ bool is_local(const redis::Url& url) {
 }
 
 /// A script cannot create several keys in a migrating hash slot, so another key is tried then.
-std::list<MasterCheck> check_masters(const config::Config& config, client::QueryClient& client) {
+std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client) {
   std::string key = config.lock.prefix + std::string(store::kScratchName);
   for (int tries = 1;; ++tries) {
     auto masters = client.query<MasterCheck>(client::Scope::masters, config, LockKey(key));
@@ -300,13 +300,13 @@ std::list<MasterCheck> check_masters(const config::Config& config, client::Query
 }
 
 /// Adds the permissions and clocks of its replicas to the facts about a master.
-void check_replicas(const config::Config& config, MasterCheck& node, client::QueryClient& client) {
+void check_replicas(const config::Config& config, MasterCheck& node, client::BatchClient& client) {
   if (node.failure) return;
   ServerFacts& facts = node.facts;
   // With a single-server URL, clients never connect to the addresses of the replicas.
-  const bool direct = config.servers.urls[node.deployment].kind != redis::Url::Kind::server;
+  const bool direct = config.servers.urls[node.server_index].kind != redis::Url::Kind::server;
   for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
-           node.deployment, node.replicas, node.key, config.lock.occurrence.exists())) {
+           node.server_index, node.replicas, node.key, config.lock.occurrence.exists())) {
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
     } else if (replica.failure &&
@@ -337,8 +337,8 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   }
   ServerFacts facts = node.facts;
   facts.certificate_expiry = node.certificate_expiry;
-  facts.user = config.servers.urls[node.deployment].user;
-  facts.is_local = is_local(config.servers.urls[node.deployment]);
+  facts.user = config.servers.urls[node.server_index].user;
+  facts.is_local = is_local(config.servers.urls[node.server_index]);
   entry.summary = summary_of(facts);
   entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
   if (facts.in_cluster && (!node.replicas.empty() || facts.role.empty())) {
@@ -349,7 +349,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
 
 /// After another failure the scripts would only repeat it, and might leave their keys behind.
 void check_scripts(const config::Config& config, const MasterCheck& node,
-                   client::QueryClient& client, std::vector<Finding>& findings) {
+                   client::BatchClient& client, std::vector<Finding>& findings) {
   if (!node.facts.tried || std::ranges::count(findings, report::Severity::bad, &Finding::tone) > 0)
     return;
   findings.push_back(
@@ -411,7 +411,7 @@ void check_sentinel_majority(const config::Config& config,
                              std::vector<Finding>& findings) {
   std::map<std::size_t, std::size_t> replies;
   for (const SentinelCheck& node : sentinels)
-    replies[node.deployment] += node.address.elements.size() == 2 ? 1U : 0U;
+    replies[node.server_index] += node.address.elements.size() == 2 ? 1U : 0U;
   for (const auto& [deployment, count] : replies) {
     const redis::Url& url = config.servers.urls[deployment];
     if (count >= core::quorum_of(url.endpoints.size())) continue;
@@ -428,7 +428,7 @@ std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& c
                                                          const std::list<MasterCheck>& masters) {
   std::vector<std::vector<redis::Endpoint>> usable(config.servers.urls.size());
   for (const MasterCheck& node : masters) {
-    if (!node.failure && !node.facts.not_redis) usable[node.deployment].push_back(node.endpoint);
+    if (!node.failure && !node.facts.not_redis) usable[node.server_index].push_back(node.endpoint);
   }
   return usable;
 }
@@ -449,7 +449,7 @@ int findings_status(const std::vector<ServerFindings>& servers, std::vector<Find
 
 }  // namespace
 
-int check_servers(const config::Config& config, client::QueryClient& client, Log& log) {
+int check_servers(const config::Config& config, client::BatchClient& client, Log& log) {
   std::list<MasterCheck> masters = check_masters(config, client);
   const auto sentinels = client.query<SentinelCheck>(client::Scope::sentinels, config);
   std::vector<ServerFindings> servers;
@@ -468,7 +468,7 @@ int check_servers(const config::Config& config, client::QueryClient& client, Log
   print_findings(config, servers, list);
   std::vector<bool> reached(config.servers.urls.size(), false);
   for (const MasterCheck& node : masters) {
-    if (!node.failure) reached[node.deployment] = true;
+    if (!node.failure) reached[node.server_index] = true;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   if (count < core::quorum_of(reached.size())) {

@@ -66,7 +66,7 @@ class PauseRead : public client::Pipeline {
 
 }  // namespace
 
-std::vector<Finding> check_pauses(const config::Config& config, client::QueryClient& client,
+std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
                                   const std::vector<std::vector<redis::Endpoint>>& masters,
                                   Log& log) {
   if (masters.size() == 1) return {};

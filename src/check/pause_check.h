@@ -12,7 +12,7 @@ namespace redlock::check {
 
 /// Searches `masters`, a list of reachable masters for each URL, with a bounded number of requests.
 /// Returns a warning for each such job, and for each master whose search is incomplete.
-std::vector<Finding> check_pauses(const config::Config& config, client::QueryClient& client,
+std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
                                   const std::vector<std::vector<redis::Endpoint>>& masters,
                                   Log& log);
 

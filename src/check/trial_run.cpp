@@ -47,7 +47,7 @@ LockKey unique_key_beside(const LockKey& key) {
 }
 
 /// Whether nothing was executed, because the keys or the script are not accepted. A run then
-/// continues without the wait queue; see Node::simplify().
+/// continues without the wait queue; see LeaseClient::simplify().
 bool is_rejected(const redis::Reply& reply) {
   return reply.kind == redis::Reply::Kind::error &&
          (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
@@ -92,7 +92,7 @@ class Trial : public KeyRemoval {
     fail_and_retry("");
     if (options_.occurrences && slots_.size() == 1) {
       fail_and_retry("check");
-      const store::LockIdentity late = new_run("check");
+      const store::LeaseParameters late = new_run("check");
       expect("skipping a done occurrence", late, acquire(late), core::ReplyCode::finished);
     }
     if (options_.history != store::HistoryKey::none) {
@@ -111,8 +111,8 @@ class Trial : public KeyRemoval {
 
   /// One run fails while another waits, which then succeeds. `occurrence` may be empty.
   void fail_and_retry(const std::string& occurrence) {
-    const store::LockIdentity first = new_run(occurrence);
-    const store::LockIdentity second = new_run(occurrence);
+    const store::LeaseParameters first = new_run(occurrence);
+    const store::LeaseParameters second = new_run(occurrence);
     expect("acquiring a lock", first, acquire(first), core::ReplyCode::granted);
     store::Request renewal = request_for(first, core::RequestKind::renew);
     renewal.fence = FencingToken(static_cast<std::uint64_t>(started_ms_));
@@ -124,8 +124,8 @@ class Trial : public KeyRemoval {
     expect("releasing a lock", second, release(second, 0), core::ReplyCode::granted);
   }
 
-  store::LockIdentity new_run(const std::string& occurrence) const {
-    store::LockIdentity run;
+  store::LeaseParameters new_run(const std::string& occurrence) const {
+    store::LeaseParameters run;
     run.key = options_.key;
     run.slots = slots_;
     run.run_id = os::random_id();
@@ -144,7 +144,7 @@ class Trial : public KeyRemoval {
     return run;
   }
 
-  store::Request request_for(const store::LockIdentity& run, core::RequestKind kind) const {
+  store::Request request_for(const store::LeaseParameters& run, core::RequestKind kind) const {
     store::Request request;
     request.kind = kind;
     request.attempt = kAttempt;
@@ -156,7 +156,7 @@ class Trial : public KeyRemoval {
     return request;
   }
 
-  store::Request acquire(const store::LockIdentity& run) const {
+  store::Request acquire(const store::LeaseParameters& run) const {
     store::Request request = request_for(run, core::RequestKind::acquire);
     request.checks_pause = true;
     request.reads_starts = request.start.has_value();
@@ -164,7 +164,7 @@ class Trial : public KeyRemoval {
   }
 
   /// Also notes the result that the history must show.
-  store::Request release(const store::LockIdentity& run, int exit_status) {
+  store::Request release(const store::LeaseParameters& run, int exit_status) {
     const core::Verdict verdict{.ending = core::Ending::command_exited, .value = exit_status};
     store::Request request = request_for(run, core::RequestKind::release);
     request.end = core::RunEnd{.verdict = verdict, .took = Duration::milliseconds(1)};
@@ -179,7 +179,7 @@ class Trial : public KeyRemoval {
     return request;
   }
 
-  void queue(const store::LockIdentity& run) {
+  void queue(const store::LeaseParameters& run) {
     const store::Request request = request_for(run, core::RequestKind::queue);
     // With several slots, another one is free.
     const auto expected = slots_.size() > 1 ? core::ReplyCode::gone : core::ReplyCode::held;
@@ -189,7 +189,7 @@ class Trial : public KeyRemoval {
   }
 
   /// The fallback without notifications is always sent, because a repeated release is harmless.
-  void hand_over(const store::LockIdentity& run, const store::Request& fallback) {
+  void hand_over(const store::LeaseParameters& run, const store::Request& fallback) {
     store::Request request = fallback;
     request.hand_over = true;
     request.notifies_all = request.start.has_value();
@@ -203,14 +203,14 @@ class Trial : public KeyRemoval {
     });
   }
 
-  void expect(const char* step, const store::LockIdentity& run, const store::Request& request,
+  void expect(const char* step, const store::LeaseParameters& run, const store::Request& request,
               core::ReplyCode expected) {
     execute(run, request, [this, step, request, expected](const redis::Reply& reply) {
       verify(step, request, reply, expected);
     });
   }
 
-  void execute(const store::LockIdentity& run, const store::Request& request, OnReply on_reply) {
+  void execute(const store::LeaseParameters& run, const store::Request& request, OnReply on_reply) {
     redis::Command command = store::Commands(run).script(request);
     const auto first_key = command.begin() + 3;
     keys.insert(first_key, first_key + std::stoi(command[2]));
@@ -267,11 +267,12 @@ class Trial : public KeyRemoval {
 
 }  // namespace
 
-std::optional<Finding> run_trial(const config::Config& config, client::QueryClient& client,
+std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
                                  const client::ServerResult& master, const TrialOptions& options) {
   TrialOptions own = options;
   own.key = unique_key_beside(options.key);
-  const auto trials = client.query_nodes<Trial>(master.deployment, {master.endpoint}, config, own);
+  const auto trials =
+      client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, own);
   const Trial& trial = trials.front();
   std::optional<Finding> finding = trial.finding;
   if (trial.failure) {
@@ -280,7 +281,7 @@ std::optional<Finding> run_trial(const config::Config& config, client::QueryClie
   }
   if (trial.has_removed_all()) return finding;
   const auto again =
-      client.query_nodes<KeyRemoval>(master.deployment, {master.endpoint}, trial.keys);
+      client.query_nodes<KeyRemoval>(master.server_index, {master.endpoint}, trial.keys);
   if (again.front().has_removed_all()) return finding;
   if (!finding) finding = {report::Severity::bad, kIncomplete, "cannot delete the scratch keys"};
   finding->text += fmt::format("; delete any keys that contain '{}'", printable(own.key.get()));

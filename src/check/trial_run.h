@@ -25,7 +25,7 @@ struct TrialOptions {
 /// Blocks until the runs on `master`, which must own `options.key`, have ended. They use new keys
 /// in the same hash slot, so concurrent trials are independent. Returns the first problem, or
 /// nullopt. The keys are deleted; the finding says so if that has failed.
-std::optional<Finding> run_trial(const config::Config& config, client::QueryClient& client,
+std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
                                  const client::ServerResult& master, const TrialOptions& options);
 
 }  // namespace redlock::check

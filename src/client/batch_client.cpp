@@ -152,9 +152,9 @@ void RoutedQuery::on_closed() {
 }
 
 /// Runs the queries for the servers of one URL.
-class QueryClient::Deployment {
+class BatchClient::Deployment {
  public:
-  Deployment(QueryClient& client, std::size_t index, Scope scope, const AddHandler& add_handler)
+  Deployment(BatchClient& client, std::size_t index, Scope scope, const AddHandler& add_handler)
       : client_(client),
         url_(client.servers_.urls[index]),
         index_(index),
@@ -212,7 +212,7 @@ class QueryClient::Deployment {
  private:
   QueryHandler& new_handler() {
     QueryHandler& handler = *add_handler_(index_);
-    handler.deployment = index_;
+    handler.server_index = index_;
     handler.server = url_.display();
     return handler;
   }
@@ -266,7 +266,7 @@ class QueryClient::Deployment {
     new_handler().failure = first_failure_;
   }
 
-  QueryClient& client_;
+  BatchClient& client_;
   const Url& url_;
   const std::size_t index_;
   const Scope scope_;
@@ -280,7 +280,7 @@ class QueryClient::Deployment {
   std::list<RoutedQuery> queries_;
 };
 
-QueryClient::QueryClient(const redis::ServerConfig& servers, const core::Timing& timing,
+BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing& timing,
                          redis::Tls* tls, const os::InheritedSignals& signals)
     : servers_(servers),
       timing_(timing),
@@ -288,9 +288,9 @@ QueryClient::QueryClient(const redis::ServerConfig& servers, const core::Timing&
       lookup_cache_(loop_, lookups_, timing.connect_timeout),
       tls_(tls) {}
 
-QueryClient::~QueryClient() = default;
+BatchClient::~BatchClient() = default;
 
-void QueryClient::run(Scope scope, const AddHandler& add_handler) {
+void BatchClient::run(Scope scope, const AddHandler& add_handler) {
   std::list<Deployment> deployments;
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
     deployments.emplace_back(*this, i, scope, add_handler).start();
@@ -310,7 +310,7 @@ void QueryClient::run(Scope scope, const AddHandler& add_handler) {
     loop_.wait_until(TimePoint::never());
 }
 
-void QueryClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
+void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
                       const AddHandler& add_handler) {
   Deployment deployment(*this, index, Scope::masters, add_handler);
   deployment.query(nodes);

@@ -23,7 +23,7 @@ namespace redlock::client {
 
 struct ServerResult {
   /// The index of the URL in ServerConfig::urls.
-  std::size_t deployment = 0;
+  std::size_t server_index = 0;
   redis::Endpoint endpoint;
   /// The name for messages; that of the URL if no server was found.
   std::string server;
@@ -88,12 +88,12 @@ enum class Scope {
   sentinels,  ///< only the Sentinels
 };
 
-class QueryClient {
+class BatchClient {
  public:
   /// `servers` must outlive the client. `tls` may be nullptr if no server uses TLS.
-  QueryClient(const redis::ServerConfig& servers, const core::Timing& timing, redis::Tls* tls,
+  BatchClient(const redis::ServerConfig& servers, const core::Timing& timing, redis::Tls* tls,
               const os::InheritedSignals& signals);
-  ~QueryClient();
+  ~BatchClient();
 
   /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
   /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
@@ -103,16 +103,17 @@ class QueryClient {
   std::list<Handler> query(Scope scope, const Args&... args) {
     std::list<Handler> results;
     run(scope, [&](std::size_t index) { return &results.emplace_back(args..., index); });
-    results.sort([](const Handler& a, const Handler& b) { return a.deployment < b.deployment; });
+    results.sort(
+        [](const Handler& a, const Handler& b) { return a.server_index < b.server_index; });
     return results;
   }
 
   /// Like query(), for the given nodes of one deployment.
   template <class Handler, class... Args>
-  std::list<Handler> query_nodes(std::size_t deployment, const std::vector<redis::Endpoint>& nodes,
-                                 const Args&... args) {
+  std::list<Handler> query_nodes(std::size_t server_index,
+                                 const std::vector<redis::Endpoint>& nodes, const Args&... args) {
     std::list<Handler> results;
-    run(deployment, nodes,
+    run(server_index, nodes,
         [&](std::size_t index) { return &results.emplace_back(args..., index); });
     return results;
   }
@@ -120,7 +121,7 @@ class QueryClient {
  private:
   class Deployment;
   /// The caller owns the handler.
-  using AddHandler = std::function<QueryHandler*(std::size_t deployment)>;
+  using AddHandler = std::function<QueryHandler*(std::size_t server_index)>;
 
   void run(Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<redis::Endpoint>& nodes,

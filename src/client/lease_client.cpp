@@ -33,8 +33,8 @@ constexpr const char* kSlotsDenied =
     "(+cluster|slots)";
 
 /// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
-Node::Notification parse_notification(const std::string& message) {
-  Node::Notification notification;
+LeaseClient::Notification parse_notification(const std::string& message) {
+  LeaseClient::Notification notification;
   const char* const end = message.data() + message.size();
   const auto turns = std::from_chars(message.data(), end, notification.turns);
   if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
@@ -64,24 +64,25 @@ bool needs_replication(const core::Request& request, core::ReplyCode code) {
 
 }  // namespace
 
-Node::Node(Url url, redis::SentinelCredentials sentinel_credentials, NodeTimeouts timeouts,
-           const redis::IoContext& io, const store::LockIdentity& identity, Sinks sinks)
+LeaseClient::LeaseClient(Url url, redis::SentinelCredentials sentinel_credentials,
+                         LeaseTimeouts timeouts, const redis::IoContext& io,
+                         const store::LeaseParameters& lease, Sinks sinks)
     : url_(std::move(url)),
       timeouts_(timeouts),
       io_(io),
-      identity_(identity),
+      lease_(lease),
       sinks_(std::move(sinks)),
       name_(url_.display()),
-      commands_(identity),
+      commands_(lease),
       sentinels_(io, url_, std::move(sentinel_credentials),
                  [this](const Sentinels::Found& found) { on_found(found); }),
       router_(url_),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
-Node::~Node() = default;
+LeaseClient::~LeaseClient() = default;
 
-void Node::send(const core::Request& request) {
-  if (identity_.outer_fence && request.kind == core::RequestKind::release) {
+void LeaseClient::send(const core::Request& request) {
+  if (lease_.outer_fence && request.kind == core::RequestKind::release) {
     core::Outcome nothing_to_do;
     nothing_to_do.reply_code = core::ReplyCode::granted;
     return sinks_.outcome(request.id, std::move(nothing_to_do));
@@ -96,7 +97,7 @@ void Node::send(const core::Request& request) {
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
-    confirm_until_ = now + identity_.replica_timeout / 2;
+    confirm_until_ = now + lease_.replica_timeout / 2;
     if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
   // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
@@ -105,9 +106,8 @@ void Node::send(const core::Request& request) {
   if (blocked && request.kind == core::RequestKind::release) {
     const PendingReply waiting = pending_replies_.front();
     pending_replies_.clear();
-    complete(waiting.request,
-             store::confirm_replication(waiting.provisional, identity_.wait_replicas,
-                                        waiting.last_reply));
+    complete(waiting.request, store::confirm_replication(waiting.provisional, lease_.wait_replicas,
+                                                         waiting.last_reply));
     disconnect();
   }
   // Requests behind a redirected one follow it to the other node.
@@ -120,7 +120,7 @@ void Node::send(const core::Request& request) {
   if (state_ == State::idle) discover();
 }
 
-void Node::send_script(const Request& request) {
+void LeaseClient::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
     session_->command({"UNSUBSCRIBE", commands_.channel()});
     expect(CommandKind::ignored, {});
@@ -133,7 +133,7 @@ void Node::send_script(const Request& request) {
     session_->command({"CLUSTER", "SLOTS"});
     expect(CommandKind::cluster_slots, {});
   }
-  if (identity_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
+  if (lease_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
     session_->command({"INFO", "memory"});
     expect(CommandKind::memory, {});
   }
@@ -156,18 +156,18 @@ void Node::send_script(const Request& request) {
 }
 
 /// A separate command, because a command with two channels has two replies, but only one error.
-void Node::send_for_occurrence_channel(const char* command) {
-  if (identity_.occurrence.empty()) return;
+void LeaseClient::send_for_occurrence_channel(const char* command) {
+  if (lease_.occurrence.empty()) return;
   session_->command({command, commands_.occurrence_channel()});
   expect(CommandKind::ignored, {});
 }
 
-void Node::expect(CommandKind command, const Request& request) {
+void LeaseClient::expect(CommandKind command, const Request& request) {
   pending_replies_.push_back(
       {.command = command, .request = request, .since = os::EventLoop::now()});
 }
 
-bool Node::PendingReply::completes_request() const {
+bool LeaseClient::PendingReply::completes_request() const {
   switch (command) {
     case CommandKind::script:
       return request.kind != core::RequestKind::queue;
@@ -185,7 +185,7 @@ bool Node::PendingReply::completes_request() const {
   RR_UNREACHABLE();
 }
 
-void Node::on_events(const redis::Session::Events& events) {
+void LeaseClient::on_events(const redis::Session::Events& events) {
   if (events.role_denied && sinks_.notice) sinks_.notice(kRoleDenied);
   if (events.ready) on_ready();
   for (const Reply& reply : events.replies) on_reply(reply);
@@ -208,11 +208,11 @@ void Node::on_events(const redis::Session::Events& events) {
   }
 }
 
-void Node::warn_if_denied(const Reply& reply, const char* what) const {
+void LeaseClient::warn_if_denied(const Reply& reply, const char* what) const {
   if (reply.kind == Reply::Kind::error && sinks_.notice) sinks_.notice(what);
 }
 
-void Node::on_reply(const Reply& reply) {
+void LeaseClient::on_reply(const Reply& reply) {
   RR_ASSERT(!pending_replies_.empty());
   PendingReply pending_reply = std::move(pending_replies_.front());
   pending_replies_.pop_front();
@@ -226,15 +226,15 @@ void Node::on_reply(const Reply& reply) {
       complete(pending_reply.request, std::move(pending_reply.provisional));
       return;
     case CommandKind::wait: {
-      const bool enough = reply.integer >= identity_.wait_replicas;
+      const bool enough = reply.integer >= lease_.wait_replicas;
       if (reply.kind == Reply::Kind::integer && !enough && pending_replies_.empty() &&
           pending_reply.wait_budget >= pending_reply.wait_timeout / 2) {
         pending_reply.last_reply = reply;
         return send_wait(std::move(pending_reply));
       }
       ParsedReply parsed =
-          store::confirm_replication(pending_reply.provisional, identity_.wait_replicas, reply);
-      parsed.outcome.transient = !enough && !identity_.explicit_replica_timeout;
+          store::confirm_replication(pending_reply.provisional, lease_.wait_replicas, reply);
+      parsed.outcome.transient = !enough && !lease_.explicit_replica_timeout;
       complete(pending_reply.request, std::move(parsed));
       return;
     }
@@ -263,7 +263,7 @@ void Node::on_reply(const Reply& reply) {
   }
 }
 
-void Node::complete(const Request& request, ParsedReply parsed) {
+void LeaseClient::complete(const Request& request, ParsedReply parsed) {
   redirects_ = 0;
   unreachable_ = {};
   router_.on_request_completed();
@@ -286,13 +286,13 @@ void Node::complete(const Request& request, ParsedReply parsed) {
   sinks_.outcome(request.id, std::move(parsed.outcome));
 }
 
-void Node::report_unconfirmed() {
+void LeaseClient::report_unconfirmed() {
   for (auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
     sinks_.outcome(id, std::move(outcome));
   }
 }
 
-void Node::disconnect() {
+void LeaseClient::disconnect() {
   for (const auto& [id, outcome] : std::exchange(unconfirmed_, {})) {
     sinks_.outcome(id, store::to_outcome(redis::transient(
                            "the connection was lost before the Sentinels confirmed the master")));
@@ -310,7 +310,7 @@ void Node::disconnect() {
 }
 
 /// Completes all pending requests with `failure`. The next send() reconnects.
-void Node::fail_all(const Failure& failure) {
+void LeaseClient::fail_all(const Failure& failure) {
   const core::Outcome outcome = store::to_outcome(failure);
   for (const PendingReply& one : std::exchange(pending_replies_, {})) {
     if (one.completes_request()) sinks_.outcome(one.request.id, outcome);
@@ -326,21 +326,21 @@ void Node::fail_all(const Failure& failure) {
   disconnect();
 }
 
-void Node::set_timeouts(NodeTimeouts timeouts) {
+void LeaseClient::set_timeouts(LeaseTimeouts timeouts) {
   if (std::exchange(timeouts_, timeouts) == timeouts || state_ == State::idle) return;
   if (state_ == State::ready) return set_alarm();
   deadline_ = std::min(deadline_, os::EventLoop::now() + timeouts.connect);
   if (session_) session_->limit_to(deadline_);
 }
 
-void Node::set_alarm() {
+void LeaseClient::set_alarm() {
   TimePoint when = TimePoint::never();
   if (!pending_replies_.empty()) when = pending_replies_.front().since + timeouts_.reply;
   if (!unconfirmed_.empty()) when = std::min(when, confirm_until_);
   alarm_.set(when);
 }
 
-void Node::on_alarm() {
+void LeaseClient::on_alarm() {
   const TimePoint now = os::EventLoop::now();
   if (state_ == State::backoff && now < deadline_) return discover();
   if (state_ == State::backoff) return fail_all(failure_);
@@ -355,7 +355,7 @@ void Node::on_alarm() {
 
 // --- discovery and connection setup --------------------------------------------------------------
 
-void Node::discover() {
+void LeaseClient::discover() {
   if (deadline_.is_never()) deadline_ = os::EventLoop::now() + timeouts_.connect;
   follows_ask_ = false;
   state_ = State::discovering;
@@ -366,21 +366,21 @@ void Node::discover() {
   open_next();
 }
 
-bool Node::wants_new_lock() const {
-  return !identity_.outer_fence &&
+bool LeaseClient::wants_new_lock() const {
+  return !lease_.outer_fence &&
          std::any_of(waiting_.begin(), waiting_.end(), [](const auto& request) {
            return request.kind == core::RequestKind::acquire;
          });
 }
 
 /// A new lock needs a majority, because a minority may be partitioned together with an old master.
-Sentinels::Need Node::required_sentinels() const {
+Sentinels::Need LeaseClient::required_sentinels() const {
   return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
 }
 
 /// A renewal is invalid only if a majority reports another master. A release is repeated at any
 /// sign of a failover, because no later request would detect it.
-void Node::confirm_master(const Sentinels::Found& found) {
+void LeaseClient::confirm_master(const Sentinels::Found& found) {
   const redis::Endpoint& current = session_->endpoint();
   const bool counts =
       sentinels_.need() == Sentinels::Need::all ? !found.masters.empty() : found.agreed;
@@ -392,7 +392,7 @@ void Node::confirm_master(const Sentinels::Found& found) {
   report_unconfirmed();
 }
 
-void Node::on_found(const Sentinels::Found& found) {
+void LeaseClient::on_found(const Sentinels::Found& found) {
   // A lock or a release on that master would be lost.
   if (found.superseded) {
     return fail_all(redis::transient(
@@ -418,16 +418,16 @@ void Node::on_found(const Sentinels::Found& found) {
   open_next();
 }
 
-redis::SessionOptions Node::make_options() const {
+redis::SessionOptions LeaseClient::make_options() const {
   redis::SessionOptions options = redis::session_options(url_);
   options.refreshes_password = password_used_;
   options.master = url_.kind == Url::Kind::sentinel;
   options.cluster = url_.kind == Url::Kind::cluster;
-  options.checks_wait = identity_.wait_replicas > 0;
+  options.checks_wait = lease_.wait_replicas > 0;
   return options;
 }
 
-void Node::open_next() {
+void LeaseClient::open_next() {
   const redis::Endpoint to = candidates_.front();
   candidates_.pop_front();
   opened_at_ = os::EventLoop::now();
@@ -442,7 +442,7 @@ void Node::open_next() {
 }
 
 /// After a slow connect, the master may have been replaced and not yet reconfigured.
-void Node::on_ready() {
+void LeaseClient::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
     return become_ready();
@@ -451,7 +451,7 @@ void Node::on_ready() {
 }
 
 /// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
-void Node::on_connect_failed(Failure failure) {
+void LeaseClient::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
   const bool permanent = !failure.is_retryable();
   router_.cluster().avoid(session_->endpoint());
@@ -472,7 +472,7 @@ void Node::on_connect_failed(Failure failure) {
   alarm_.set(std::min(now + kRetryDelay, deadline_));
 }
 
-std::string Node::pending() const {
+std::string LeaseClient::pending() const {
   if (state_ == State::idle || state_ == State::ready) return {};
   if (!failure_.reason.empty()) return failure_.reason;
   if (state_ != State::connecting) return sentinels_.pending();
@@ -480,12 +480,12 @@ std::string Node::pending() const {
   return session_->endpoint().display() + ": " + session_->pending();
 }
 
-void Node::become_ready() {
+void LeaseClient::become_ready() {
   state_ = State::ready;
   deadline_ = TimePoint::never();
   failure_ = {};
   knows_hash_slots_ = false;
-  if (identity_.multiple_servers) peer_ = redis::peer_of(session_->fd());
+  if (lease_.multiple_servers) peer_ = redis::peer_of(session_->fd());
   if (sinks_.link) sinks_.link(Link::up);
   for (const Request& request : std::exchange(redirected_, {})) send_script(request);
   if (!follows_ask_) {
@@ -499,9 +499,9 @@ void Node::become_ready() {
 
 /// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
 /// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
-void Node::send_wait(PendingReply pending_reply) {
+void LeaseClient::send_wait(PendingReply pending_reply) {
   pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
-  session_->command({"WAIT", std::to_string(identity_.wait_replicas),
+  session_->command({"WAIT", std::to_string(lease_.wait_replicas),
                      std::to_string(pending_reply.wait_timeout.ms())});
   pending_reply.wait_timeout = pending_reply.wait_timeout * 2;
   session_->flush();
@@ -512,11 +512,11 @@ void Node::send_wait(PendingReply pending_reply) {
 
 /// Replaces or removes the optional part of `request` that the server may have rejected. Returns
 /// whether the request is to be sent again.
-bool Node::simplify(Request& request, const Reply& reply) {
+bool LeaseClient::simplify(Request& request, const Reply& reply) {
   const bool cross_slot = redis::is_cross_slot(reply.text);
   const bool helps =
       cross_slot || redis::is_script_rejected(reply.text) || redis::is_key_denied(reply.text);
-  if (!helps || identity_.outer_fence) return false;
+  if (!helps || lease_.outer_fence) return false;
   const HistoryKey fallback =
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
   switch (request.kind) {
@@ -553,32 +553,32 @@ bool Node::simplify(Request& request, const Reply& reply) {
   RR_UNREACHABLE();
 }
 
-ParsedReply Node::parse_script_reply(const Request& request, const Reply& reply) const {
+ParsedReply LeaseClient::parse_script_reply(const Request& request, const Reply& reply) const {
   // AUTH succeeded earlier, so the credentials have expired.
   if (url_.has_password() && redis::requires_authentication(reply.text)) {
     return {store::to_outcome(redis::failed(redis::server_error_text(reply.text))),
             FollowUp::reconnect};
   }
-  const bool joins = identity_.outer_fence && (request.kind == core::RequestKind::acquire ||
-                                               request.kind == core::RequestKind::heal);
-  if (joins) return store::parse_join_reply(reply, *identity_.outer_fence);
+  const bool joins = lease_.outer_fence && (request.kind == core::RequestKind::acquire ||
+                                            request.kind == core::RequestKind::heal);
+  if (joins) return store::parse_join_reply(reply, *lease_.outer_fence);
   ParsedReply parsed = request.reads_starts ? store::parse_once_reply(reply)
                                             : store::parse_reply(request.kind, reply);
   parsed.outcome.pause_hidden = request.checks_pause && request.pause == store::PauseCheck::skip;
   if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
     const bool in_archive =
         store::scripts::Code{reply.elements[0].integer} == store::scripts::Code::invalid_archive;
-    parsed.outcome.reason = store::invalid_record_text(
-        in_archive ? store::archive_key(identity_.key, identity_.occurrence)
-                   : store::occurrence_key(identity_.key));
+    parsed.outcome.reason =
+        store::invalid_record_text(in_archive ? store::archive_key(lease_.key, lease_.occurrence)
+                                              : store::occurrence_key(lease_.key));
   } else if ((request.reads_starts || request.start) && redis::is_key_denied(reply.text)) {
     parsed.outcome.reason += " (an occurrence also requires the key '" +
-                             printable(store::occurrence_key(identity_.key)) + "')";
+                             printable(store::occurrence_key(lease_.key)) + "')";
   }
   return parsed;
 }
 
-void Node::on_script_reply(const Request& request, const Reply& reply) {
+void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
   if (url_.kind == Url::Kind::cluster && is_redirected(request, reply)) return;
   ParsedReply parsed = parse_script_reply(request, reply);
   if (request.kind == core::RequestKind::queue) {
@@ -589,11 +589,11 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
     send_script(simple);
     return session_->flush();
   }
-  if (identity_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
+  if (lease_.wait_replicas > 0 && needs_replication(request, parsed.outcome.reply_code)) {
     return send_wait({.request = request,
                       .provisional = std::move(parsed),
-                      .wait_timeout = std::min(kFirstWait, identity_.replica_timeout),
-                      .wait_budget = identity_.replica_timeout});
+                      .wait_timeout = std::min(kFirstWait, lease_.replica_timeout),
+                      .wait_budget = lease_.replica_timeout});
   }
   if (parsed.follow_up == FollowUp::confirm_absence ||
       parsed.follow_up == FollowUp::explain_no_eval) {
@@ -613,14 +613,14 @@ void Node::on_script_reply(const Request& request, const Reply& reply) {
 
 /// Resends a request whose keys have changed. It starts without ASKING, because an earlier ASK does
 /// not apply to these keys.
-void Node::reroute(const Request& request) {
+void LeaseClient::reroute(const Request& request) {
   redirect_ = redis::Redirect{.to = session_->endpoint(), .guessed = true};
   redirected_.push_back(request);
   redirects_ = 0;
 }
 
 /// If the request was not executed here, or only in part, queues it again and returns true.
-bool Node::is_redirected(Request request, const Reply& reply) {
+bool LeaseClient::is_redirected(Request request, const Reply& reply) {
   if (std::optional<redis::Redirect> redirect = router_.redirect_for(reply, session_->endpoint())) {
     redirect_ = std::move(redirect);
     redirected_.push_back(request);
@@ -650,7 +650,7 @@ bool Node::is_redirected(Request request, const Reply& reply) {
 
 /// Called only when no reply is pending, so that no request is executed twice and none overtakes a
 /// redirected request.
-void Node::follow_redirect() {
+void LeaseClient::follow_redirect() {
   const std::optional<redis::Redirect> redirect = std::exchange(redirect_, std::nullopt);
   disconnect();
   candidates_.clear();

@@ -24,17 +24,17 @@
 
 namespace redlock::client {
 
-struct NodeTimeouts {
+struct LeaseTimeouts {
   /// Covers discovery, connecting and authentication, from the first request without a connection.
   Duration connect;
   /// The connection is dropped when its oldest request has had no reply for this long. The lease's
   /// timeout for a vote is separate and shorter.
   Duration reply;
 
-  friend bool operator==(const NodeTimeouts&, const NodeTimeouts&) = default;
+  friend bool operator==(const LeaseTimeouts&, const LeaseTimeouts&) = default;
 };
 
-class Node {
+class LeaseClient {
  public:
   /// Receives the outcome of a request. All sinks are called from send() or the event loop, and
   /// must not call back into the node.
@@ -65,19 +65,20 @@ class Node {
     NoticeSink notice = {};
   };
 
-  /// `identity` must outlive the node. The destructor flushes a ready connection without blocking,
+  /// `lease` must outlive the node. The destructor flushes a ready connection without blocking,
   /// closes it and calls no sink.
-  Node(redis::Url url, redis::SentinelCredentials sentinel_credentials, NodeTimeouts timeouts,
-       const redis::IoContext& io, const store::LockIdentity& identity, Sinks sinks);
-  Node(const Node&) = delete;
-  Node& operator=(const Node&) = delete;
-  ~Node();
+  LeaseClient(redis::Url url, redis::SentinelCredentials sentinel_credentials,
+              LeaseTimeouts timeouts, const redis::IoContext& io,
+              const store::LeaseParameters& lease, Sinks sinks);
+  LeaseClient(const LeaseClient&) = delete;
+  LeaseClient& operator=(const LeaseClient&) = delete;
+  ~LeaseClient();
 
   /// Queues a request. Requests on one connection execute in order; if it fails, all pending
   /// requests complete as `unknown`.
   void send(const core::Request& request);
   /// Also applies to a pending connection attempt or reply.
-  void set_timeouts(NodeTimeouts timeouts);
+  void set_timeouts(LeaseTimeouts timeouts);
   /// The timeout message for the current connection attempt; empty if there is none.
   std::string pending() const;
   /// The connection's peer; nullopt without a connection, and if the lock has only one server.
@@ -157,9 +158,9 @@ class Node {
   void on_alarm();
 
   const redis::Url url_;
-  NodeTimeouts timeouts_;
+  LeaseTimeouts timeouts_;
   const redis::IoContext io_;
-  const store::LockIdentity& identity_;
+  const store::LeaseParameters& lease_;
   const Sinks sinks_;
   const std::string name_;
   const store::Commands commands_;

@@ -115,7 +115,7 @@ int report_break_errors(const config::Config& config, const std::list<BreakQuery
   return code;
 }
 
-int break_if_confirmed(const config::Config& config, client::QueryClient& client,
+int break_if_confirmed(const config::Config& config, client::BatchClient& client,
                        const std::vector<NamedView>& slots, Log& log) {
   const bool not_a_lock = std::any_of(slots.begin(), slots.end(), [](const NamedView& slot) {
     // A truncated value cannot be compared.
@@ -136,7 +136,7 @@ int break_if_confirmed(const config::Config& config, client::QueryClient& client
 
 }  // namespace
 
-int break_lock(const config::Config& config, client::QueryClient& client, Log& log) {
+int break_lock(const config::Config& config, client::BatchClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   const auto others = snapshot.slots.begin() + std::ssize(config.lock.slot_keys);

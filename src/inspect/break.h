@@ -11,6 +11,6 @@ namespace redlock::inspect {
 /// Returns the exit status: 0 if the lock was broken or free; 75 if the holder has changed, the
 /// user declined, or there is only a pause or a slot that was not specified; 64 without a terminal
 /// for the prompt; 69 or 77 for server errors.
-int break_lock(const config::Config& config, client::QueryClient& client, Log& log);
+int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -119,7 +119,7 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
 
 }  // namespace
 
-int forget_job(const config::Config& config, client::QueryClient& client, Log& log) {
+int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const std::string name = printable(config.lock.name.get());
   LockSnapshot snapshot = query_lock(config, client);
   if (!config.output.json) {

@@ -31,7 +31,7 @@ int within_status(const std::set<Succeeded>& results) {
   return results.contains(Succeeded::unknown) ? config::kExitUnavailable : 0;
 }
 
-int show_one_job(const config::Config& config, client::QueryClient& client, Log& log) {
+int show_one_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const std::optional<Duration>& within = config.inspect.within;
   const JobCopies copies = query_job(config, client);
   const NamedHistory job = history_of(config.lock.name.get(), copies);
@@ -49,7 +49,7 @@ int show_one_job(const config::Config& config, client::QueryClient& client, Log&
   return 0;
 }
 
-int show_all_jobs(const config::Config& config, client::QueryClient& client, Log& log) {
+int show_all_jobs(const config::Config& config, client::BatchClient& client, Log& log) {
   const std::optional<Duration>& within = config.inspect.within;
   SparseTable table = jobs_table();
   JsonArrayPrinter array;
@@ -88,7 +88,7 @@ int show_all_jobs(const config::Config& config, client::QueryClient& client, Log
 
 }  // namespace
 
-int show_history(const config::Config& config, client::QueryClient& client, Log& log) {
+int show_history(const config::Config& config, client::BatchClient& client, Log& log) {
   const std::optional<Duration>& within = config.inspect.within;
   if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
     log.warning(

@@ -10,6 +10,6 @@ namespace redlock::inspect {
 /// Prints the runs of the configured lock, or the jobs that match the glob. Returns the exit
 /// status: 0, or 69 or 77 without a quorum of replies. With --within: 0 if every job has succeeded
 /// in that time, 1 if one has not, 69 or 77 if that cannot be determined.
-int show_history(const config::Config& config, client::QueryClient& client, Log& log);
+int show_history(const config::Config& config, client::BatchClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -335,14 +335,14 @@ LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint3
   return slot == 0 ? key : store::slot_key(key, slot, in_cluster);
 }
 
-JobCopies query_job(const config::Config& config, client::QueryClient& client) {
+JobCopies query_job(const config::Config& config, client::BatchClient& client) {
   JobCopies copies(config.servers.urls.size(), {.key = config.lock.key});
   const JobQuery::SelectJobs select = [&copies](const client::ServerResult& server) {
-    return std::vector{&copies[server.deployment]};
+    return std::vector{&copies[server.server_index]};
   };
   for (const JobQuery& query : client.query<JobQuery>(client::Scope::one, config, select)) {
-    copies[query.deployment].server = query.server;
-    if (query.failure) copies[query.deployment].lock_error = query.failure;
+    copies[query.server_index].server = query.server;
+    if (query.failure) copies[query.server_index].lock_error = query.failure;
   }
   return copies;
 }

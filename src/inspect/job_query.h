@@ -55,6 +55,6 @@ std::set<std::uint32_t> configured_slots(const config::Config& config);
 LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot);
 
 /// Reads the configured job, with all slots that it has used, from each deployment.
-JobCopies query_job(const config::Config& config, client::QueryClient& client);
+JobCopies query_job(const config::Config& config, client::BatchClient& client);
 
 }  // namespace redlock::inspect

@@ -83,7 +83,7 @@ void add_lock_rows(SparseTable& table, const NamedView& view, const JobCopies& c
 
 }  // namespace
 
-int list_locks(const config::Config& config, client::QueryClient& client, Log& log) {
+int list_locks(const config::Config& config, client::BatchClient& client, Log& log) {
   SparseTable table(
       {"NAME", "HOLDER", "PID", "SINCE", "ENDS IN", "SERVERS", "OCCURRENCE", "USER", "NOTE"});
   JsonArrayPrinter array;

@@ -8,6 +8,6 @@
 namespace redlock::inspect {
 
 /// Prints the locks to stdout. Returns the exit status: 0 if the list is complete, even if empty.
-int list_locks(const config::Config& config, client::QueryClient& client, Log& log);
+int list_locks(const config::Config& config, client::BatchClient& client, Log& log);
 
 }  // namespace redlock::inspect

@@ -55,7 +55,7 @@ void Listing::scan(Progress& progress) {
   scanned.reserve(scans_.size());
   for (const JobScan& scan : scans_) scanned.push_back(scan.endpoint);
   std::vector<std::vector<redis::Endpoint>> rescan(config_.servers.urls.size());
-  for (const JobScan& scan : scans_) scan.add_rescan_nodes(scanned, rescan[scan.deployment]);
+  for (const JobScan& scan : scans_) scan.add_rescan_nodes(scanned, rescan[scan.server_index]);
   for (std::size_t i = 0; i < rescan.size(); ++i) {
     scans_.splice(scans_.end(), client_.query_nodes<JobScan>(i, rescan[i], config_, &progress));
   }
@@ -85,7 +85,7 @@ const JobScan* Listing::locate(std::size_t deployment, JobData& job) const {
   bool needs_read = false;
   std::uint64_t counter = 0;
   for (const JobScan& scan : scans_) {
-    if (scan.deployment != deployment) continue;
+    if (scan.server_index != deployment) continue;
     if (error_of(scan)) failed = &scan;
     if (const auto slots = scan.slots.find(job.key.get()); slots != scan.slots.end())
       job.scanned_slots.insert(slots->second.begin(), slots->second.end());
@@ -148,7 +148,7 @@ void Listing::add_problem(const Problem& problem) {
 bool Listing::may_miss_jobs() const {
   std::set<std::size_t> failed;
   for (const JobScan& scan : scans_) {
-    if (error_of(scan)) failed.insert(scan.deployment);
+    if (error_of(scan)) failed.insert(scan.server_index);
   }
   const std::size_t total = config_.servers.urls.size();
   return total - failed.size() < core::quorum_of(total);

@@ -22,7 +22,7 @@ class Listing {
   using OnJob = std::function<void(const std::string& name, const JobCopies& copies)>;
 
   /// The arguments must outlive the listing.
-  Listing(const config::Config& config, client::QueryClient& client, Log& log)
+  Listing(const config::Config& config, client::BatchClient& client, Log& log)
       : config_(config), client_(client), log_(log) {}
 
   /// Calls `on_job` in the order of the names, also for jobs that turn out to have no data. No
@@ -48,7 +48,7 @@ class Listing {
   void add_problem(const Problem& problem);
 
   const config::Config& config_;
-  client::QueryClient& client_;
+  client::BatchClient& client_;
   Log& log_;
   std::list<JobScan> scans_;
   std::vector<Problem> problems_;

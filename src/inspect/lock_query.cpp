@@ -64,7 +64,7 @@ LockView::Server server_view(const JobData& job, std::uint32_t slot) {
   return {.name = job.server, .status = std::move(status)};
 }
 
-LockSnapshot query_lock(const config::Config& config, client::QueryClient& client) {
+LockSnapshot query_lock(const config::Config& config, client::BatchClient& client) {
   const JobCopies copies = query_job(config, client);
   NamedHistory history = history_of(config.lock.name.get(), copies);
   LockSnapshot snapshot{
@@ -110,7 +110,7 @@ int report_failures(const config::Config& config, const std::vector<client::Serv
                     Log& log) {
   std::vector<bool> reached(config.servers.urls.size(), true);
   for (const client::ServerResult& query : queries) {
-    if (query.failure) reached[query.deployment] = false;
+    if (query.failure) reached[query.server_index] = false;
   }
   const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
   const bool enough = count >= core::quorum_of(reached.size());

@@ -33,7 +33,7 @@ struct LockSnapshot {
   /// No pause was found, but the ACL of a server denies the pause key.
   bool pause_denied = false;
 };
-LockSnapshot query_lock(const config::Config& config, client::QueryClient& client);
+LockSnapshot query_lock(const config::Config& config, client::BatchClient& client);
 
 /// The state of a slot in one deployment; see JobData::locks.
 LockView::Server server_view(const JobData& job, std::uint32_t slot);

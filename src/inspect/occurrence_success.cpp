@@ -5,7 +5,7 @@
 namespace redlock::inspect {
 
 std::optional<core::Start> query_success(const config::Config& config,
-                                         client::QueryClient& client) {
+                                         client::BatchClient& client) {
   for (const JobData& copy : query_job(config, client)) {
     for (const store::Occurrence& occurrence : copy.record.occurrences) {
       if (occurrence.id != config.lock.occurrence.id) continue;

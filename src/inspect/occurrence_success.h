@@ -11,6 +11,6 @@ namespace redlock::inspect {
 
 /// The successful start of the configured occurrence on any one server; nullopt if no server that
 /// could be read has one. Writes nothing.
-std::optional<core::Start> query_success(const config::Config& config, client::QueryClient& client);
+std::optional<core::Start> query_success(const config::Config& config, client::BatchClient& client);
 
 }  // namespace redlock::inspect

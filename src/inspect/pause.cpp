@@ -62,14 +62,14 @@ JsonObject job_json(const config::LockConfig& lock) {
 }
 
 /// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
-bool reject_slot_name(const config::Config& config, client::QueryClient& client, Log& log) {
+bool reject_slot_name(const config::Config& config, client::BatchClient& client, Log& log) {
   if (!store::split_slot(config.lock.key) || !query_lock(config, client).is_slot) return false;
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
   return true;
 }
 
 /// Warns if the job is still running, or if NAME may be mistyped.
-void warn_about_paused_job(const config::Config& config, client::QueryClient& client, Log& log) {
+void warn_about_paused_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const LockSnapshot snapshot = query_lock(config, client);
   if (!snapshot.history_problem.empty())
     return log.warning("cannot determine whether the job is still running; see --status");
@@ -84,7 +84,7 @@ void warn_about_paused_job(const config::Config& config, client::QueryClient& cl
 
 }  // namespace
 
-int pause_job(const config::Config& config, client::QueryClient& client, Log& log) {
+int pause_job(const config::Config& config, client::BatchClient& client, Log& log) {
   if (reject_slot_name(config, client, log)) return config::kExitUsage;
   // Parsing yields the escaped and truncated text that other hosts will see.
   const store::Holder origin =
@@ -113,7 +113,7 @@ int pause_job(const config::Config& config, client::QueryClient& client, Log& lo
   return 0;
 }
 
-int resume_job(const config::Config& config, client::QueryClient& client, Log& log) {
+int resume_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const auto updates = client.query<ResumeUpdate>(client::Scope::update, config);
   if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
     log.error("the job may still be paused; repeat --resume");

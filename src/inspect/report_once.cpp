@@ -49,7 +49,7 @@ void report_once(const config::Config& config, const report::Incidents& incident
   // Signals are blocked, and a failure costs only a duplicate report.
   core::Timing timing = config.lock.timing;
   timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
-  client::QueryClient client(servers, timing, tls, signals);
+  client::BatchClient client(servers, timing, tls, signals);
   const std::list<NoticeUpdate> updates =
       client.query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
   for (std::size_t i = 0; i < incidents.all.size(); ++i) {

@@ -59,7 +59,7 @@ bool is_available(const config::Config& config, const LockSnapshot& snapshot,
 
 }  // namespace
 
-int show_status(const config::Config& config, client::QueryClient& client) {
+int show_status(const config::Config& config, client::BatchClient& client) {
   LockSnapshot snapshot = query_lock(config, client);
   const bool available = is_available(config, snapshot, false);
   // The answer depends on the servers that have failed.

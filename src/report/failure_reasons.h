@@ -15,7 +15,7 @@ namespace redlock::report {
 /// Formats message fragments of the form "SERVER: reason; SERVER: reason".
 class FailureReasons {
  public:
-  /// client::Node::pending() of the server with this index.
+  /// client::LeaseClient::pending() of the server with this index.
   using Pending = std::function<std::string(std::size_t server)>;
 
   /// `servers` holds the names by node index. It and `lease` must outlive this object.

@@ -156,33 +156,33 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
 
 Runtime::~Runtime() = default;
 
-client::NodeTimeouts Runtime::node_limits() const {
+client::LeaseTimeouts Runtime::node_limits() const {
   const Duration limit = run_.lease().connect_limit();
   return {.connect = limit, .reply = limit};
 }
 
 void Runtime::add_node(ServerIndex node, const redis::Url& server) {
   const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
-  const client::Node::Sinks sinks{
+  const client::LeaseClient::Sinks sinks{
       .outcome =
           [this, node](core::RequestId request, core::Outcome outcome) {
             node_events_.emplace_back(core::ServerReply{node, request, std::move(outcome)});
           },
       .link =
-          [this, node](client::Node::Link link) {
-            const bool up = link != client::Node::Link::down;
+          [this, node](client::LeaseClient::Link link) {
+            const bool up = link != client::LeaseClient::Link::down;
             const bool suspect =
-                link == client::Node::Link::suspect || (up && may_be_duplicate(node));
+                link == client::LeaseClient::Link::suspect || (up && may_be_duplicate(node));
             node_events_.emplace_back(core::ServerLink{node, up, suspect});
           },
       .notification =
-          [this, node](const client::Node::Notification& notification) {
+          [this, node](const client::LeaseClient::Notification& notification) {
             node_events_.emplace_back(core::Notified{node, notification.turns, notification.slot});
           },
       .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
-  nodes_.push_back(std::make_unique<client::Node>(server, config_.servers.sentinel, node_limits(),
-                                                  io, identity_, sinks));
+  nodes_.push_back(std::make_unique<client::LeaseClient>(server, config_.servers.sentinel,
+                                                         node_limits(), io, identity_, sinks));
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {

@@ -63,7 +63,7 @@ class Runtime {
   std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
   void add_node(ServerIndex node, const redis::Url& server);
-  client::NodeTimeouts node_limits() const;
+  client::LeaseTimeouts node_limits() const;
   bool may_be_duplicate(ServerIndex node) const;
   void process_events();
   void detect_clock_jump();
@@ -96,9 +96,9 @@ class Runtime {
   core::Random random_;
   core::Run run_;
   report::IncidentFinder incident_finder_;
-  store::LockIdentity identity_;
+  store::LeaseParameters identity_;
   std::deque<core::RunInput> node_events_;
-  std::vector<std::unique_ptr<client::Node>> nodes_;
+  std::vector<std::unique_ptr<client::LeaseClient>> nodes_;
   std::unique_ptr<report::RunLogger> logger_;
   std::unique_ptr<report::Recorder> recorder_;
   ServiceManager service_manager_;

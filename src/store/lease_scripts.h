@@ -18,7 +18,7 @@
 namespace redlock::store {
 
 /// The parameters shared by all requests of one run.
-struct LockIdentity {
+struct LeaseParameters {
   /// The key without a slot suffix. It determines the keys of the wait queue and the history.
   LockKey key;
   /// The slot_keys() of `key`.
@@ -82,8 +82,8 @@ struct Request : core::Request {
 
 class Commands {
  public:
-  /// `identity` must outlive this object.
-  explicit Commands(const LockIdentity& identity);
+  /// `lease` must outlive this object.
+  explicit Commands(const LeaseParameters& lease);
 
   /// The EVAL command that executes `request`.
   redis::Command script(const Request& request) const;
@@ -103,9 +103,9 @@ class Commands {
   std::string history_argument(const Request& request) const;
   std::string ttl_argument(const Request& request) const;
   std::uint32_t slot_of(const Request& request) const;
-  bool has_slots() const { return identity_.slots.size() > 1; }
+  bool has_slots() const { return lease_.slots.size() > 1; }
 
-  const LockIdentity& identity_;
+  const LeaseParameters& lease_;
   const std::string channel_;
 };
 

@@ -21,7 +21,7 @@ const LockKey kLock(kJobKey);
 
 /// Records a success with the script of a real run, which is much faster than starting one.
 void record_success(RedisServer& server, const std::string& id, std::int64_t since) {
-  store::LockIdentity run;
+  store::LeaseParameters run;
   run.key = kLock;
   run.slots = {kLock};
   run.run_id = std::string(32, 'a');

@@ -164,7 +164,7 @@ void use_nesting(const Fleet& fleet) {
 
 /// Sends the requests that a release is split into during a slot migration.
 void use_split_release(Fleet& fleet) {
-  store::LockIdentity run;
+  store::LeaseParameters run;
   run.key = LockKey("lock:split");
   run.slots = {run.key};
   run.run_id = std::string(32, 'a');

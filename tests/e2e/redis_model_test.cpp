@@ -366,7 +366,7 @@ class Sequence {
   }
 
   core::Outcome execute_script(const sim::Message& message) {
-    store::LockIdentity identity = identity_;
+    store::LeaseParameters identity = identity_;
     identity.run_id = run_id_of(message.run);
     identity.occurrence = message.occurrence;
     identity.token = [&](core::Attempt attempt) {
@@ -556,7 +556,7 @@ class Sequence {
 
   /// The real connection receives each message once, so the simulator gets one subscriber per ID.
   void subscribe_to_occurrence(const std::string& id) {
-    store::LockIdentity identity = identity_;
+    store::LeaseParameters identity = identity_;
     identity.occurrence = id;
     const std::string name = store::Commands(identity).occurrence_channel();
     if (!occurrence_channels_.insert(name).second) return;
@@ -586,7 +586,7 @@ class Sequence {
   sim::World world_;
   sim::Node& node_;
   model::Server checker_;
-  store::LockIdentity identity_;
+  store::LeaseParameters identity_;
   std::set<std::string> occurrence_channels_;
   /// Sent by the simulator in the current step. Their order across channels is unspecified.
   std::multiset<std::string> notifications_;

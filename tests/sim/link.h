@@ -27,7 +27,7 @@ class Link {
   Link(World& world, Host& host, std::size_t entry, Node& node);
 
   void send(const Message& message);
-  /// As client::Node::set_limits().
+  /// As client::LeaseClient::set_limits().
   void set_limit(Duration limit);
   /// Models process exit: the kernel still delivers the requests already sent.
   void close();

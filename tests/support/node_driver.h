@@ -1,4 +1,4 @@
-// Drives one client::Node against a server as the runtime would, and collects the outcomes.
+// Drives one client::LeaseClient against a server as the runtime would, and collects the outcomes.
 // Header-only, so that the support library does not depend on the program's layers.
 #pragma once
 
@@ -89,7 +89,7 @@ class NodeDriver {
     std::string key = "lock:job";
     std::string run_id = kRunId;
     Duration ttl = Duration::seconds(30);
-    client::NodeTimeouts limits = {Duration::seconds(20), Duration::seconds(20)};
+    client::LeaseTimeouts limits = {Duration::seconds(20), Duration::seconds(20)};
     std::int64_t wall_ms = 1'000;
     Duration min_uptime = {};
     bool multiple_servers = false;
@@ -116,7 +116,7 @@ class NodeDriver {
     identity_.wait_replicas = options.wait_replicas;
     identity_.replica_timeout = Duration::milliseconds(500);
     identity_.wall_ms = [wall_ms = options.wall_ms](core::Attempt) { return wall_ms; };
-    const client::Node::Sinks sinks{
+    const client::LeaseClient::Sinks sinks{
         .outcome =
             [this](core::RequestId id, core::Outcome outcome) {
               CHECK(sent_.contains(id));
@@ -124,16 +124,16 @@ class NodeDriver {
               CHECK_MESSAGE(first, "a second outcome for one request");
             },
         .link =
-            [this](client::Node::Link link) {
-              if (link != client::Node::Link::suspect)
-                links.push_back(link == client::Node::Link::up);
+            [this](client::LeaseClient::Link link) {
+              if (link != client::LeaseClient::Link::suspect)
+                links.push_back(link == client::LeaseClient::Link::up);
             },
         .notification =
-            [this](const client::Node::Notification& notification) {
+            [this](const client::LeaseClient::Notification& notification) {
               calls.push_back(
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             }};
-    node_ = std::make_unique<client::Node>(
+    node_ = std::make_unique<client::LeaseClient>(
         parsed.value(), options.sentinel, options.limits,
         redis::IoContext{.loop = loop_, .lookups = lookup_cache_}, identity_, sinks);
   }
@@ -189,7 +189,7 @@ class NodeDriver {
     ++turns;
   }
 
-  client::Node& node() { return *node_; }
+  client::LeaseClient& node() { return *node_; }
   /// The time of the next alarm.
   TimePoint wakeup() const { return loop_.next_alarm(); }
   void destroy_node() { node_.reset(); }
@@ -205,11 +205,11 @@ class NodeDriver {
  private:
   os::EventLoop loop_;
   redis::LookupCache lookup_cache_{loop_, lookups, Duration::seconds(15)};
-  store::LockIdentity identity_;
+  store::LeaseParameters identity_;
   std::uint64_t next_id_ = 1;
   std::map<core::RequestId, core::RequestKind> sent_;
   std::map<core::RequestId, core::Outcome> outcomes_;
-  std::unique_ptr<client::Node> node_;
+  std::unique_ptr<client::LeaseClient> node_;
 };
 
 }  // namespace redlock::test

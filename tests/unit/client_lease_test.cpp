@@ -1,4 +1,4 @@
-// Node against scripted servers: setup commands, requests and connection errors. See
+// LeaseClient against scripted servers: setup commands, requests and connection errors. See
 // tests/e2e/redis_node_test.cpp for a real server.
 #include <doctest/doctest.h>
 

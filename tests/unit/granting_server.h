@@ -1,4 +1,4 @@
-// Fixtures for client::Node tests: a server that grants every request, and timeouts.
+// Fixtures for client::LeaseClient tests: a server that grants every request, and timeouts.
 #pragma once
 
 #include <string>
