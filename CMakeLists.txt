@@ -10,7 +10,7 @@ set(RR_STATIC OFF CACHE STRING
 set_property(CACHE RR_STATIC PROPERTY STRINGS OFF PARTIAL ON)
 option(CMAKE_POSITION_INDEPENDENT_CODE "Build a position-independent executable" ON)
 option(RR_WERROR "Treat warnings as errors" OFF)
-set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with: address,undefined or thread")
+set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined")
 set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
     "Where scripts/hiredis installs hiredis if the distribution's version is too old")
 
@@ -39,7 +39,8 @@ endif()
 
 add_library(rr_options INTERFACE)
 target_include_directories(rr_options INTERFACE src)
-target_compile_definitions(rr_options INTERFACE _GLIBCXX_ASSERTIONS)
+# hiredis sets _FILE_OFFSET_BITS for its users. All targets must agree on it to share a precompiled header.
+target_compile_definitions(rr_options INTERFACE _GLIBCXX_ASSERTIONS _FILE_OFFSET_BITS=64)
 target_compile_options(rr_options INTERFACE
   "-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/="
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wswitch-enum -Wold-style-cast
@@ -92,6 +93,32 @@ if(static_libc)
 endif()
 target_link_libraries(PkgConfig::HIREDIS INTERFACE ${openssl_libraries})
 
+# Debian has no static fmt library, and the header-only mode would compile fmt again in every source file. So build
+# the library from the headers. The instantiations are those that <fmt/format.h> declares but leaves to the library.
+if(RR_STATIC)
+  file(CONFIGURE OUTPUT fmt.cpp @ONLY CONTENT [[
+#include <fmt/format-inl.h>
+FMT_BEGIN_NAMESPACE
+namespace detail {
+template char decimal_point_impl<char>(locale_ref);
+template thousands_sep_result<char> thousands_sep_impl<char>(locale_ref);
+template dragonbox::decimal_fp<float> dragonbox::to_decimal<float>(float) noexcept;
+template dragonbox::decimal_fp<double> dragonbox::to_decimal<double>(double) noexcept;
+#if FMT_VERSION >= 100000 && FMT_VERSION < 110100
+template void vformat_to<char>(buffer<char>&, string_view, format_args, locale_ref);
+#endif
+}
+FMT_END_NAMESPACE
+]])
+  add_library(rr_fmt STATIC "${PROJECT_BINARY_DIR}/fmt.cpp")
+  target_include_directories(rr_fmt SYSTEM PUBLIC $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
+  target_compile_options(rr_fmt PRIVATE -ffunction-sections -fdata-sections)  # lets the linker drop what is unused
+  target_link_libraries(rr_fmt PRIVATE rr_options rr_hardening)
+  set_target_properties(rr_fmt PROPERTIES CXX_VISIBILITY_PRESET hidden UNITY_BUILD OFF)
+else()
+  add_library(rr_fmt ALIAS fmt::fmt)
+endif()
+
 # ---- The program. scripts/check-layers applies the same dependency rules to the includes.
 
 # rr_add_layer(NAME LIBRARIES...): builds src/NAME as the static library rr_NAME.
@@ -100,9 +127,16 @@ function(rr_add_layer name)
   add_library(rr_${name} STATIC ${sources})
   target_link_libraries(rr_${name} PUBLIC rr_options ${ARGN} PRIVATE rr_hardening)
   set_target_properties(rr_${name} PROPERTIES CXX_VISIBILITY_PRESET hidden)
+  # A precompiled header hides missing includes, so use it only in a unity build, which does that too.
+  if(CMAKE_UNITY_BUILD AND name STREQUAL "base")
+    target_precompile_headers(rr_base PRIVATE <fmt/format.h> <algorithm> <array> <charconv> <chrono> <deque>
+      <functional> <map> <memory> <optional> <set> <span> <string> <variant> <vector>)
+  elseif(CMAKE_UNITY_BUILD)
+    target_precompile_headers(rr_${name} REUSE_FROM rr_base)
+  endif()
 endfunction()
 
-rr_add_layer(base $<IF:$<BOOL:${RR_STATIC}>,fmt::fmt-header-only,fmt::fmt>)
+rr_add_layer(base rr_fmt)
 rr_add_layer(core rr_base)
 rr_add_layer(os rr_base)
 rr_add_layer(schedule rr_base)

@@ -12,15 +12,23 @@ find_package(doctest REQUIRED)
 find_package(nlohmann_json 3.9 REQUIRED)
 # Use a unity build in every preset: headers dominate the compile time.
 set(CMAKE_UNITY_BUILD ON)
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
+if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
+  set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
+endif()
 # Compile time matters more than run time for tests.
 add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-O0>)
+add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+# Libraries (-fPIC) and executables (-fPIE) could not share a precompiled header.
+set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
 
 # main() for all test executables.
 add_library(rr_doctest STATIC support/machine.cpp support/machine.h support/runner.cpp support/skip.cpp)
-set_target_properties(rr_doctest PROPERTIES UNITY_BUILD OFF)
+set_source_files_properties(support/runner.cpp PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
 target_include_directories(rr_doctest PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest)
+target_link_libraries(rr_doctest PUBLIC rr_options doctest::doctest nlohmann_json::nlohmann_json)
+# These headers dominate the compile time. The tests and their support libraries reuse the result.
+target_precompile_headers(rr_doctest PRIVATE <doctest/doctest.h> <nlohmann/json.hpp> <algorithm> <chrono> <filesystem>
+  <fstream> <functional> <map> <memory> <optional> <random> <set> <sstream> <string> <variant> <vector>)
 
 # Code for test jobs. A separate library, because e2e/probe.cpp does not use doctest.
 set(job support/heartbeat.cpp support/escaping_processes.cpp support/job_log.cpp support/wait.cpp)
@@ -31,7 +39,8 @@ target_link_libraries(rr_test_job PUBLIC rr_options)
 file(GLOB support CONFIGURE_DEPENDS support/*.cpp support/*.h)
 list(FILTER support EXCLUDE REGEX "/(machine|runner|skip|heartbeat|escaping_processes|job_log|wait)\\.cpp$")
 add_library(rr_test_support STATIC ${support})
-target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base PkgConfig::HIREDIS doctest::doctest)
+target_link_libraries(rr_test_support PUBLIC rr_test_job rr_base rr_doctest PkgConfig::HIREDIS)
+target_precompile_headers(rr_test_support REUSE_FROM rr_doctest)
 target_compile_definitions(rr_test_support
   PUBLIC RR_SOURCE_DIR="${PROJECT_SOURCE_DIR}"
   PRIVATE RR_BINARY="$<TARGET_FILE:redlock-run>" RR_PROBE="${CMAKE_CURRENT_BINARY_DIR}/probe"
@@ -45,9 +54,7 @@ function(rr_add_tests tier)
   endif()
   add_executable(${tier} ${tests})
   target_link_libraries(${tier} PRIVATE ${ARGN} rr_doctest)
-  # These headers dominate the compile time.
-  target_precompile_headers(${tier} PRIVATE <doctest/doctest.h> <algorithm> <functional> <map>
-    <memory> <optional> <string> <vector>)
+  target_precompile_headers(${tier} REUSE_FROM rr_doctest)
   foreach(source IN LISTS tests)
     cmake_path(GET source STEM stem)
     string(REGEX REPLACE "_test$" "" name ${stem})
@@ -80,7 +87,8 @@ rr_add_tests(model rr_model)
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
 target_link_libraries(rr_chaos PUBLIC rr_test_support)
-rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_check nlohmann_json::nlohmann_json)
+target_precompile_headers(rr_chaos REUSE_FROM rr_doctest)
+rr_add_tests(e2e rr_chaos rr_sim rr_model rr_test_support rr_cli rr_run rr_check)
 target_sources(e2e PRIVATE e2e/orphan_reaper.cpp)
 # LD_PRELOAD modules for the program under test.
 add_library(slow_exec MODULE preload/slow_exec.cpp)
