@@ -1,7 +1,7 @@
 # One executable per tier (unit, sim, e2e, model). Each TIER/NAME_test.cpp is the ctest test TIER.NAME, labelled TIER.
 #   sim/*.cpp     other than tests: the simulator
 #   model/*.cpp   other than tests: the model checker
-#   e2e/*.cpp     other than tests: helper programs, each named after its file
+#   e2e/*.cpp     other than tests: the helper programs probe and flaky
 #   chaos         fault injection, contenders and invariant checks
 #   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
@@ -98,14 +98,12 @@ target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>"
   RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>")
 add_dependencies(e2e slow_exec next_minute clock_ahead)
 
-file(GLOB helpers CONFIGURE_DEPENDS e2e/*.cpp)
-list(FILTER helpers EXCLUDE REGEX "(_test|/orphan_reaper)\\.cpp$")
-foreach(source IN LISTS helpers)
-  cmake_path(GET source STEM name)
-  add_executable(${name} ${source})
-  target_link_libraries(${name} PRIVATE rr_test_job rr_doctest)
-  add_dependencies(e2e ${name} redlock-run)
-endforeach()
+add_executable(probe e2e/probe.cpp)
+target_link_libraries(probe PRIVATE rr_test_job)
+add_executable(flaky e2e/flaky.cpp)
+target_link_libraries(flaky PRIVATE rr_test_support)
+target_precompile_headers(flaky REUSE_FROM rr_doctest)
+add_dependencies(e2e probe flaky redlock-run)
 # A separate directory keeps its machine lock and retry log apart from those of the real tests.
 set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")

@@ -3,9 +3,9 @@
 
 #include <cstdio>
 #include <cstdlib>
-#include <random>
 
 #include "chaos/chaos_run.h"
+#include "support/seed.h"
 #include "support/test_size.h"
 
 TEST_SUITE_BEGIN("chaos");
@@ -22,9 +22,8 @@ TEST_CASE("random faults cause no overlap, fencing violation, unexplained lease 
   const ChaosPlan plan{
       .length =
           test::milliseconds(1'000 * env_number("RR_CHAOS_SECONDS", test::full_or_quick(25U, 10U))),
-      .seed = env_number("RR_CHAOS_SEED", std::random_device()()),
+      .seed = test::test_seed(),
   };
-  std::printf("chaos run with seed %llu\n", static_cast<unsigned long long>(plan.seed));
   ChaosRun chaos_run(plan);
   chaos_run.run();
   std::printf("%s", chaos_run.totals().c_str());

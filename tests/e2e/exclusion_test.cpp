@@ -43,8 +43,8 @@ void check_single_winner(const std::vector<std::string>& options, milliseconds i
     }
     CHECK_EXIT(run.wait(), exit_with(conflict));
   }
-  CHECK(winners == 1);
-  CHECK(count(read_log(log), "enter") == 1);
+  CHECK_SAFETY(winners == 1);
+  CHECK_SAFETY(count(read_log(log), "enter") == 1);
   CHECK(only_records_left(server));
   CHECK(server.pttl(kJobFence) == -1);
 }
@@ -103,7 +103,7 @@ TEST_CASE("a job that runs for four times the TTL holds the lock throughout") {
   REQUIRE(!holder.ended());
   touch(dir.file("go"));
   CHECK_EXIT(holder.wait(), exit_with(11));
-  CHECK(count(read_log(log), "enter") == 1);
+  CHECK_SAFETY(count(read_log(log), "enter") == 1);
   CHECK(only_records_left(server));
 }
 

@@ -9,8 +9,13 @@
 #include <fstream>
 #include <string>
 
+#include "e2e/once_job.h"
+#include "support/job_log.h"
+#include "support/retry.h"
+#include "support/seed.h"
 #include "support/skip.h"
 
+namespace redlock::test {
 namespace {
 
 /// Appends `line` to the log and returns how often it occurs there.
@@ -38,21 +43,100 @@ void stall() {
   ::waitpid(helper, nullptr, 0);
 }
 
+/// Fails under CPU starvation, but would pass in a retry.
+void fail_once(const std::string& line) {
+  const bool first = log_run(line) == 1;
+  if (first) stall();
+  CHECK(!first);
+}
+
+/// Reads a job log with these lines.
+JobLog job_log_of(const std::string& lines) {
+  const TempDir dir;
+  return read_log(dir.write("log", lines));
+}
+
 TEST_CASE("fails on an idle machine") {
+  depends_on_timing();
   log_run("calm");
   CHECK(false);
 }
 
 TEST_CASE("fails once, under CPU starvation, \\ and then passes") {
-  const bool first = log_run("once") == 1;
-  if (first) stall();
-  CHECK(!first);
+  depends_on_timing();
+  fail_once("once");
 }
 
 TEST_CASE("fails whenever it is starved of CPU") {
+  depends_on_timing();
   log_run("always");
   stall();
   CHECK(false);
+}
+
+TEST_CASE("is randomized") {
+  depends_on_timing();
+  log_run(std::to_string(test_seed()));
+  stall();
+  CHECK(false);
+}
+
+TEST_CASE("waits for a condition") {
+  CHECK(wait_until([] { return true; }));
+  fail_once("ran");
+}
+
+TEST_CASE("does not depend on timing") {
+  fail_once("pure");
+}
+
+TEST_CASE("sees nothing unsafe") {
+  depends_on_timing();
+  CHECK(fencing_violation(job_log_of("enter a 1 10 1\nleave a 1 20 0\nenter b 2 30 2\n")) == "");
+  CHECK_SAFETY(true);
+  const RedisServer server;
+  const OnceJob job(server);
+  for (const char* id : {"x", "x", "y"}) job.run(id);
+  fail_once("ran");
+}
+
+TEST_CASE("sees an overlap") {
+  depends_on_timing();
+  job_log_of("enter a 1 10 1\nenter b 2 20 2\nleave a 1 30 0\n");
+  fail_once("ran");
+}
+
+TEST_CASE("sees a run enter twice") {
+  depends_on_timing();
+  job_log_of("enter a 1 10 1\nenter a 2 20 2\n");
+  fail_once("ran");
+}
+
+TEST_CASE("sees a repeated fencing token") {
+  depends_on_timing();
+  fencing_violation(job_log_of("enter a 1 10 1\nenter b 2 20 1\n"));
+  fail_once("ran");
+}
+
+TEST_CASE("sees a repeated occurrence") {
+  const RedisServer server;
+  const OnceJob job(server);
+  job.run("x", "false");
+  job.run("x", "false");
+  fail_once("ran");
+}
+
+TEST_CASE("sees a contender succeed") {
+  log_run("ran");
+  stall();
+  CHECK_EXIT(Launch({"true"}).run(), exit_with(75));
+}
+
+TEST_CASE("fails a safety check") {
+  depends_on_timing();
+  log_run("ran");
+  stall();
+  CHECK_SAFETY(false);
 }
 
 std::string crash() {
@@ -65,7 +149,7 @@ TEST_CASE("crashes while its failure is printed") {
 }
 
 TEST_CASE("is skipped") {
-  SKIP_UNLESS((redlock::test::Requirement{false, "a missing tool"}));
+  SKIP_UNLESS((Requirement{false, "a missing tool"}));
   log_run("not skipped");
 }
 
@@ -74,3 +158,4 @@ TEST_CASE("passes") {
 }
 
 }  // namespace
+}  // namespace redlock::test

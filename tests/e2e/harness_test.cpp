@@ -143,6 +143,41 @@ TEST_CASE("a failed test is retried only if it was starved of CPU time") {
   CHECK(has_outcome_when_idle("fails o*", exit_with(1) + ": calm\nonce\n"));
 }
 
+TEST_CASE("a failed test is retried only if it depends on timing") {
+  CHECK(retry_outcome("waits for a condition") == exit_with(0) + ": ran\nran\n");
+  CHECK(retry_outcome("does not depend*") == exit_with(1) + ": pure\n");
+  CHECK(retry_outcome("fails once*,does not depend*") == exit_with(1) + ": once\npure\n");
+}
+
+TEST_CASE("a failed test is never retried after an overlap or a repeat") {
+  CHECK(retry_outcome("sees nothing unsafe") == exit_with(0) + ": ran\nran\n");
+  for (const std::string name :
+       {"sees an overlap", "sees a run enter twice", "sees a repeated fencing token",
+        "sees a repeated occurrence", "sees a contender succeed", "fails a safety check"}) {
+    CAPTURE(name);
+    CHECK(retry_outcome(name) == exit_with(1) + ": ran\n");
+  }
+}
+
+TEST_CASE("a retry uses the same seed, which is printed and can be chosen") {
+  const TempDir dir;
+  Launch randomized({RR_FLAKY, "--test-case=is randomized"});
+  const ProcessResult result = randomized.env("RR_FLAKY_LOG", dir.file("log")).run();
+  const std::string seeds = read_file(dir.file("log"));
+  const std::string first = seeds.substr(0, seeds.find('\n') + 1);
+  CHECK(seeds == first + first + first);
+  CHECK(contains(result.out, "RR_TEST_SEED=" + first));
+  CHECK(retry_outcome("is randomized") != exit_with(1) + ": " + seeds);
+  CHECK_EXIT(randomized.env("RR_TEST_SEED", "7").run(), exit_with(1));
+  CHECK(read_file(dir.file("log")) == seeds + "7\n7\n7\n");
+}
+
+TEST_CASE("no test draws a seed of its own, which would change in a retry") {
+  Launch search({"grep", "-rlE", "--include=*.cpp", "--include=*.h",
+                 "random_[d]evice|\\bsrand(om)?\\(", "."});
+  CHECK(search.cwd(RR_SOURCE_DIR "/tests").run().out == "./support/runner.cpp\n");
+}
+
 TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is set") {
   CHECK(retry_outcome("is skipped") == exit_with(77) + ": ");
   CHECK(retry_outcome("is skipped,passes") == exit_with(0) + ": passes\n");

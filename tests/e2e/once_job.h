@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "support/lock_run.h"
+#include "support/retry.h"
 #include "support/temp_dir.h"
 
 namespace redlock::test {
@@ -24,6 +25,9 @@ class OnceJob {
   /// `servers` are the options that select the servers.
   explicit OnceJob(Args servers) : servers_(std::move(servers)) {}
   explicit OnceJob(const RedisServer& server) : servers_{"-r", server.url()} {}
+  OnceJob(const OnceJob&) = delete;
+  OnceJob& operator=(const OnceJob&) = delete;
+  ~OnceJob() { forbid_retry_if_repeated(starts(), ';'); }
 
   /// A run of the lock "job" whose COMMAND logs its occurrence and then executes `script`.
   Launch launch(const Args& options, const std::string& script = "true") const {

@@ -102,7 +102,7 @@ TEST_CASE("two hosts that share only one reachable server do not both acquire th
   const Launch contender =
       redlock(partition.job.quorum, {"-n", "job", "true"}).under(partition.network.on_host(1));
   const ProcessResult result = contender.run();
-  CHECK(result.termination != exit_with(0));
+  CHECK_SAFETY(result.termination != exit_with(0));
   partition.job.check_completes(holder);
   CHECK_EXIT(contender.run(), exit_with(0));
 }

@@ -41,7 +41,7 @@ void check_round(Quorum& quorum, const std::string& log, int round) {
     }
     CHECK_EXIT(run.wait(), exit_with(75));
   }
-  CHECK(winners == 1);
+  CHECK_SAFETY(winners == 1);
   CHECK(quorum.only_records_left());
 }
 

@@ -75,7 +75,7 @@ TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent"
   Run second = start_cron(sandbox, crontab, zone);
   wait_for_jobs(sandbox, second, 2);
   CHECK(sandbox.ran() == "poll: fetch-orders [--new]\n");
-  CHECK(sandbox.read(dump) == "");
+  CHECK_SAFETY(sandbox.read(dump) == "");
   CHECK(sandbox.mail() == "");
 }
 

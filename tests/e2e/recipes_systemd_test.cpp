@@ -197,7 +197,7 @@ TEST_CASE("Type=notify: the unit succeeds if its occurrence is done, and fails i
   const SystemdHost host(sandbox);
   host.systemctl("start migrate@v1");
   host.wait_for("migrate@v1", "SubState", "exited");
-  CHECK(host.property("migrate@v1", "StatusText") == "already done");
+  CHECK_SAFETY(host.property("migrate@v1", "StatusText") == "already done");
   CHECK_EXIT(host.shell("systemctl start migrate@v2").run(), exit_with(1));
   CHECK(host.property("migrate@v2", "ExecMainStatus") == "75");
   CHECK(sandbox.ran() == "");

@@ -170,7 +170,7 @@ TEST_CASE("mixed versions run a --once-per job once in each of 60 periods, as --
         CHECK_EXIT(result, exit_with(75));
       }
     }
-    CHECK(ran == 1);
+    CHECK_SAFETY(ran == 1);
     // --history must show the latest run, whichever version performed it.
     const std::string last = read_log(log).back().run;
     const ProcessResult history =
@@ -300,13 +300,13 @@ TEST_CASE("version 1.0.0 shares successes and attempts in both directions") {
                            {"--schedule", "0 0 29 2 *", "--attempts", limit, "job", command});
       };
       CHECK_EXIT(attempt(first, "1", "false"), exit_with(1));
-      CHECK(contains(attempt(second, "1", "true").err, "attempt 1 started on "));
+      CHECK_SAFETY(contains(attempt(second, "1", "true").err, "attempt 1 started on "));
       CHECK_EXIT(attempt(second, "2", "false"), exit_with(1));
-      CHECK(contains(attempt(first, "2", "true").err, "attempt 2 started on "));
+      CHECK_SAFETY(contains(attempt(first, "2", "true").err, "attempt 2 started on "));
       CHECK_EXIT(attempt(first, "3", "true"), exit_with(0));
       const ProcessResult skipped = attempt(second, "4", "false");
       CHECK_EXIT(skipped, exit_with(0));
-      CHECK(contains(skipped.err, "already done"));
+      CHECK_SAFETY(contains(skipped.err, "already done"));
       CHECK_FALSE(contains(skipped.err, "schedule"));
       CHECK_FALSE(contains(skipped.err, "unknown host"));
     }
@@ -320,7 +320,7 @@ TEST_CASE("the IDs of version 1.0.0 stay done after an upgrade, and it cannot ev
     for (int i = 0; i < count; ++i) {
       const ProcessResult result =
           run_version(version, quorum, {"--once-for", name + std::to_string(i), "job", "true"});
-      CHECK(contains(result.err, "already done") == is_done);
+      CHECK_SAFETY(contains(result.err, "already done") == is_done);
     }
   };
   loop(Version::format3, "old", 64, false);

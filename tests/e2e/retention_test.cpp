@@ -31,8 +31,8 @@ TEST_CASE("with --min-hold, one of 20 sequential starts runs the job and none bl
       ran += won ? 1 : 0;
       if (!won) CHECK_EXIT(result, exit_with(75));
     }
-    CHECK(ran == 1);
-    CHECK(count(read_log(log), "enter") == 1);
+    CHECK_SAFETY(ran == 1);
+    CHECK_SAFETY(count(read_log(log), "enter") == 1);
     const std::string kept = quorum.majority_value(kJobKey);
     CHECK(kept.ends_with('+'));
   }

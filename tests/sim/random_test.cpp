@@ -7,10 +7,10 @@
 #include <cstdlib>
 #include <ctime>
 #include <iostream>
-#include <random>
 #include <string>
 
 #include "sim/simulation.h"
+#include "support/seed.h"
 #include "support/test_size.h"
 
 namespace redlock::sim {
@@ -62,8 +62,7 @@ bool passes(const Plan& plan, const Report& report) {
 void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_count) {
   const std::uint64_t one = from_environment("SIM_SEED", 0);
   const std::uint64_t count = one != 0 ? 1 : from_environment("SIM_SEEDS", default_count);
-  const std::uint64_t first =
-      one != 0 ? one : from_environment("SIM_FIRST", std::random_device{}());
+  const std::uint64_t first = one != 0 ? one : test::test_seed();
   const bool readable = one != 0 || from_environment("SIM_TRACE", 0) != 0;
   MESSAGE("seeds " << first << " to " << first + count - 1 << "; SIM_SEED=N repeats one");
   Counts sum;

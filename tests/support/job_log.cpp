@@ -14,6 +14,8 @@
 #include <set>
 #include <sstream>
 
+#include "support/retry.h"
+
 namespace redlock::test {
 namespace {
 
@@ -72,6 +74,8 @@ JobLog read_log(const std::string& path) {
       log.push_back(record);
     }
   }
+  // Done here, so that it also applies if the test fails before it checks the log.
+  if (!overlap(log).empty() || entries(log).size() < count(log, "enter")) forbid_retry();
   return log;
 }
 
@@ -140,6 +144,7 @@ std::string fencing_violation(const JobLog& log) {
   JobRecord before;
   for (const JobRecord& entry : entries(log)) {
     if (entry.fence <= before.fence) {
+      forbid_retry();
       return "run " + entry.run + " entered with " + std::to_string(entry.fence) + " after " +
              (before.run.empty() ? "no previous run" : "run " + before.run + " with ") +
              (before.run.empty() ? "" : std::to_string(before.fence));

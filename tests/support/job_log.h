@@ -26,7 +26,8 @@ void append_job_record(const char* path, const char* what, const char* run);
 
 using JobLog = std::vector<JobRecord>;
 
-/// All complete lines, in file order. A missing file is an empty log.
+/// All complete lines, in file order. A missing file is an empty log. Calls forbid_retry() if two
+/// runs overlap or one has entered twice.
 JobLog read_log(const std::string& path);
 
 /// The number of `what` records of `run`, or of all runs if `run` is empty.
@@ -46,7 +47,7 @@ std::string overlap(const JobLog& log);
 std::size_t max_concurrent_runs(const JobLog& log);
 
 /// Describes the first run whose fencing token does not exceed all earlier ones; empty if there is
-/// none. A missing token counts as 0.
+/// none. A missing token counts as 0. A violation calls forbid_retry().
 std::string fencing_violation(const JobLog& log);
 
 }  // namespace redlock::test

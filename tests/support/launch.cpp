@@ -76,6 +76,10 @@ std::string killed_by(int signal) {
   return "signal " + std::to_string(signal);
 }
 
+void forbid_retry_if_not_refused(const ProcessResult& result, const std::string& expected) {
+  if (expected == exit_with(75) && result.termination == exit_with(0)) forbid_retry();
+}
+
 struct Run::State {
   pid_t pid = -1;
   UniqueFd out;

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/unique_fd.h"
+#include "support/retry.h"
 #include "support/wait.h"
 
 namespace redlock::test {
@@ -31,6 +32,9 @@ struct ProcessResult {
 
 std::string exit_with(int code);
 std::string killed_by(int signal);
+
+/// Calls forbid_retry() if a run succeeded although the lock should have been refused (status 75).
+void forbid_retry_if_not_refused(const ProcessResult& result, const std::string& expected);
 
 /// A started program. The caller of Launch::start() owns it.
 class Run {
@@ -125,9 +129,11 @@ std::string drain(int fd);
 }  // namespace redlock::test
 
 /// Checks a process's exit status or signal, and shows its stderr on a mismatch.
-#define CHECK_EXIT(result, expected)                        \
-  do {                                                      \
-    const ::redlock::test::ProcessResult rr_got = (result); \
-    INFO("stderr: ", rr_got.err);                           \
-    CHECK(rr_got.termination == (expected));                \
+#define CHECK_EXIT(result, expected)                                   \
+  do {                                                                 \
+    const ::redlock::test::ProcessResult rr_got = (result);            \
+    const std::string rr_expected = (expected);                        \
+    ::redlock::test::forbid_retry_if_not_refused(rr_got, rr_expected); \
+    INFO("stderr: ", rr_got.err);                                      \
+    CHECK(rr_got.termination == rr_expected);                          \
   } while (false)

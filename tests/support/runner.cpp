@@ -1,7 +1,8 @@
 // The main() of every test executable, and the only compilation of doctest itself.
 //
-// A failure under CPU starvation is inconclusive, so the test case is retried up to twice with no
-// other tests running. A failure on an idle machine is final.
+// If a test case depends on timing, its failure under CPU starvation is inconclusive. The case is
+// then retried up to twice, with the same seed and with no other tests running. Every other failure
+// is final, and so is one that follows an overlap or a repeat: see support/retry.h.
 #define DOCTEST_CONFIG_IMPLEMENT
 // Only one thread asserts. With doctest's mutex, a crash while printing a failure would deadlock.
 #define DOCTEST_CONFIG_NO_MULTITHREADING
@@ -14,11 +15,14 @@
 #include <fstream>
 #include <iostream>
 #include <optional>
+#include <random>
 #include <string>
 #include <vector>
 
 #include "support/listener.h"
 #include "support/machine.h"
+#include "support/retry.h"
+#include "support/seed.h"
 #include "support/skip.h"
 
 namespace redlock::test {
@@ -29,6 +33,8 @@ constexpr int kSkippedStatus = 77;
 constexpr int kMaxRetries = 2;
 /// Environment variable that passes the retry count to the new process.
 constexpr const char* kRetriesVariable = "RR_TEST_REPEATS";
+/// Environment variable that holds test_seed(). A retry inherits it.
+constexpr const char* kSeedVariable = "RR_TEST_SEED";
 /// Above any scheduling delay on an idle machine, but small enough that tests tolerate the dozen or
 /// so delays involved in starting a job.
 constexpr std::chrono::milliseconds kMaxIdleDelay{10};
@@ -39,14 +45,17 @@ struct Failure {
   std::chrono::milliseconds waited;
 };
 
-bool failed_on_idle_machine = false;
-/// Failures that occurred under CPU starvation.
+std::uint64_t seed = 0;
+bool has_final_failure = false;
+/// Failures that CPU starvation may have caused.
 std::vector<Failure> starved_failures;
 
 struct FailureClassifier : Listener {
   explicit FailureClassifier(const doctest::ContextOptions&) {}
   void test_case_start(const doctest::TestCaseData& test) override {
     test_ = &test;
+    retry_conditions.depends_on_timing = false;
+    retry_conditions.forbidden = false;
     (void)monitor_.take_max_delay();
     (void)take_child_delays();
   }
@@ -54,8 +63,9 @@ struct FailureClassifier : Listener {
     const std::chrono::milliseconds waited =
         std::max(monitor_.take_max_delay(), take_child_delays());
     if (result.testCaseSuccess) return;
-    if (waited < kMaxIdleDelay) {
-      failed_on_idle_machine = true;
+    if (waited < kMaxIdleDelay || !retry_conditions.depends_on_timing ||
+        retry_conditions.forbidden) {
+      has_final_failure = true;
       return;
     }
     const std::filesystem::path file = test_->m_file.c_str();
@@ -103,12 +113,16 @@ int run(int argc, char** argv) {
   const char* const given = std::getenv(kRetriesVariable);
   const int retries = given == nullptr ? 0 : std::atoi(given);
   ::unsetenv(kRetriesVariable);
+  if (std::getenv(kSeedVariable) == nullptr) {
+    ::setenv(kSeedVariable, std::to_string(std::uint64_t{std::random_device()()} + 1).c_str(), 1);
+  }
+  seed = std::stoull(std::getenv(kSeedVariable));
   lock_machine_shared();
   std::optional<ExclusiveMachineLock> exclusive;
   if (retries > 0) exclusive.emplace();
   const int status = doctest::Context(argc, argv).run();
   if (status == 0 && all_skipped()) return kSkippedStatus;
-  if (status == 0 || failed_on_idle_machine || starved_failures.empty()) return status;
+  if (status == 0 || has_final_failure || starved_failures.empty()) return status;
   if (retries == kMaxRetries) {
     std::cout << "All attempts failed, each under CPU contention." << std::endl;
     return status;
@@ -119,6 +133,12 @@ int run(int argc, char** argv) {
 }
 
 }  // namespace
+
+std::uint64_t test_seed() {
+  std::cout << kSeedVariable << '=' << seed << std::endl;
+  return seed;
+}
+
 }  // namespace redlock::test
 
 int main(int argc, char** argv) {

@@ -7,6 +7,7 @@
 
 #include "support/document.h"
 #include "support/lock_run.h"
+#include "support/retry.h"
 
 namespace redlock::test {
 namespace {
@@ -150,6 +151,12 @@ void Sandbox::remove(const std::string& path) const {
 
 void Sandbox::install_stub(const std::string& path) const {
   write(path, kStubScript, 0755);
+}
+
+std::string Sandbox::ran() const {
+  std::string lines = read("/srv/ran");
+  forbid_retry_if_repeated(lines, '\n');
+  return lines;
 }
 
 }  // namespace redlock::test

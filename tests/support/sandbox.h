@@ -52,8 +52,9 @@ class Sandbox {
   bool exists(const std::string& path) const { return test::exists(dir_.path() + path); }
   /// Installs a stub program that only logs its invocation; see ran().
   void install_stub(const std::string& path) const;
-  /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...".
-  std::string ran() const { return read("/srv/ran"); }
+  /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...". Calls forbid_retry() if
+  /// a line is repeated.
+  std::string ran() const;
   /// All input passed to sendmail.
   std::string mail() const { return read("/srv/mail"); }
 

@@ -4,6 +4,8 @@
 #include <ctime>
 #include <thread>
 
+#include "support/retry.h"
+
 namespace redlock::test {
 namespace {
 
@@ -33,10 +35,12 @@ bool holds_for(milliseconds duration, const std::function<bool()>& condition) {
 }
 
 void sleep_for(milliseconds duration) {
+  depends_on_timing();
   std::this_thread::sleep_for(duration);
 }
 
 std::int64_t boottime_ns() {
+  depends_on_timing();
   timespec now{};
   ::clock_gettime(CLOCK_BOOTTIME, &now);
   return std::int64_t{now.tv_sec} * 1'000'000'000 + now.tv_nsec;

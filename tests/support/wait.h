@@ -1,4 +1,5 @@
 // Polling and clock helpers. Synchronize with wait_until(), never with a fixed sleep.
+// Using any of them makes a test case eligible for a retry: see support/retry.h.
 #pragma once
 
 #include <chrono>

@@ -1,7 +1,6 @@
 #include <doctest/doctest.h>
 
 #include <cstdint>
-#include <cstdlib>
 #include <optional>
 #include <random>
 #include <string>
@@ -9,6 +8,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "support/seed.h"
 
 TEST_SUITE_BEGIN("base.duration");
 
@@ -198,12 +198,7 @@ TEST_CASE("formatting and parsing round-trip, except for truncation") {
 }
 
 TEST_CASE("random input never crashes the parser or yields a negative or infinite duration") {
-  const char* const chosen = std::getenv("RR_TEST_SEED");
-  const std::uint64_t seed =
-      chosen != nullptr ? std::strtoull(chosen, nullptr, 10) : std::random_device()();
-  MESSAGE("RR_TEST_SEED=", seed);
-  CAPTURE(seed);
-  std::mt19937_64 random(seed);
+  std::mt19937_64 random(test::test_seed());
   const std::string likely = "0123456789.0123456789smhdinf -+";
   int accepted = 0;
   for (int i = 0; i < 100'000; ++i) {

@@ -9,6 +9,7 @@
 #include "core/random.h"
 #include "core/timing.h"
 #include "support/ms.h"
+#include "support/seed.h"
 
 namespace redlock::core {
 namespace {
@@ -91,9 +92,7 @@ TimePoint valid_until_by_counting(const std::vector<TimePoint>& ends) {
 }
 
 TEST_CASE("valid_until matches the reference implementation on 50,000 random inputs") {
-  const auto seed = std::random_device{}();
-  INFO("seed " << seed);
-  std::mt19937 rng(seed);
+  std::mt19937_64 rng(test::test_seed());
   for (int round = 0; round < 50'000; ++round) {
     std::vector<TimePoint> ends(1 + rng() % 9);
     for (TimePoint& end : ends) {
