@@ -43,7 +43,7 @@ std::string program_of(Version version) {
 Requirement has_released() {
   return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
               exists(program_of(Version::format3)),
-          "the released versions, built from the git history"};
+          "the released versions (scripts/test -R e2e.released builds them in a full clone)"};
 }
 
 /// Runs the probe under the lock "job" with the given version of redlock-run.
