@@ -46,6 +46,10 @@ target_compile_options(rr_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Wswitch-enum -Wold-style-cast
   -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-align -Wimplicit-fallthrough -Wformat=2 -Wundef
   $<$<BOOL:${RR_WERROR}>:-Werror>)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  # At -O3, GCC 12 reports an overlapping memcpy in any `"text" + std::string(...)` that it decides to inline.
+  target_compile_options(rr_options INTERFACE -Wno-restrict)
+endif()
 if(RR_SANITIZE)
   # Test code is not instrumented (RR_PLAIN), which halves its compile time.
   target_compile_options(rr_options INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:RR_PLAIN>>>:

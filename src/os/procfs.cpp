@@ -1,6 +1,7 @@
 #include "os/procfs.h"
 
-#include <sys/mount.h>
+#include <linux/mount.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -100,11 +101,14 @@ bool matches_pid_namespace() {
          parse_stat(text.data()).parent == ::getppid();
 }
 
+/// Uses syscall(2), because glibc has wrappers for these calls only since version 2.36.
 UniqueFd mount_procfs() {
-  const UniqueFd context(::fsopen("proc", FSOPEN_CLOEXEC));
-  if (!context || ::fsconfig(context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0)
+  const UniqueFd context(static_cast<int>(::syscall(SYS_fsopen, "proc", FSOPEN_CLOEXEC)));
+  if (!context ||
+      ::syscall(SYS_fsconfig, context.get(), FSCONFIG_CMD_CREATE, nullptr, nullptr, 0) != 0) {
     return {};
-  return UniqueFd(::fsmount(context.get(), FSMOUNT_CLOEXEC, 0));
+  }
+  return UniqueFd(static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, 0)));
 }
 
 }  // namespace

@@ -2,7 +2,7 @@
 // models of the simulator (sim/node.h) and the model checker (model/serve.h). Replies, stored data
 // and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single sequence.
 #include <doctest/doctest.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <hiredis/hiredis.h>
 
 #include <algorithm>
