@@ -142,11 +142,13 @@ add_custom_target(tests DEPENDS unit sim model e2e)
 
 add_test(NAME layers COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers")
 add_test(NAME layers.self_test COMMAND "${PROJECT_SOURCE_DIR}/scripts/check-layers" --self-test)
-# These tests saturate the machine.
-set_tests_properties(e2e.escape unit.os_process_storm PROPERTIES RUN_SERIAL TRUE)
+# These tests saturate the machine. e2e.limits also takes the machine lock, and would otherwise block all other slots
+# until the longest running test has ended.
+set_tests_properties(e2e.escape e2e.limits unit.os_process_storm PROPERTIES RUN_SERIAL TRUE)
 # Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
-list(FILTER tests INCLUDE REGEX "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck)$")
+list(FILTER tests INCLUDE REGEX
+  "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck|inspect_fault|portable_scripts|quiet|liveness|random)$")
 set_tests_properties(${tests} PROPERTIES COST 100)
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)
 
