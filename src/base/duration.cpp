@@ -44,7 +44,7 @@ Duration take_fraction(std::string_view& text, std::int64_t unit_ns) {
   std::int64_t ns = 0;
   std::int64_t place = unit_ns;
   bool inexact = false;
-  while (!text.empty() && text.front() >= '0' && text.front() <= '9') {
+  while (!text.empty() && is_digit(text.front())) {
     const int digit = text.front() - '0';
     inexact = inexact || (digit != 0 && (place == 0 || place % 10 != 0));
     place /= 10;

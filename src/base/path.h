@@ -2,9 +2,15 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace redlock {
+
+/// The part of `path` after its last slash; all of it if there is none.
+inline std::string_view file_name_of(std::string_view path) {
+  return path.substr(path.rfind('/') + 1);  // npos + 1 is 0
+}
 
 /// The working directory; empty on failure.
 std::string current_directory();

@@ -10,37 +10,34 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
-#include <string_view>
 #include <utility>
+
+#include "base/path.h"
 
 namespace redlock {
 namespace {
 
 /// A named pipe may never get a writer. An anonymous pipe (`<(command)` in a shell) already has
 /// one, but it may be slow, for example because it has to authenticate first.
-constexpr int kReadTimeoutMs = 5'000;
-constexpr int kAnonymousPipeTimeoutMs = 60'000;
+constexpr Duration kReadTimeout = Duration::seconds(5);
+constexpr Duration kAnonymousPipeTimeout = Duration::seconds(60);
 constexpr std::size_t kMaxLibraryFileBytes = std::size_t{16} << 20U;
 
 Error too_large(std::size_t max_bytes) {
   return Error{fmt::format("file contains more than {} KiB", max_bytes >> 10U)};
 }
 
-bool is_anonymous_pipe(int fd) {
-  std::array<char, 8> target{};
-  const std::string link = "/proc/self/fd/" + std::to_string(fd);
-  return ::readlink(link.c_str(), target.data(), target.size() - 1) > 0 &&
-         std::string_view(target.data()).starts_with("pipe:");
-}
-
-/// Returns false on timeout.
-bool wait_readable(int fd) {
-  pollfd ready{fd, POLLIN, 0};
-  return ::poll(&ready, 1, 0) > 0 ||
-         ::poll(&ready, 1, is_anonymous_pipe(fd) ? kAnonymousPipeTimeoutMs : kReadTimeoutMs) > 0;
+Duration read_timeout(int fd) {
+  const std::string target = read_symlink("/proc/self/fd/" + std::to_string(fd));
+  return target.starts_with("pipe:") ? kAnonymousPipeTimeout : kReadTimeout;
 }
 
 }  // namespace
+
+bool wait_readable(int fd, Duration timeout) {
+  pollfd polled{fd, POLLIN, 0};
+  return ::poll(&polled, 1, static_cast<int>(timeout.ms())) == 1;
+}
 
 Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes) {
   // O_NONBLOCK, since opening a pipe without a writer would block.
@@ -49,7 +46,9 @@ Result<std::string> read_small_file(const std::string& path, std::size_t max_byt
   std::string text;
   std::array<char, 4096> buffer{};
   for (;;) {
-    if (!wait_readable(file.get())) return Error{"timed out waiting for data"};
+    if (!wait_readable(file.get(), Duration()) &&
+        !wait_readable(file.get(), read_timeout(file.get())))
+      return Error{"timed out waiting for data"};
     const ssize_t got = ::read(file.get(), buffer.data(), buffer.size());
     if (got < 0 && (errno == EINTR || errno == EAGAIN)) continue;
     if (got < 0) return Error{std::strerror(errno)};

@@ -5,9 +5,13 @@
 #include <string>
 
 #include "base/result.h"
+#include "base/time.h"
 #include "base/unique_fd.h"
 
 namespace redlock {
+
+/// Waits until a read of `fd` would not block. Returns false on timeout or if poll(2) fails.
+bool wait_readable(int fd, Duration timeout);
 
 /// Reads a file or pipe to EOF. Fails if it exceeds `max_bytes` or if no data arrives before the
 /// timeout. The error message does not include the path.

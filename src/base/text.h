@@ -8,8 +8,17 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <vector>
 
 namespace redlock {
+
+/// Unlike their counterparts in <cctype>, these accept any char and ignore the locale.
+constexpr bool is_digit(char c) {
+  return c >= '0' && c <= '9';
+}
+constexpr bool is_letter(char c) {
+  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
+}
 
 /// Parses all of `text` as an integer; nullopt if it is malformed or out of range.
 template <class Number>
@@ -27,6 +36,17 @@ inline std::string_view take_field(std::string_view& text, std::string_view sepa
   const std::string_view field = text.substr(0, end);
   text.remove_prefix(std::min(end + 1, text.size()));
   return field;
+}
+
+/// The non-empty parts of `text` between any of `separators`, as views into `text`.
+inline std::vector<std::string_view> split_words(std::string_view text,
+                                                 std::string_view separators = " \t\n") {
+  std::vector<std::string_view> words;
+  while (!text.empty()) {
+    const std::string_view word = take_field(text, separators);
+    if (!word.empty()) words.push_back(word);
+  }
+  return words;
 }
 
 /// Whether `name` is an element of the comma-separated `list`.
@@ -50,6 +70,15 @@ inline std::string ascii_lower(std::string_view text) {
     if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
   }
   return lower;
+}
+
+/// The reverse of ascii_lower().
+inline std::string ascii_upper(std::string_view text) {
+  std::string upper(text);
+  for (char& c : upper) {
+    if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+  }
+  return upper;
 }
 
 }  // namespace redlock

@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <cstddef>
 #include <string_view>
@@ -53,10 +52,8 @@ std::string normalize_newlines(const std::string& text) {
 
 std::string normalize_key(std::string_view name) {
   if (name.starts_with("export ")) name = trimmed(name.substr(7));
-  std::string text(name);
-  std::transform(text.begin(), text.end(), text.begin(), [](unsigned char c) {
-    return c == '_' ? '-' : static_cast<char>(std::tolower(c));
-  });
+  std::string text = ascii_lower(name);
+  std::ranges::replace(text, '_', '-');
   for (const std::string_view start : {"redlock-run-", "--"}) {
     if (text.starts_with(start)) text.erase(0, start.size());
   }

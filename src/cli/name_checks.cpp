@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/path.h"
 #include "base/text.h"
 #include "redis/url.h"
 
@@ -26,10 +27,6 @@ constexpr std::string_view kWrappers =
     "env,exec,sudo,doas,su,runuser,setpriv,gosu,su-exec,nice,ionice,chrt,taskset,numactl,nocache,"
     "prlimit,timeout,time,nohup,setsid,stdbuf,unbuffer,chronic,cronic,flock,run-one,run-parts,"
     "chroot,unshare,nsenter,systemd-run,systemd-cat,systemd-inhibit,xargs,xvfb-run,busybox,npx";
-
-std::string_view file_name_of(std::string_view path) {
-  return path.substr(path.rfind('/') + 1);
-}
 
 Launcher launcher_of(std::string_view name) {
   const std::string_view program = file_name_of(name);

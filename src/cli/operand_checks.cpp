@@ -94,8 +94,7 @@ bool is_relative_path(const std::string& name, const std::vector<std::string>& a
   if (in_comma_list(name.substr(0, slash), ".,..")) return true;
   // A script started with `sh SCRIPT` that re-executes itself.
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {
-    return script == name &&
-           in_comma_list(shell.substr(shell.rfind('/') + 1), "sh,bash,dash,ksh,zsh");
+    return script == name && in_comma_list(file_name_of(shell), "sh,bash,dash,ksh,zsh");
   };
   return (slash != std::string::npos ||
           std::ranges::adjacent_find(args, runs_script) != args.end()) &&

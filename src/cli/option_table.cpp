@@ -3,10 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 
 #include "base/duration.h"
 #include "base/path.h"
+#include "base/text.h"
 #include "redis/url.h"
 
 namespace redlock::cli {
@@ -39,7 +39,7 @@ void store_prefix(Settings& settings, Value value) {
 
 bool is_option_name(const std::string& text) {
   return text == "--" || std::ranges::any_of(all_options(), [&text](const Option& option) {
-           return fmt::format(",{},", option.names).find("," + text + ",") != std::string::npos;
+           return in_comma_list(text, option.names);
          });
 }
 
@@ -343,8 +343,8 @@ std::string Option::key() const {
 }
 
 std::string Option::variable() const {
-  std::string result(kVariablePrefix);
-  for (const char c : key()) result += c == '-' ? '_' : static_cast<char>(std::toupper(c));
+  std::string result = std::string(kVariablePrefix) + ascii_upper(key());
+  std::ranges::replace(result, '-', '_');
   return result;
 }
 

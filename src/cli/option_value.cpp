@@ -30,7 +30,7 @@ Duration OptionValue::duration(std::string_view hint) const {
   if (const auto parsed = parse_duration(text)) return *parsed;
   // With all digits zero, only a syntax error remains an error.
   std::string zeroed = text;
-  std::ranges::replace_if(zeroed, [](char c) { return c >= '1' && c <= '9'; }, '0');
+  std::ranges::replace_if(zeroed, is_digit, '0');
   if (parse_duration(zeroed)) reject(fmt::format("{} is too long", text));
   reject(fmt::format("invalid duration '{}' (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d){}", text,
                      hint));

@@ -23,11 +23,12 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
     if (const auto url = url_for_connection_string(value.text)) {
       value.reject("connection strings are not supported; use the URL " + *url);
     }
-    if (!value.is_preset()) urls.push_back(value);
-    for (std::string_view rest = value.text; value.is_preset() && !rest.empty();) {
-      const std::string url(take_field(rest, " \t\n"));
-      if (!url.empty()) urls.push_back({url, value.origin, value.source});
+    if (!value.is_preset()) {
+      urls.push_back(value);
+      continue;
     }
+    for (const std::string_view url : split_words(value.text))
+      urls.push_back({std::string(url), value.origin, value.source});
   }
   if (urls.size() > kMaxServers) {
     fail(fmt::format("too many servers: {} (at most {}; 3 or 5 is typical)", urls.size(),

@@ -9,6 +9,7 @@
 #include <cstdlib>
 #include <vector>
 
+#include "base/path.h"
 #include "base/small_file.h"
 #include "base/text.h"
 #include "os/cgroup.h"
@@ -64,14 +65,6 @@ Mount parse_mount(std::string_view line) {
   return mount;
 }
 
-/// Whether the comma-separated `list` contains `field`.
-bool list_contains(std::string_view list, std::string_view field) {
-  while (!list.empty()) {
-    if (take_field(list, ",") == field) return true;
-  }
-  return false;
-}
-
 /// The cgroup path from /proc/self/cgroup; empty if not found.
 std::string own_cgroup_path(std::string_view groups, std::string_view controller) {
   while (!groups.empty()) {
@@ -79,7 +72,7 @@ std::string own_cgroup_path(std::string_view groups, std::string_view controller
     const std::string_view hierarchy = take_field(line, ":");
     const std::string_view controllers = take_field(line, ":");
     const bool wanted = controller.empty() ? hierarchy == "0" && controllers.empty()
-                                           : list_contains(controllers, controller);
+                                           : in_comma_list(controller, controllers);
     if (wanted && !line.empty()) return std::string(line);
   }
   return {};
@@ -126,7 +119,7 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
     const Mount mount = parse_mount(take_field(lines, "\n"));
     const bool wanted = controller.empty()
                             ? mount.type == "cgroup2"
-                            : mount.type == "cgroup" && list_contains(mount.options, controller);
+                            : mount.type == "cgroup" && in_comma_list(controller, mount.options);
     if (!wanted) continue;
     // Use the last match: it hides earlier mounts at the same mount point.
     if (const std::optional<std::string> subpath = relative(name, mount.root)) {
@@ -141,8 +134,7 @@ bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
   if (!is_writable(directory) || !is_writable(directory + "/cgroup.procs")) return false;
   // The root of a cgroup namespace is owned by its processes, and a cgroup created by another
   // redlock-run is owned by that run's COMMAND.
-  const std::size_t slash = location.name.rfind('/');
-  const std::string last = location.name.substr(slash + 1);
+  const std::string_view last = file_name_of(location.name);
   if (!managed || last.empty() || last.starts_with(kCgroupPrefix)) return true;
   // For a non-root user, write permission implies delegation, except under the systemd user
   // instance, which manages its cgroups unless it has marked them as delegated.

@@ -4,9 +4,6 @@
 #include <signal.h>
 #include <string.h>
 
-#include <algorithm>
-#include <cctype>
-
 #include "base/text.h"
 
 namespace redlock::os {
@@ -31,9 +28,7 @@ std::optional<int> parse_signal(std::string_view text) {
   if (const auto number = parse_integer<int>(text)) {
     return *number > 0 && *number <= SIGRTMAX ? number : std::nullopt;
   }
-  std::string name(text);
-  std::transform(name.begin(), name.end(), name.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  std::string name = ascii_upper(text);
   if (name.starts_with("SIG")) name.erase(0, 3);
   if (name.starts_with("RTM")) return real_time_signal(name);
   for (int signal = 1; signal < SIGRTMIN; ++signal) {

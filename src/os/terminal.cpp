@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
+#include <string_view>
 
 #include "base/unique_fd.h"
 #include "os/process_tree.h"
@@ -15,10 +17,6 @@ namespace {
 
 UniqueFd open_terminal() {
   return UniqueFd(::open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC));
-}
-
-bool is_foreground(const UniqueFd& terminal) {
-  return ::tcgetpgrp(terminal.get()) == ::getpgrp();
 }
 
 /// False for 0, which denotes a group in another PID namespace.
@@ -53,12 +51,22 @@ bool has_siblings() {
 /// modes: a pager in the same pipeline may have set them and will restore the originals itself.
 std::optional<termios> modes_of(const UniqueFd& terminal) {
   termios modes{};
-  if (!is_foreground(terminal) || ::tcgetattr(terminal.get(), &modes) != 0) return std::nullopt;
+  if (!is_foreground(terminal.get()) || ::tcgetattr(terminal.get(), &modes) != 0)
+    return std::nullopt;
   if ((modes.c_lflag & ICANON) == 0 || (modes.c_lflag & ECHO) == 0) return std::nullopt;
   return modes;
 }
 
 }  // namespace
+
+bool is_dumb_terminal() {
+  const char* const type = std::getenv("TERM");
+  return type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
+}
+
+bool is_foreground(int fd) {
+  return ::tcgetpgrp(fd) == ::getpgrp();
+}
 
 Terminal::Terminal(bool in_background) : in_background_(in_background) {
   if (const UniqueFd terminal = open_terminal()) {
@@ -77,7 +85,7 @@ void Terminal::before_stop(pid_t guard) {
 void Terminal::after_stop() {
   if (!exists_) return;
   const UniqueFd terminal = open_terminal();
-  if (!terminal || !is_foreground(terminal)) return;
+  if (!terminal || !is_foreground(terminal.get())) return;
   if (!modes_ && !in_background_) modes_ = modes_of(terminal);
   if (foreground_ > 1 && !is_dead_group(foreground_)) ::tcsetpgrp(terminal.get(), foreground_);
 }
@@ -89,7 +97,7 @@ void Terminal::restore() const {
   if (is_dead_group(::tcgetpgrp(terminal.get())) && terminal_still_needed()) {
     ::tcsetpgrp(terminal.get(), ::getpgrp());
   }
-  if (modes_ && is_foreground(terminal) && !has_siblings() && waits_for_child(::getppid())) {
+  if (modes_ && is_foreground(terminal.get()) && !has_siblings() && waits_for_child(::getppid())) {
     ::tcsetattr(terminal.get(), TCSANOW, &*modes_);
   }
 }

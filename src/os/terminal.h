@@ -9,6 +9,12 @@
 
 namespace redlock::os {
 
+/// Whether TERM is unset, empty or `dumb`, so that output must not contain escape sequences.
+bool is_dumb_terminal();
+
+/// Whether this process is in the foreground process group of the terminal `fd`.
+bool is_foreground(int fd);
+
 class Terminal {
  public:
   /// Detects the terminal and saves its modes. `in_background` marks a script's background job

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include <algorithm>
-#include <cctype>
 #include <cerrno>
 #include <cstdlib>
 #include <string_view>
@@ -36,7 +35,7 @@ constexpr std::string_view kShellWords =
 
 bool is_assignment(std::string_view word) {
   const auto end = std::ranges::find_if_not(
-      word, [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
+      word, [](char c) { return is_letter(c) || is_digit(c) || c == '_'; });
   return end != word.begin() && end != word.end() && *end == '=';
 }
 

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <poll.h>
 #include <signal.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -29,11 +28,6 @@ namespace {
 
 /// How long to wait for other runs that are writing to the same file.
 constexpr Duration kFileLockTimeout = Duration::seconds(20);
-
-bool wait_readable(int fd, Duration timeout) {
-  pollfd polled{fd, POLLIN, 0};
-  return ::poll(&polled, 1, static_cast<int>(timeout.ms())) == 1;
-}
 
 bool write_all(int fd, std::string_view text) {
   while (!text.empty()) {

@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "os/signal_name.h"
+#include "os/terminal.h"
 #include "report/format.h"
 #include "report/remote_commands.h"
 
@@ -18,13 +19,6 @@ namespace redlock::report {
 namespace {
 
 constexpr Duration kSlowRelease = Duration::seconds(5);
-
-/// Whether stderr is a terminal that supports a status line.
-bool supports_status_line() {
-  const char* const type = std::getenv("TERM");
-  const bool dumb = type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
-  return !dumb && ::isatty(STDERR_FILENO) == 1;
-}
 
 bool is_ci_environment() {
   const char* const variable = std::getenv("CI");
@@ -45,7 +39,7 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       in_ci_(is_ci_environment()),
       // A CI log needs complete lines, even if the job has a pseudo-terminal.
       on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
-                   supports_status_line()) {}
+                   !os::is_dumb_terminal() && ::isatty(STDERR_FILENO) == 1) {}
 
 void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {

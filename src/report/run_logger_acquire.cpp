@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
+#include "os/terminal.h"
 #include "report/holder_text.h"
 #include "report/incidents.h"
 #include "report/occurrence_text.h"
@@ -21,10 +22,6 @@ namespace {
 
 constexpr Duration kWaitLogInterval = Duration::seconds(30);
 constexpr Duration kStatusInterval = Duration::seconds(1);
-
-bool in_foreground() {
-  return ::tcgetpgrp(STDERR_FILENO) == ::getpgrp();
-}
 
 }  // namespace
 
@@ -232,7 +229,7 @@ void RunLogger::log_progress(TimePoint now) {
       fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);
   if (!on_terminal_) {
     log_.warning(text);
-  } else if (in_foreground()) {
+  } else if (os::is_foreground(STDERR_FILENO)) {
     log_.show_status(text);
   }
 }

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include "base/text.h"
+#include "os/terminal.h"
 
 namespace redlock::report {
 namespace {
@@ -61,9 +62,8 @@ std::string wrap(std::string_view first, std::string_view text) {
 
 bool use_colours() {
   const char* const none = std::getenv("NO_COLOR");
-  const char* const type = std::getenv("TERM");
-  const bool dumb = type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
-  return (none == nullptr || *none == '\0') && !dumb && ::isatty(STDOUT_FILENO) == 1;
+  return (none == nullptr || *none == '\0') && !os::is_dumb_terminal() &&
+         ::isatty(STDOUT_FILENO) == 1;
 }
 
 std::string colourize(std::string text, Severity severity, bool coloured) {

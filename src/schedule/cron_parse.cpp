@@ -54,15 +54,6 @@ bool consists_of(std::string_view text, std::string_view characters) {
   return text.find_first_not_of(characters) == std::string_view::npos;
 }
 
-Words split_words(std::string_view text) {
-  Words words;
-  while (!text.empty()) {
-    const std::string_view word = take_field(text, kBlanks);
-    if (!word.empty()) words.push_back(word);
-  }
-  return words;
-}
-
 std::string normalize_blanks(std::string_view text) {
   std::string result(text);
   for (const std::string_view blank : kOtherBlanks) {
@@ -200,7 +191,7 @@ Result<Words> expand_nickname(const Words& words) {
 
 /// Returns exactly five fields.
 Result<Words> split_fields(std::string_view text) {
-  Words words = split_words(text);
+  Words words = split_words(text, kBlanks);
   if (words.empty()) return Error{fmt::format("the schedule is empty; {}", kUseFiveFields)};
   if (words[0].starts_with('@')) return expand_nickname(words);
   if (words[0].starts_with("CRON_TZ=") || words[0].starts_with("TZ="))

@@ -12,12 +12,6 @@ namespace {
 constexpr unsigned kMaxOffsetHours = 24;
 constexpr unsigned kMaxRuleHours = 167;
 
-bool is_digit(char c) {
-  return c >= '0' && c <= '9';
-}
-bool is_letter(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
-}
 bool is_quotable(char c) {
   return is_letter(c) || is_digit(c) || c == '+' || c == '-';
 }

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/path.h"
 #include "base/printable.h"
 #include "schedule/posix_tz.h"
 #include "schedule/zone_file.h"
@@ -59,7 +60,7 @@ Result<Zone> system_zone() {
   Result<Zone> zone = file_zone(kSystemZoneFile);
   if (zone) return zone;
   // Without tzdata, a system that uses UTC has either no file or a dangling link to UTC.
-  const std::string target = link_target(kSystemZoneFile);
+  const std::string target = read_symlink(kSystemZoneFile);
   if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
     return Zone{};
   return Error{

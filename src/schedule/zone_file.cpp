@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdlib>
 
+#include "base/path.h"
 #include "base/small_file.h"
 #include "base/text.h"
 #include "schedule/posix_tz.h"
@@ -77,11 +78,6 @@ std::string zone_path(std::string_view name) {
   return fmt::format("{}/{}", is_absolute ? directory : "/usr/share/zoneinfo", name);
 }
 
-std::string link_target(const std::string& path) {
-  std::array<char, PATH_MAX> target{};
-  return ::readlink(path.c_str(), target.data(), target.size() - 1) > 0 ? target.data() : "";
-}
-
 Result<std::string> read_zone_file(const std::string& path) {
   if (is_pipe(path)) return Error{"not a time zone file"};
   Result<std::string> content = read_small_file(path, kMaxZoneFileBytes);
@@ -95,7 +91,7 @@ std::string name_zone_file(const std::string& path, const std::string& name_file
   std::string rule = footer_rule(content.value());
   if (rule == kUtcRule) return rule;
   // The first link precedes the resolved path, because tzdata links Europe/Oslo to Europe/Berlin.
-  for (const std::string& name : {name_in_path(path), name_in_path(link_target(path)),
+  for (const std::string& name : {name_in_path(path), name_in_path(read_symlink(path)),
                                   name_in_path(resolved_path(path)), name_in_file(name_file)}) {
     if (!is_shared_name(name)) continue;
     const Result<std::string> installed = read_zone_file(zone_path(name));

@@ -17,9 +17,6 @@ bool is_utc_name(std::string_view name);
 /// `name` if it is absolute; otherwise its path in TZDIR or /usr/share/zoneinfo.
 std::string zone_path(std::string_view name);
 
-/// Empty if `path` is not a symbolic link.
-std::string link_target(const std::string& path);
-
 /// The content of the file. Fails if it is not a time zone file. The message omits the path.
 Result<std::string> read_zone_file(const std::string& path);
 
