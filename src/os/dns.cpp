@@ -14,7 +14,7 @@
 #include "base/linkage.h"
 #include "base/small_file.h"
 #include "base/text.h"
-#include "os/capture_output.h"
+#include "os/child_process.h"
 
 namespace redlock::os {
 namespace {

@@ -13,7 +13,7 @@
 #include "base/path.h"
 #include "base/text.h"
 #include "base/unique_fd.h"
-#include "os/child_call.h"
+#include "os/child_process.h"
 
 namespace redlock::os {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/printable.h"
 #include "base/small_file.h"
-#include "os/capture_output.h"
+#include "os/child_process.h"
 
 namespace redlock::redis {
 namespace {

@@ -2,10 +2,8 @@
 
 #include <fcntl.h>
 #include <fmt/format.h>
-#include <signal.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +19,7 @@
 #include "base/printable.h"
 #include "base/small_file.h"
 #include "base/unique_fd.h"
+#include "os/child_process.h"
 #include "os/entropy.h"
 
 namespace redlock::report {
@@ -55,11 +54,13 @@ std::string resolve_symlinks(std::string path) {
 
 constexpr std::size_t kMaxSharedFileSize = 16'000'000;
 
-/// Sent by the child before its result (0 or an errno) if it has to wait for other writers.
-constexpr int kWaitingForLock = -1;
+/// The child sends its result, 0 or an errno, as one byte. This byte precedes the result if the
+/// child has to wait for other writers.
+constexpr int kWaitingForLock = 255;
 
 void send_status(int out, int status) {
-  static_cast<void>(::write(out, &status, sizeof status) == sizeof status);
+  const auto byte = static_cast<unsigned char>(status);
+  static_cast<void>(::write(out, &byte, 1) == 1);
 }
 
 struct FileLock {
@@ -138,35 +139,26 @@ std::optional<Error> write_report(const std::string& path, WriteMode mode,
   const auto failure = [&path](const char* why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
-  int ends[2];
-  if (::pipe2(ends, O_CLOEXEC) != 0) return failure(std::strerror(errno));
-  const UniqueFd in(ends[0]);
-  UniqueFd out(ends[1]);
-  const pid_t child = ::fork();
-  if (child < 0) return failure(std::strerror(errno));
-  if (child == 0) {
-    send_status(out.get(), replace(path, mode, build_content, out.get()));
-    ::_exit(0);
-  }
-  out.reset();
-  int error = 0;
-  const auto read_status = [&] { return ::read(in.get(), &error, sizeof error) == sizeof error; };
-  bool readable = wait_readable(in.get(), limit);
-  bool received = readable && read_status();
-  const bool waits = received && error == kWaitingForLock;
+  const std::optional<os::PipedChild> child = os::PipedChild::start(
+      [&](int out) { send_status(out, replace(path, mode, build_content, out)); });
+  if (!child) return failure(std::strerror(errno));
+  std::string statuses;
+  const auto last_status = [&statuses] { return static_cast<unsigned char>(statuses.back()); };
+  bool readable = wait_readable(child->pipe.get(), limit);
+  bool received = readable && child->read(statuses);
+  const bool waits = received && last_status() == kWaitingForLock;
   if (waits) {
-    readable = wait_readable(in.get(), std::max(limit, kFileLockTimeout));
-    received = readable && read_status();
+    readable = wait_readable(child->pipe.get(), std::max(limit, kFileLockTimeout));
+    received = readable && child->read(statuses);
   }
   if (!readable) {
-    // Do not wait for the child, which may be in uninterruptible sleep.
-    ::kill(child, SIGKILL);
+    child->kill();
     return failure(waits ? "timed out waiting for other writers"
                          : "the file system is not responding");
   }
-  ::waitpid(child, nullptr, 0);
+  child->wait();
   if (!received) return failure("the writer process was killed");
-  return error == 0 ? std::nullopt : std::optional(failure(std::strerror(error)));
+  return last_status() == 0 ? std::nullopt : std::optional(failure(std::strerror(last_status())));
 }
 
 }  // namespace redlock::report

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "job/nesting.h"
-#include "os/child_call.h"
+#include "os/child_process.h"
 #include "os/exec_check.h"
 #include "os/procfs.h"
 #include "report/command_text.h"

@@ -1,0 +1,114 @@
+#include "os/child_process.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <climits>
+#include <utility>
+
+#include "os/descriptors.h"
+#include "os/signals.h"
+
+namespace redlock::os {
+namespace {
+
+/// Readable while a signal that would end the run is pending; invalid on failure.
+UniqueFd watch_termination_signals() {
+  sigset_t signals;
+  ::sigemptyset(&signals);
+  for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM}) {
+    if (!is_ignored(signal)) ::sigaddset(&signals, signal);
+  }
+  return UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC));
+}
+
+}  // namespace
+
+std::optional<PipedChild> PipedChild::start(const std::function<void(int out)>& work) {
+  int ends[2];
+  if (::pipe2(ends, O_CLOEXEC) != 0) return std::nullopt;
+  UniqueFd in(ends[0]);
+  const UniqueFd out(ends[1]);
+  const pid_t child = ::fork();
+  if (child < 0) return std::nullopt;
+  if (child > 0) return PipedChild{child, std::move(in)};
+  try {
+    work(out.get());
+    ::_exit(0);
+  } catch (...) {
+    // Unwinding any further would continue the caller's work in this process.
+    ::_exit(1);
+  }
+}
+
+bool PipedChild::read(std::string& text) const {
+  std::array<char, PIPE_BUF> buffer;
+  ssize_t got = 0;
+  while ((got = ::read(pipe.get(), buffer.data(), buffer.size())) < 0 && errno == EINTR) continue;
+  if (got > 0) text.append(buffer.data(), static_cast<std::size_t>(got));
+  return got > 0;
+}
+
+int PipedChild::wait() const {
+  int status = 0;
+  while (::waitpid(pid, &status, 0) < 0 && errno == EINTR) continue;
+  return status;
+}
+
+void PipedChild::kill() const {
+  ::kill(pid, SIGKILL);
+}
+
+std::optional<std::string> call_in_child(const std::function<std::string()>& function,
+                                         Duration limit, ChildDescriptors descriptors) {
+  const std::optional<PipedChild> child = PipedChild::start([&](int out) {
+    if (descriptors == ChildDescriptors::closed) {
+      std::array kept = {out};
+      close_all_except(kept);
+      for (int fd = 0; fd <= 2; ++fd) ::close(fd);
+    }
+    // The terminator distinguishes an empty result from the end of the pipe.
+    const std::string result = function().substr(0, PIPE_BUF - 1);
+    if (::write(out, result.c_str(), result.size() + 1) < 0) ::_exit(1);
+  });
+  if (!child) return std::nullopt;
+  const UniqueFd signals = watch_termination_signals();
+  pollfd polled[] = {{child->pipe.get(), POLLIN, 0}, {signals.get(), POLLIN, 0}};
+  ::poll(polled, 2, static_cast<int>(std::min<std::int64_t>(limit.ms(), INT_MAX)));
+  if (polled[0].revents == 0) {
+    child->kill();
+    return std::nullopt;
+  }
+  std::string result;
+  const bool received = child->read(result);
+  child->wait();
+  return received ? std::optional(result.substr(0, result.size() - 1)) : std::nullopt;
+}
+
+// popen(3) uses system calls that the seccomp filters of older container runtimes reject.
+std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes) {
+  const std::optional<PipedChild> child = PipedChild::start([argv](int out) {
+    ::dup2(out, STDOUT_FILENO);
+    ::execvp(argv[0], const_cast<char* const*>(argv));
+    ::_exit(127);
+  });
+  if (!child) return std::nullopt;
+  Output output;
+  // A background process may keep the pipe open, so do not wait for EOF if one line is enough.
+  while (output.text.size() <= max_bytes &&
+         (until == Until::end || output.text.find('\n') == std::string::npos)) {
+    if (!child->read(output.text)) break;
+  }
+  // The pipe stays open until the child exits: a SIGPIPE would look like a failure.
+  output.status = child->wait();
+  return output;
+}
+
+}  // namespace redlock::os
