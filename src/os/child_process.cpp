@@ -13,6 +13,7 @@
 #include <climits>
 #include <utility>
 
+#include "base/small_file.h"
 #include "os/descriptors.h"
 #include "os/signals.h"
 
@@ -27,6 +28,19 @@ UniqueFd watch_termination_signals() {
     if (!is_ignored(signal)) ::sigaddset(&signals, signal);
   }
   return UniqueFd(::signalfd(-1, &signals, SFD_CLOEXEC));
+}
+
+/// Discards output until the child exits, and returns its waitpid(2) status. A full pipe would
+/// block the child, and closing the pipe would cause a SIGPIPE, which looks like a failure.
+int drain_and_wait(const PipedChild& child) {
+  // The exit causes no EOF if a background process has inherited the pipe.
+  constexpr Duration kExitPollInterval = Duration::milliseconds(10);
+  int status = 0;
+  for (std::string rest; ::waitpid(child.pid, &status, WNOHANG) == 0; rest.clear()) {
+    if (wait_readable(child.pipe.get(), kExitPollInterval) && !child.read(rest))
+      return child.wait();
+  }
+  return status;
 }
 
 }  // namespace
@@ -106,8 +120,7 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
          (until == Until::end || output.text.find('\n') == std::string::npos)) {
     if (!child->read(output.text)) break;
   }
-  // The pipe stays open until the child exits: a SIGPIPE would look like a failure.
-  output.status = child->wait();
+  output.status = drain_and_wait(*child);
   return output;
 }
 

@@ -52,9 +52,9 @@ struct Output {
 
 enum class Until { end, line_end };
 
-/// Runs `argv` (null-terminated; searched in PATH) and waits for it to exit. Stops reading at
-/// `until` or once the output exceeds `max_bytes`. Returns nullopt and sets errno if pipe or fork
-/// fails.
+/// Runs `argv` (null-terminated; searched in PATH) and waits for it to exit. Discards the output
+/// once it has reached `until` or exceeds `max_bytes`; the text may extend beyond either. Returns
+/// nullopt and sets errno if pipe or fork fails.
 std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes);
 
 }  // namespace redlock::os

@@ -25,6 +25,18 @@ TEST_CASE("a password command may take longer than the TTL, and runs once for al
   CHECK_EXIT(status.wait(), exit_with(0));
 }
 
+TEST_CASE("a password command may print more than a pipe holds") {
+  RedisServer server({.password = "pw"});
+  const auto run_with = [&](const char* command) {
+    return redlock({"-r", "redis://127.0.0.1:" + std::to_string(server.port()), "--connect-timeout",
+                    "5s", "--password-command", command, "job", "true"})
+        .run();
+  };
+  CHECK_EXIT(run_with("echo pw; head -c 200000 /dev/zero"), exit_with(0));
+  CHECK(contains(run_with("echo pw; head -c 200000 /dev/zero; exit 3").err, "with status 3"));
+  CHECK(contains(run_with("head -c 200000 /dev/zero").err, "printed more than 64 KiB"));
+}
+
 TEST_CASE("the lease survives a slow password command during a reconnect") {
   RedisServer server({.password = "old"});
   const TempDir dir;
