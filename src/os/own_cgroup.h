@@ -1,4 +1,5 @@
-// Locates the cgroup of this process through /proc. Allocates, so the guard must not use it.
+// The cgroup of this process: its location, whether it is delegated, and its CPU quota. Allocates,
+// so the guard must not use it.
 #pragma once
 
 #include <optional>
@@ -38,5 +39,9 @@ bool is_delegated(const CgroupLocation& location);
 
 /// For tests: takes whether the user is `root` and the host is `managed` by systemd as arguments.
 bool is_delegated(const CgroupLocation& location, bool root, bool managed);
+
+/// The smallest quota of this process's cgroup (v1 or v2) and its ancestors, in CPUs: 0.2 is 20% of
+/// one CPU. nullopt if unlimited. Allocates.
+std::optional<double> cpu_quota(const CgroupProcFiles& files);
 
 }  // namespace redlock::os

@@ -14,9 +14,9 @@
 #include "base/assert.h"
 #include "base/printable.h"
 #include "os/clock.h"
-#include "os/cpu_quota.h"
 #include "os/entropy.h"
 #include "os/identity.h"
+#include "os/own_cgroup.h"
 
 namespace redlock::run {
 namespace {

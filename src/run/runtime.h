@@ -21,7 +21,7 @@
 #include "job/environment.h"
 #include "job/guard.h"
 #include "os/event_loop.h"
-#include "os/foreign_children.h"
+#include "os/process_tree.h"
 #include "os/signals.h"
 #include "os/terminal.h"
 #include "redis/lookups.h"

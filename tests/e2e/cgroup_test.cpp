@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "os/cgroup_members.h"
+#include "os/cgroup.h"
 #include "support/cgroups.h"
 #include "support/forked.h"
 #include "support/job_log.h"

@@ -11,7 +11,6 @@
 
 #include "base/unique_fd.h"
 #include "os/cgroup.h"
-#include "os/cgroup_members.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("os.cgroup");

@@ -4,7 +4,7 @@
 #include <cmath>
 #include <string>
 
-#include "os/cpu_quota.h"
+#include "os/own_cgroup.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("os.cpu_quota");

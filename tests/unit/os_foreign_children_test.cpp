@@ -7,7 +7,6 @@
 #include <atomic>
 #include <cerrno>
 
-#include "os/foreign_children.h"
 #include "os/process_tree.h"
 #include "support/forked.h"
 #include "support/wait.h"
