@@ -111,8 +111,8 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration base/utf8 redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
   store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
-  schedule/cron schedule/cron_parse schedule/cron_text schedule/dialects schedule/occurrence schedule/posix_tz
-  schedule/readings store/history store/notices core/verdict os/clock)
+  schedule/cron schedule/dialects schedule/occurrence schedule/time_zone base/path base/small_file
+  store/history store/notices core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)

@@ -1,14 +1,27 @@
-// Recognizes a start that only another scheduler's reading of the expression explains.
+// How other common schedulers read a cron expression, and whether only their reading explains a
+// start.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "schedule/cron.h"
 #include "schedule/time_zone.h"
 
 namespace redlock::schedule {
+
+struct Reading {
+  /// Refers to static storage.
+  std::string_view scheduler;
+  Cron cron;
+};
+
+/// The readings of the text of `cron` that match a civil time that `cron` does not. Omits the
+/// schedulers that reject the text. Empty for most expressions.
+std::vector<Reading> conflicting_readings(const Cron& cron);
 
 /// A time at which another scheduler starts the job again within one of our occurrences.
 struct ForeignStart {
@@ -27,7 +40,7 @@ struct DialectCheck {
   std::optional<ForeignStart> start;
 };
 
-/// Classifies a start at `now`, in Unix seconds. The result is empty if no scheduler in readings.h
+/// Classifies a start at `now`, in Unix seconds. The result is empty if no other scheduler
 /// has a time that `cron` lacks; then `utc_offset` is not called. It is also empty in the hour
 /// after a time of `cron`, when the start may be merely late.
 ///

@@ -1,10 +1,11 @@
-// Selects and validates the time zone of a schedule.
+// Selects, validates and names the time zone of a schedule.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <string_view>
 
 #include "base/result.h"
 
@@ -28,5 +29,14 @@ inline constexpr std::size_t kMaxZoneNameBytes = 128;
 /// kMaxZoneNameBytes. Empty if time_zone() fails or the zone has no such name. One zone can have
 /// several names.
 std::string zone_name(const char* cron_tz, const char* tz);
+
+/// The tzdata name of the zone in `path`, taken from the path, its links, or the first line of
+/// `name_file`. A name counts only if the installed file of that name has the same content. For
+/// UTC and for a file without a name, returns its POSIX TZ string. Empty if there is none.
+std::string name_zone_file(const std::string& path, const std::string& name_file);
+
+/// True if all of `text` has the form `STD OFFSET[DST[OFFSET][,RULE,RULE]]`, such as
+/// `CET-1CEST,M3.5.0,M10.5.0/3`. tzset(3) itself reports no errors.
+bool is_posix_tz(std::string_view text);
 
 }  // namespace redlock::schedule

@@ -16,7 +16,7 @@
 #include "redis/url.h"
 #include "schedule/dialects.h"
 #include "schedule/occurrence.h"
-#include "schedule/posix_tz.h"
+#include "schedule/time_zone.h"
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/lock_status.h"

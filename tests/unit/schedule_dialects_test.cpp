@@ -6,7 +6,6 @@
 #include <string>
 
 #include "schedule/dialects.h"
-#include "schedule/readings.h"
 #include "unit/civil_time.h"
 
 namespace redlock::schedule {

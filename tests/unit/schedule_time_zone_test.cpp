@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "schedule/time_zone.h"
-#include "schedule/zone_file.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "unit/civil_time.h"
