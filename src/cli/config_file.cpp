@@ -8,10 +8,13 @@
 #include <cerrno>
 #include <cstddef>
 #include <string_view>
+#include <vector>
 
 #include "base/printable.h"
+#include "base/result.h"
 #include "base/small_file.h"
 #include "base/text.h"
+#include "cli/suggestions.h"
 
 namespace redlock::cli {
 namespace {
@@ -48,18 +51,14 @@ std::string normalize_newlines(const std::string& text) {
   return normalized;
 }
 
-}  // namespace
+struct ConfigLine {
+  std::string key;  ///< normalized
+  std::string value;
+  std::string location;  ///< FILE:LINE, for messages
+};
 
-std::string normalize_key(std::string_view name) {
-  if (name.starts_with("export ")) name = trimmed(name.substr(7));
-  std::string text = ascii_lower(name);
-  std::ranges::replace(text, '_', '-');
-  for (const std::string_view start : {"redlock-run-", "--"}) {
-    if (text.starts_with(start)) text.erase(0, start.size());
-  }
-  return text;
-}
-
+/// Ignores blank lines, lines that begin with `#`, and whitespace around keys and values. The error
+/// names the file and, for a syntax error, the line.
 Result<std::vector<ConfigLine>> read_config(const std::string& path) {
   const std::string shown = printable(path);
   const Result<std::string> content = read_small_file(path, kMaxFileSize);
@@ -93,6 +92,55 @@ Result<std::vector<ConfigLine>> read_config(const std::string& path) {
   return lines;
 }
 
+/// The text of a value from the file, without quotes and without a trailing comment. Rejects the
+/// value if a comment cannot be distinguished from it.
+std::string file_text(const OptionValue& value, const Option& option) {
+  const std::string& text = value.text;
+  if (text.empty() || option.has(kVerbatim)) return text;
+  if (const std::size_t end = text.find(text[0], 1);
+      (text[0] == '"' || text[0] == '\'') && end != std::string::npos) {
+    const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
+    if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
+  }
+  // "job #1" is a valid file name.
+  if (in_comma_list(option.value_name, "FILE,DIR") ||
+      (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
+    if (text.find(" # ") == std::string::npos) return text;
+    value.reject(
+        "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
+  }
+  for (std::size_t i = 1; i < text.size(); ++i) {
+    if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
+    // It could also be the rest of a password, or a separator before another server of the quorum.
+    if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
+      value.reject("put the comment on a line of its own, and separate URLs with spaces");
+    return std::string(trim_blanks(std::string_view(text).substr(0, i)));
+  }
+  return text;
+}
+
+const Option& option_for(const ConfigLine& line) {
+  for (const Option& option : all_options()) {
+    if (option.is_presettable() && !option.has(kNotInFile) && option.key() == line.key)
+      return option;
+  }
+  fail(fmt::format("{}: unknown configuration key '{}'{}", line.location, printable(line.key),
+                   suggest(line.key, "--" + line.key, Origin::file)),
+       config::kExitConfig);
+}
+
+}  // namespace
+
+std::string normalize_key(std::string_view name) {
+  if (name.starts_with("export ")) name = trimmed(name.substr(7));
+  std::string text = ascii_lower(name);
+  std::ranges::replace(text, '_', '-');
+  for (const std::string_view start : {"redlock-run-", "--"}) {
+    if (text.starts_with(start)) text.erase(0, start.size());
+  }
+  return text;
+}
+
 std::string find_default_config(const char* config_home, const char* home) {
   const auto is_set = [](const char* text) { return text != nullptr && *text == '/'; };
   std::string user_file;
@@ -107,6 +155,19 @@ std::string find_default_config(const char* config_home, const char* home) {
     if (!path.empty() && ::lstat(path.c_str(), &file) == 0) return path;
   }
   return {};
+}
+
+OptionValues file_values(const std::string& path) {
+  const Result<std::vector<ConfigLine>> lines = read_config(path);
+  if (!lines) fail(lines.error().message, config::kExitConfig);
+  OptionValues values;
+  for (const ConfigLine& line : lines.value()) {
+    const Option& option = option_for(line);
+    OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
+    value.text = file_text(value, option);
+    values[&option].push_back(value);
+  }
+  return values;
 }
 
 }  // namespace redlock::cli

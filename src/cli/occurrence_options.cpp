@@ -1,7 +1,7 @@
-#include "cli/occurrence_options.h"
-
+// Combines --once-for, --schedule and --attempts with the other options.
 #include <fmt/format.h>
 
+#include "cli/settings.h"
 #include "schedule/cron.h"
 #include "schedule/dialects.h"
 #include "schedule/occurrence.h"

@@ -10,12 +10,9 @@
 #include "base/printable.h"
 #include "cli/command_line.h"
 #include "cli/config_file.h"
-#include "cli/name_checks.h"
-#include "cli/occurrence_options.h"
+#include "cli/environment_variables.h"
 #include "cli/operand_checks.h"
-#include "cli/presets.h"
-#include "cli/server_options.h"
-#include "cli/timing_options.h"
+#include "cli/settings.h"
 #include "os/clock.h"
 #include "redis/url.h"
 #include "store/keys.h"
@@ -218,7 +215,6 @@ std::variant<config::Config, Information, UsageError> parse_options(
       // These errors indicate that the first operand was not meant as NAME.
       identifies_run = false;
       check_operands(settings, line, get_env);
-      check_name(settings, line);
       settings.job.command = extract_command(line, get_env);
     }
   } catch (const UsageError& error) {

@@ -1,6 +1,7 @@
-// The fields that options are stored in.
+// The fields that options are stored in, and the steps that combine them into the Config.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -11,7 +12,7 @@
 namespace redlock::cli {
 
 /// Most options are stored directly in the Config. The additional fields are for those that
-/// options.cpp and server_options.cpp combine with other options.
+/// have to be combined with other options.
 struct Settings : config::Config {
   Information information = Information::version;
   std::optional<std::string> config_file;
@@ -39,5 +40,17 @@ struct Settings : config::Config {
   std::string sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
 };
+
+/// Completes `settings.servers`, or calls fail(). Requires `settings.lock.key`. Reads the password
+/// files, so that a wrong path is reported before a server is contacted.
+void resolve_servers(Settings& settings, config::GetEnv get_env);
+
+/// Completes `settings.lock.occurrence`, and shortens the wait to end when the next occurrence is
+/// due. `now_ms` counts from the epoch. Calls fail() for invalid input.
+void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms);
+
+/// Sets the timing and the minimum uptime; the servers must be resolved. Calls fail() if the
+/// options do not fit into the TTL, and names a TTL into which they do.
+void resolve_timing(Settings& settings);
 
 }  // namespace redlock::cli

@@ -1,5 +1,4 @@
-#include "cli/timing_options.h"
-
+// Combines --ttl with the options whose defaults depend on it.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/duration.h"
+#include "cli/settings.h"
 
 namespace redlock::cli {
 namespace {

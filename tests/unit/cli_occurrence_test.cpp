@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "cli/occurrence_options.h"
+#include "cli/settings.h"
 #include "support/text.h"
 #include "unit/option_driver.h"
 

@@ -1,7 +1,6 @@
-// Option values from the environment and the configuration file.
+// Option values from the REDLOCK_RUN_* variables.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "cli/option_table.h"
@@ -9,9 +8,6 @@
 namespace redlock::cli {
 
 OptionValues environment_values(config::GetEnv get_env);
-
-/// Calls fail() if the file is unreadable or malformed, or has an unknown key.
-OptionValues file_values(const std::string& path);
 
 /// A message for each unknown REDLOCK_RUN_* variable in the null-terminated `environment`, except
 /// those that a container platform generates.

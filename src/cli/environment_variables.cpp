@@ -1,4 +1,4 @@
-#include "cli/presets.h"
+#include "cli/environment_variables.h"
 
 #include <fmt/format.h>
 
@@ -21,33 +21,6 @@ std::string unquote(std::string text, const Option& option) {
   const char quote = text.front();
   const bool quoted = (quote == '"' || quote == '\'') && text.find(quote, 1) == text.size() - 1;
   return quoted ? text.substr(1, text.size() - 2) : text;
-}
-
-/// The text of a value from the file, without quotes and without a trailing comment. Rejects the
-/// value if a comment cannot be distinguished from it.
-std::string file_text(const OptionValue& value, const Option& option) {
-  const std::string& text = value.text;
-  if (text.empty() || option.has(kVerbatim)) return text;
-  if (const std::size_t end = text.find(text[0], 1);
-      (text[0] == '"' || text[0] == '\'') && end != std::string::npos) {
-    const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
-    if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
-  }
-  // "job #1" is a valid file name.
-  if (in_comma_list(option.value_name, "FILE,DIR") ||
-      (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
-    if (text.find(" # ") == std::string::npos) return text;
-    value.reject(
-        "'#' may be part of the path; put the path in quotes, or the comment on a line of its own");
-  }
-  for (std::size_t i = 1; i < text.size(); ++i) {
-    if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
-    // It could also be the rest of a password, or a separator before another server of the quorum.
-    if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
-      value.reject("put the comment on a line of its own, and separate URLs with spaces");
-    return std::string(trim_blanks(std::string_view(text).substr(0, i)));
-  }
-  return text;
 }
 
 /// Whether environment_values() or the server options read this variable.
@@ -73,16 +46,6 @@ bool is_service_link(std::string_view name, std::string_view value) {
   return false;
 }
 
-const Option& option_for(const ConfigLine& line) {
-  for (const Option& option : all_options()) {
-    if (option.is_presettable() && !option.has(kNotInFile) && option.key() == line.key)
-      return option;
-  }
-  fail(fmt::format("{}: unknown configuration key '{}'{}", line.location, printable(line.key),
-                   suggest(line.key, "--" + line.key, Origin::file)),
-       config::kExitConfig);
-}
-
 }  // namespace
 
 OptionValues environment_values(config::GetEnv get_env) {
@@ -93,19 +56,6 @@ OptionValues environment_values(config::GetEnv get_env) {
     const char* const text = get_env(variable.c_str());
     if (text == nullptr || (*text == '\0' && !option.has(kAllowEmpty))) continue;
     values[&option].push_back({unquote(text, option), Origin::environment, variable});
-  }
-  return values;
-}
-
-OptionValues file_values(const std::string& path) {
-  const Result<std::vector<ConfigLine>> lines = read_config(path);
-  if (!lines) fail(lines.error().message, config::kExitConfig);
-  OptionValues values;
-  for (const ConfigLine& line : lines.value()) {
-    const Option& option = option_for(line);
-    OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
-    value.text = file_text(value, option);
-    values[&option].push_back(value);
   }
   return values;
 }
