@@ -27,6 +27,9 @@
 #include "cli/help.h"
 #include "cli/options.h"
 #include "client/batch_client.h"
+#include "guard/environment.h"
+#include "guard/job_cgroup.h"
+#include "guard/nesting.h"
 #include "inspect/break.h"
 #include "inspect/forget.h"
 #include "inspect/history.h"
@@ -35,9 +38,6 @@
 #include "inspect/pause.h"
 #include "inspect/report_once.h"
 #include "inspect/status.h"
-#include "job/environment.h"
-#include "job/job_cgroup.h"
-#include "job/nesting.h"
 #include "os/descriptors.h"
 #include "os/signals.h"
 #include "report/run_result.h"
@@ -117,9 +117,9 @@ report::RunResult run_runtime(const config::Config& config, const run::ProcessCo
 
 report::RunResult run_command(const config::Config& config, const run::ProcessContext& context,
                               Log& log) {
-  for (const config::LeaseDetails& outer : job::find_outer_leases(config.lock, get_environment)) {
-    ::prctl(PR_SET_NAME, job::kJoinedName);
-    report::RunResult result = run_runtime(job::joined_config(config, outer), context, log);
+  for (const config::LeaseDetails& outer : guard::find_outer_leases(config.lock, get_environment)) {
+    ::prctl(PR_SET_NAME, guard::kJoinedName);
+    report::RunResult result = run_runtime(guard::joined_config(config, outer), context, log);
     // `misconfigured` means that the outer lease has ended, so the lock must be acquired normally.
     if (result.verdict.ending != core::Ending::misconfigured) return result;
     ::prctl(PR_SET_NAME, "redlock-run");
@@ -153,7 +153,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
       return inspect::query_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
-    const auto cgroup = job::make_job_cgroup(config.job.cgroup, log);
+    const auto cgroup = guard::make_job_cgroup(config.job.cgroup, log);
     if (!cgroup.ok()) return misconfigured(cgroup.error());
     context.cgroup = cgroup.value().get();
     report::RunResult result = run_command(config, context, log);
@@ -226,7 +226,7 @@ config::ProcessExit dispatch(int argc, char** argv, char** environment) {
   // Parse before blocking signals, because reading the configuration from a pipe can block.
   Parsed parsed = cli::parse_options(arguments, get_environment);
   const os::InheritedSignals signals = os::block_signals();
-  const job::SavedEnvironment for_command = job::hide_passwords(argc, argv, environment);
+  const guard::SavedEnvironment for_command = guard::hide_passwords(argc, argv, environment);
   if (const auto* information = std::get_if<cli::Information>(&parsed)) {
     const std::string text = text_of(*information);
     std::fwrite(text.data(), 1, text.size(), stdout);

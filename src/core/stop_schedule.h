@@ -1,5 +1,5 @@
 // Decides when the guard signals the job, when it kills it, and when the job has ended. It performs
-// no I/O: job/enforcer.h supplies the inputs and performs the effects. It is independent of the
+// no I/O: guard/enforcer.h supplies the inputs and performs the effects. It is independent of the
 // runner: if that hangs, is stopped or dies, the last published deadlines are still enforced.
 //
 // "Tree" means all descendants of the guard; "job" those in COMMAND's session or adopted later.

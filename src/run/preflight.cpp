@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "job/nesting.h"
+#include "guard/nesting.h"
 #include "os/child_process.h"
 #include "os/exec_check.h"
 #include "os/procfs.h"
@@ -56,7 +56,7 @@ std::optional<report::RunResult> preflight(const config::Config& config, config:
         "mount a new /proc, for example with unshare --mount-proc");
     return {{{core::Ending::not_started}, {config::kExitOsError}}};
   }
-  if (config.lock.occurrence.exists() && !job::find_outer_leases(config.lock, get_env).empty()) {
+  if (config.lock.occurrence.exists() && !guard::find_outer_leases(config.lock, get_env).empty()) {
     log.error(
         "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
         "outer redlock-run holds this lock; pass the option to that run, or use another NAME");

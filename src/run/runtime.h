@@ -18,8 +18,8 @@
 #include "client/lease_client.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "job/environment.h"
-#include "job/guard.h"
+#include "guard/environment.h"
+#include "guard/handle.h"
 #include "os/event_loop.h"
 #include "os/process_tree.h"
 #include "os/signals.h"
@@ -113,8 +113,8 @@ class Runtime {
   /// Caches the last result of token().
   Token token_;
   core::Attempt token_attempt_;
-  const job::GuardSpec guard_spec_;
-  std::unique_ptr<job::Guard> guard_;
+  const guard::Spec guard_spec_;
+  std::unique_ptr<guard::Handle> guard_;
   /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;
   TimePoint check_quota_at_ = TimePoint::never();

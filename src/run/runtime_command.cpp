@@ -7,7 +7,7 @@
 #include <optional>
 #include <utility>
 
-#include "job/environment.h"
+#include "guard/environment.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
 #include "os/process_tree.h"
@@ -21,16 +21,17 @@ constexpr Duration kCheckQuotaAfter = Duration::milliseconds(200);
 }  // namespace
 
 std::vector<std::string> Runtime::command_environment(const core::Spawn& effect) {
-  const auto manager = config_.job.notify == config::Notify::child ? job::ManagerVariables::kept
-                                                                   : job::ManagerVariables::removed;
+  const auto manager = config_.job.notify == config::Notify::child
+                           ? guard::ManagerVariables::kept
+                           : guard::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
   if (unlocked) {
-    auto environment = job::filter_environment(context_.environment, {}, manager);
-    job::add_occurrence(environment, config_.lock.occurrence.id);
+    auto environment = guard::filter_environment(context_.environment, {}, manager);
+    guard::add_occurrence(environment, config_.lock.occurrence.id);
     return environment;
   }
   std::optional<config::LeaseDetails> facts = config_.lock.outer_lease;
-  auto environment = job::filter_environment(context_.environment, facts, manager);
+  auto environment = guard::filter_environment(context_.environment, facts, manager);
   if (!facts) {
     const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
     facts = {.name = config_.lock.name,
@@ -41,17 +42,17 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
              .slot = slots > 1 ? core::slot_of(effect.attempt, slots) + 1 : 0,
              .occurrence = config_.lock.occurrence.id};
   }
-  std::ranges::move(job::lock_environment(*facts), std::back_inserter(environment));
+  std::ranges::move(guard::lock_environment(*facts), std::back_inserter(environment));
   return environment;
 }
 
 void Runtime::spawn(const core::Spawn& effect) {
-  const job::ExecArguments command(config_.job.command, command_environment(effect));
+  const guard::ExecArguments command(config_.job.command, command_environment(effect));
   const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
   record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());
-  guard_ = std::make_unique<job::Guard>(guard_spec_);
+  guard_ = std::make_unique<guard::Handle>(guard_spec_);
   if (const int error = guard_->start(command, effect.deadlines, latest_start); error != 0) {
     guard_.reset();
     return feed(core::StartFailed{error});

@@ -1,4 +1,4 @@
-#include "job/guard.h"
+#include "guard/handle.h"
 
 #include <poll.h>
 #include <sys/mman.h>
@@ -19,7 +19,7 @@
 #include "os/procfs.h"
 #include "os/spawn.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 /// How long the job may take to exit after the SIGKILL that follows the guard's death.
@@ -30,25 +30,25 @@ constexpr Duration kMinCountInterval = Duration::seconds(1);
 
 }  // namespace
 
-Guard::~Guard() {
+Handle::~Handle() {
   link_.reset();
   // This does not block for long: a finished guard has exited or is about to.
   if (finished_) reap();
-  if (page_ != nullptr) ::munmap(page_, sizeof(GuardPage));
+  if (page_ != nullptr) ::munmap(page_, sizeof(SharedPage));
 }
 
-int Guard::start(const ExecArguments& command, const core::Deadlines& deadlines,
-                 TimePoint latest_start) {
+int Handle::start(const ExecArguments& command, const core::Deadlines& deadlines,
+                  TimePoint latest_start) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   link_.reset(ends[0]);
   UniqueFd guard_end(ends[1]);
   stop_timer_ = os::make_timer();
   if (!stop_timer_) return errno;
-  void* const memory =
-      ::mmap(nullptr, sizeof(GuardPage), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+  void* const memory = ::mmap(nullptr, sizeof(SharedPage), PROT_READ | PROT_WRITE,
+                              MAP_SHARED | MAP_ANONYMOUS, -1, 0);
   if (memory == MAP_FAILED) return errno;
-  page_ = new (memory) GuardPage{};
+  page_ = new (memory) SharedPage{};
   page_->stop_at = deadlines.stop.ns();
   page_->kill_at = deadlines.kill.ns();
   page_->latest_start = latest_start.ns();
@@ -61,14 +61,14 @@ int Guard::start(const ExecArguments& command, const core::Deadlines& deadlines,
   if (pid_ == 0) {
     // With the runner's end open here, the guard would not see EOF when the runner dies.
     link_.reset();
-    run_guard(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
+    run_process(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
   }
   guard_end.reset();
   return allow_start();
 }
 
 /// Sends the message that the guard waits for. Returns 0 or an errno.
-int Guard::allow_start() {
+int Handle::allow_start() {
   // Created in the runner, in parallel with the guard's initialization.
   if (spec_.own_group) group_leader_ = os::create_leaderless_group();
   if (group_leader_ < 0) {
@@ -85,18 +85,18 @@ int Guard::allow_start() {
   return 0;
 }
 
-std::vector<pid_t> Guard::children() const {
+std::vector<pid_t> Handle::children() const {
   return group_leader_ > 0 ? std::vector<pid_t>{pid_, group_leader_} : std::vector<pid_t>{pid_};
 }
 
-std::vector<core::RunInput> Guard::read() {
+std::vector<core::RunInput> Handle::read() {
   std::vector<core::RunInput> inputs;
   // EOF alone is not sufficient: a COMMAND that is blocked in exec keeps the socket open.
   const bool died = !reaped_ && ::waitpid(pid_, nullptr, WNOHANG) == pid_;
   reaped_ = reaped_ || died;
   // There is no need to wait for the guard's exit after its last message.
   while (link_ && !finished_) {
-    GuardMessage message;
+    Message message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && !died && (errno == EAGAIN || errno == EINTR)) break;
     // The guard exited with unread messages. The error is reported once, and the guard's last
@@ -113,22 +113,22 @@ std::vector<core::RunInput> Guard::read() {
   return inputs;
 }
 
-void Guard::handle_death(std::vector<core::RunInput>& inputs) {
+void Handle::handle_death(std::vector<core::RunInput>& inputs) {
   // Reap it now, so that it is not counted as a leftover process.
   reap();
   if (!std::exchange(finished_, true)) inputs.emplace_back(core::GuardDied{});
 }
 
-void Guard::reap() {
+void Handle::reap() {
   if (!std::exchange(reaped_, true)) ::waitpid(pid_, nullptr, 0);
   reap_group_leader();
 }
 
-void Guard::reap_group_leader() {
+void Handle::reap_group_leader() {
   if (group_leader_ > 0) ::waitpid(std::exchange(group_leader_, 0), nullptr, 0);
 }
 
-void Guard::handle_message(const GuardMessage& message, std::vector<core::RunInput>& inputs) {
+void Handle::handle_message(const Message& message, std::vector<core::RunInput>& inputs) {
   // Any message implies that COMMAND has joined its process group or never will.
   reap_group_leader();
   switch (message.type) {
@@ -196,7 +196,7 @@ void Guard::handle_message(const GuardMessage& message, std::vector<core::RunInp
   }
 }
 
-pid_t Guard::command_at(int signal) {
+pid_t Handle::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
   // The guard may not have reported the pid yet.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
@@ -211,7 +211,7 @@ pid_t Guard::command_at(int signal) {
 }
 
 /// The set of signals that preceded COMMAND is final only once it has started.
-void Guard::resend_missed_signals() {
+void Handle::resend_missed_signals() {
   constexpr std::uint64_t kSuspend = std::uint64_t{1} << SIGTSTP;
   // check_exec() may have undone a ^Z. A duplicate is harmless, because SIGCONT discards a pending
   // SIGTSTP.
@@ -222,12 +222,12 @@ void Guard::resend_missed_signals() {
   }
 }
 
-void Guard::record_survivors(const GuardMessage& message) {
+void Handle::record_survivors(const Message& message) {
   survivors_ = {.list = message.pids, .count = 0};
   for (const pid_t pid : message.pids) survivors_.count += pid != 0 ? 1 : 0;
 }
 
-void Guard::send(const GuardMessage& message) {
+void Handle::send(const Message& message) {
   if (!link_) return;
   // This fails if the guard is dead, which read() detects, or if the socket buffer is full, in
   // which case the deadlines still apply.
@@ -235,7 +235,7 @@ void Guard::send(const GuardMessage& message) {
 }
 
 /// Counting a large job is slow, so it is limited to 1% of the elapsed time.
-void Guard::count_job(TimePoint now) {
+void Handle::count_job(TimePoint now) {
   constexpr std::int64_t kIntervalFactor = 100;
   if (now < count_at_) return;
   job_size_ = os::count_descendants(pid_);
@@ -243,7 +243,7 @@ void Guard::count_job(TimePoint now) {
   count_at_ = now + std::max(elapsed * kIntervalFactor, kMinCountInterval);
 }
 
-void Guard::publish(const core::Publish& request, TimePoint now) {
+void Handle::publish(const core::Publish& request, TimePoint now) {
   if (page_->stop_deadline_passed.load() || now.ns() >= page_->kill_at.load()) return;
   count_job(now);
   const Duration lead_time = core::kill_lead_time_for(job_size_, spec_.kill_margin);
@@ -255,24 +255,24 @@ void Guard::publish(const core::Publish& request, TimePoint now) {
   if (request.urgent) send({.type = MessageType::wake});
 }
 
-void Guard::stop(const core::StopJob& request) {
+void Handle::stop(const core::StopJob& request) {
   send({.type = MessageType::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
 }
 
-void Guard::forward(const core::Forward& request) {
+void Handle::forward(const core::Forward& request) {
   // Cancel a pending start instead of starting COMMAND only to terminate it.
   if (command_ == 0 && request.to != core::Recipient::main) page_->latest_start = 0;
   send({.type = MessageType::signal, .number = request.signal, .to = request.to});
 }
 
-bool Guard::alive() const {
+bool Handle::alive() const {
   if (!link_) return false;
   // An exiting process closes its descriptors before its children are reparented.
   pollfd link{link_.get(), 0, 0};
   return ::poll(&link, 1, 0) == 0 && os::process_stat(pid_).alive();
 }
 
-void Guard::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
+void Handle::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
   // Do not use COMMAND's pid: the guard may have reaped it, so the pid and process group may have
   // been reused. The pids of the runner's own children cannot be.
   EnforcerListener& listener = *this;
@@ -284,7 +284,7 @@ void Guard::take_over(TimePoint now, const os::ForeignChildren& foreign_children
 }
 
 /// Resumes COMMAND if a ^Z stopped it between vfork and exec, which blocks the guard.
-void Guard::check_exec(TimePoint now) {
+void Handle::check_exec(TimePoint now) {
   check_exec_at_ = command_ != 0 || finished_ ? TimePoint::never() : now + kExecCheckInterval;
   if (check_exec_at_.is_never()) return;
   // An unread message may report that COMMAND has started; a stop after that must not be undone.
@@ -299,21 +299,21 @@ void Guard::check_exec(TimePoint now) {
   }
 }
 
-std::vector<core::RunInput> Guard::tick(TimePoint now) {
+std::vector<core::RunInput> Handle::tick(TimePoint now) {
   if (check_exec_at_ <= now) check_exec(now);
   if (enforcer_) enforcer_->tick(now, {});
   return std::exchange(events_, {});
 }
 
-TimePoint Guard::wakeup() const {
+TimePoint Handle::wakeup() const {
   const bool killing = enforcer_ && !enforcer_->finished();
   const TimePoint exec_check = command_ != 0 || finished_ ? TimePoint::never() : check_exec_at_;
   return std::min(exec_check, killing ? enforcer_->wakeup({}) : TimePoint::never());
 }
 
-void Guard::on_unkillable(const Pids& pids) {
+void Handle::on_unkillable(const Pids& pids) {
   survivors_ = pids;
   events_.emplace_back(core::Unkillable{});
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

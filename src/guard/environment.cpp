@@ -1,4 +1,4 @@
-#include "job/environment.h"
+#include "guard/environment.h"
 
 #include <fmt/format.h>
 #include <string.h>  // explicit_bzero
@@ -13,7 +13,7 @@
 
 #include "redis/url.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 constexpr std::string_view kServers = "REDLOCK_RUN_REDIS=";
@@ -188,4 +188,4 @@ SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
   return kept;
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

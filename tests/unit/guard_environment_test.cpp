@@ -8,12 +8,12 @@
 #include <utility>
 #include <vector>
 
-#include "job/environment.h"
+#include "guard/environment.h"
 #include "unit/words.h"
 
-TEST_SUITE_BEGIN("job.environment");
+TEST_SUITE_BEGIN("guard.environment");
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 using namespace std::string_literals;
@@ -220,4 +220,4 @@ TEST_CASE("argv[0] is not masked and may be absent") {
 }
 
 }  // namespace
-}  // namespace redlock::job
+}  // namespace redlock::guard

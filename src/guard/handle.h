@@ -11,16 +11,16 @@
 
 #include "base/unique_fd.h"
 #include "core/run.h"
-#include "job/enforcer.h"
-#include "job/guard_process.h"
+#include "guard/enforcer.h"
+#include "guard/process.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
-class Guard : private EnforcerListener {
+class Handle : private EnforcerListener {
  public:
   /// `spec` must outlive this object.
-  explicit Guard(const GuardSpec& spec) : spec_(spec) {}
-  ~Guard() override;
+  explicit Handle(const Spec& spec) : spec_(spec) {}
+  ~Handle() override;
 
   /// Forks the guard, which starts COMMAND unless `latest_start` has passed by then. Call it once,
   /// before any other function. Returns 0, or an errno; the object can then only be destroyed.
@@ -78,12 +78,12 @@ class Guard : private EnforcerListener {
   int allow_start();
   void count_job(TimePoint now);
 
-  void send(const GuardMessage& message);
-  void handle_message(const GuardMessage& message, std::vector<core::RunInput>& inputs);
+  void send(const Message& message);
+  void handle_message(const Message& message, std::vector<core::RunInput>& inputs);
   void resend_missed_signals();
   void check_exec(TimePoint now);
   void handle_death(std::vector<core::RunInput>& inputs);
-  void record_survivors(const GuardMessage& message);
+  void record_survivors(const Message& message);
   void reap();
   void reap_group_leader();
 
@@ -91,11 +91,11 @@ class Guard : private EnforcerListener {
   void on_finished() override { events_.emplace_back(core::JobEnded{}); }
 
   /// Shared with the guard.
-  GuardPage* page_ = nullptr;
+  SharedPage* page_ = nullptr;
   UniqueFd link_;
   UniqueFd stop_timer_;
   pid_t pid_ = 0;
-  const GuardSpec& spec_;
+  const Spec& spec_;
   /// A zombie child that keeps COMMAND's process group valid until COMMAND joins it, if positive.
   pid_t group_leader_ = 0;
   std::size_t job_size_ = 0;
@@ -121,4 +121,4 @@ class Guard : private EnforcerListener {
   std::vector<core::RunInput> events_;
 };
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

@@ -8,18 +8,18 @@
 #include "base/time.h"
 #include "base/unique_fd.h"
 #include "core/stop_schedule.h"
-#include "job/environment.h"
-#include "job/guard_protocol.h"
+#include "guard/environment.h"
+#include "guard/guard_protocol.h"
 #include "os/cgroup.h"
 #include "os/signals.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
 /// The guard's process name.
-inline constexpr char kGuardName[] = "redlock-guard";
+inline constexpr char kProcessName[] = "redlock-guard";
 
 /// How the guard starts and stops COMMAND.
-struct GuardSpec {
+struct Spec {
   os::InheritedSignals signals;
   /// The run has joined the lease of an outer run.
   bool joined = false;
@@ -38,15 +38,15 @@ struct GuardSpec {
   core::Leftover leftover = core::Leftover::wait;
 };
 
-struct GuardLink {
+struct Link {
   UniqueFd socket;
-  /// A CLOCK_BOOTTIME timer set to GuardPage::stop_at. The runner rearms it, so that renewals do
+  /// A CLOCK_BOOTTIME timer set to SharedPage::stop_at. The runner rearms it, so that renewals do
   /// not wake the guard. If the runner fails to, it fires at an earlier deadline, which is safe.
   UniqueFd stop_timer;
 };
 
 /// The guard's main function; call it in the child after the fork.
-[[noreturn]] void run_guard(const GuardSpec& spec, const ExecArguments& command, GuardLink link,
-                            GuardPage& page);
+[[noreturn]] void run_process(const Spec& spec, const ExecArguments& command, Link link,
+                              SharedPage& page);
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

@@ -1,17 +1,17 @@
 // Which lease a nested run joins, and with what timing.
-#include "job/nesting.h"
+#include "guard/nesting.h"
 
 #include <doctest/doctest.h>
 
 #include <map>
 #include <string>
 
-#include "job/environment.h"
+#include "guard/environment.h"
 #include "unit/option_driver.h"
 
-TEST_SUITE_BEGIN("job.nesting");
+TEST_SUITE_BEGIN("guard.nesting");
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 const std::string kToken = std::string(32, 'a') + ".1@host:7:1700000000";
@@ -85,6 +85,6 @@ TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it 
 }
 
 }  // namespace
-}  // namespace redlock::job
+}  // namespace redlock::guard
 
 TEST_SUITE_END();

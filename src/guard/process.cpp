@@ -1,4 +1,4 @@
-#include "job/guard_process.h"
+#include "guard/process.h"
 
 #include <poll.h>
 #include <signal.h>
@@ -16,15 +16,15 @@
 #include <span>
 
 #include "base/assert.h"
-#include "job/enforcer.h"
-#include "job/nesting.h"
+#include "guard/enforcer.h"
+#include "guard/nesting.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
 #include "os/procfs.h"
 #include "os/seccomp.h"
 #include "os/spawn.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 constexpr Duration kRunnerRecheckDelay = Duration::milliseconds(20);
@@ -39,12 +39,12 @@ void lock_memory() {
 void set_process_title(std::span<char> arguments) {
   if (arguments.empty()) return;
   std::fill(arguments.begin(), arguments.end(), '\0');
-  std::copy_n(kGuardName, std::min(sizeof kGuardName, arguments.size()) - 1, arguments.begin());
+  std::copy_n(kProcessName, std::min(sizeof kProcessName, arguments.size()) - 1, arguments.begin());
 }
 
-class GuardProcess : private EnforcerListener {
+class Process : private EnforcerListener {
  public:
-  GuardProcess(const GuardSpec& spec, GuardLink link, GuardPage& page)
+  Process(const Spec& spec, Link link, SharedPage& page)
       : spec_(spec),
         link_(std::move(link.socket)),
         stop_timer_(std::move(link.stop_timer)),
@@ -63,7 +63,7 @@ class GuardProcess : private EnforcerListener {
   void arm(TimePoint when);
   core::Deadlines deadlines() const;
   core::Deadlines timer_deadlines() const;
-  void send(GuardMessage message);
+  void send(Message message);
   void send(MessageType type, const Pids& pids);
   void report_stop_change(int signal);
   void wake_runner();
@@ -80,10 +80,10 @@ class GuardProcess : private EnforcerListener {
   void on_unkillable(const Pids& pids) override { send(MessageType::unkillable, pids); }
   void on_finished() override { send({.type = MessageType::finished}); }
 
-  const GuardSpec& spec_;
+  const Spec& spec_;
   UniqueFd link_;
   UniqueFd stop_timer_;
-  GuardPage& page_;
+  SharedPage& page_;
   UniqueFd sigchld_fd_;
   /// For all timeouts; covers the lease's deadlines only after stop_timer_ has fired.
   UniqueFd timer_;
@@ -94,11 +94,11 @@ class GuardProcess : private EnforcerListener {
   bool stop_timer_fired_ = false;
 };
 
-void GuardProcess::run(const ExecArguments& command) {
-  // The runner detects and reports a failure of this call: see Guard::adopts_orphans().
+void Process::run(const ExecArguments& command) {
+  // The runner detects and reports a failure of this call: see Handle::adopts_orphans().
   static_cast<void>(::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0));
   // The guard of a joined run keeps kJoinedName, so that the outer run waits for it.
-  if (!spec_.joined) ::prctl(PR_SET_NAME, kGuardName);
+  if (!spec_.joined) ::prctl(PR_SET_NAME, kProcessName);
   const pid_t main = start_command(command);
   if (main > 0) {
     // Static, because its process lists are large and the stack may be small (ulimit -s).
@@ -106,7 +106,7 @@ void GuardProcess::run(const ExecArguments& command) {
     const os::TreeSpec tree{.main = main,
                             .own_group = spec_.own_group,
                             .member_name = kJoinedName,
-                            .guard_name = kGuardName};
+                            .guard_name = kProcessName};
     const core::StopSchedule schedule(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
                                       spec_.leftover);
     EnforcerListener& listener = *this;
@@ -122,7 +122,7 @@ void GuardProcess::run(const ExecArguments& command) {
 }
 
 /// Returns false and sets errno on failure.
-bool GuardProcess::open_descriptors() {
+bool Process::open_descriptors() {
   sigset_t child;
   ::sigemptyset(&child);
   ::sigaddset(&child, SIGCHLD);
@@ -131,10 +131,10 @@ bool GuardProcess::open_descriptors() {
   return sigchld_fd_ && timer_;
 }
 
-/// Waits for Guard::allow_start() and returns COMMAND's process group. Exits if the runner dies.
-pid_t GuardProcess::wait_for_start() {
+/// Waits for Handle::allow_start() and returns COMMAND's process group. Exits if the runner dies.
+pid_t Process::wait_for_start() {
   for (;;) {
-    GuardMessage message;
+    Message message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, 0);
     if (received < 0 && errno == EINTR) continue;
     if (received != sizeof message) ::_exit(0);
@@ -143,7 +143,7 @@ pid_t GuardProcess::wait_for_start() {
 }
 
 /// Reports the result to the runner. Returns COMMAND's pid, or 0 if it was not started.
-pid_t GuardProcess::start_command(const ExecArguments& command) {
+pid_t Process::start_command(const ExecArguments& command) {
   // Opened first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
     send({.type = MessageType::start_failed, .number = errno});
@@ -182,7 +182,7 @@ pid_t GuardProcess::start_command(const ExecArguments& command) {
 
 /// Leaves the session and closes the descriptors that COMMAND has inherited, so that the guard
 /// receives no terminal or process group signals and keeps no pipe open.
-void GuardProcess::detach() {
+void Process::detach() {
   ::setsid();
   std::size_t count = 5;
   std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
@@ -194,14 +194,14 @@ void GuardProcess::detach() {
   os::detach_stdio_and_cwd(true);
 }
 
-void GuardProcess::deferred_setup() {
+void Process::deferred_setup() {
   setup_at_ = TimePoint::never();
   set_process_title(spec_.arguments);
   // Optional: without permission to lock memory, the guard is slower under memory pressure.
   if (os::is_seccomp_safe(lock_memory)) lock_memory();
 }
 
-void GuardProcess::serve(Enforcer& enforcer) {
+void Process::serve(Enforcer& enforcer) {
   bool runner_alive = true;
   while (!enforcer.finished()) {
     arm(std::min({enforcer.wakeup(timer_deadlines()), wake_runner_at_, setup_at_}));
@@ -229,11 +229,11 @@ void GuardProcess::serve(Enforcer& enforcer) {
   }
 }
 
-void GuardProcess::read_runner(Enforcer& enforcer, TimePoint now) {
+void Process::read_runner(Enforcer& enforcer, TimePoint now) {
   // Bounded, so that a flood of messages cannot delay the deadline checks.
   constexpr int kMaxMessages = 64;
   for (int left = kMaxMessages; left > 0; --left) {
-    GuardMessage message;
+    Message message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (received != sizeof message) {
@@ -276,55 +276,55 @@ void GuardProcess::read_runner(Enforcer& enforcer, TimePoint now) {
   }
 }
 
-void GuardProcess::arm(TimePoint when) {
+void Process::arm(TimePoint when) {
   if (when == armed_for_) return;
   armed_for_ = when;
   os::set_timer(timer_.get(), when);
 }
 
-core::Deadlines GuardProcess::deadlines() const {
+core::Deadlines Process::deadlines() const {
   return {.stop = TimePoint::from_ns(page_.stop_at.load()),
           .kill = TimePoint::from_ns(page_.kill_at.load())};
 }
 
 /// The deadlines that timer_ must cover: none while stop_timer_, which the runner rearms, does so.
-core::Deadlines GuardProcess::timer_deadlines() const {
+core::Deadlines Process::timer_deadlines() const {
   return stop_timer_fired_ ? deadlines() : core::Deadlines();
 }
 
-void GuardProcess::send(GuardMessage message) {
+void Process::send(Message message) {
   // Never block on a runner that has died or is not reading.
   if (link_) {
     static_cast<void>(::send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL));
   }
 }
 
-void GuardProcess::send(MessageType type, const Pids& pids) {
+void Process::send(MessageType type, const Pids& pids) {
   send({.type = type, .pids = pids.list});
 }
 
-void GuardProcess::report_stop_change(int signal) {
+void Process::report_stop_change(int signal) {
   page_.stopped_by.store(signal);
   if (!page_.stop_change_pending.exchange(true)) send({.type = MessageType::stop_changed});
 }
 
 /// On a terminal the runner stops together with COMMAND, and would stay stopped if only COMMAND is
 /// continued. It may be just about to stop, so its state is checked again later.
-void GuardProcess::on_continued() {
+void Process::on_continued() {
   report_stop_change(0);
   if (spec_.own_group) return;
   if (link_) ::kill(::getppid(), SIGCONT);
   wake_runner_at_ = os::boot_now() + kRunnerRecheckDelay;
 }
 
-void GuardProcess::wake_runner() {
+void Process::wake_runner() {
   wake_runner_at_ = TimePoint::never();
   const pid_t runner = ::getppid();
   const bool stopped = link_ && os::process_stat(runner).state == 'T';
   if (stopped && page_.stopped_by.load() == 0) ::kill(runner, SIGCONT);
 }
 
-void GuardProcess::on_ended(const os::ChildExit& end) {
+void Process::on_ended(const os::ChildExit& end) {
   send({.type = MessageType::ended,
         .number = end.value,
         .signalled = end.signalled,
@@ -333,10 +333,9 @@ void GuardProcess::on_ended(const os::ChildExit& end) {
 
 }  // namespace
 
-void run_guard(const GuardSpec& spec, const ExecArguments& command, GuardLink link,
-               GuardPage& page) {
-  GuardProcess process(spec, std::move(link), page);
+void run_process(const Spec& spec, const ExecArguments& command, Link link, SharedPage& page) {
+  Process process(spec, std::move(link), page);
   process.run(command);
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

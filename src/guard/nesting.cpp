@@ -1,4 +1,4 @@
-#include "job/nesting.h"
+#include "guard/nesting.h"
 
 #include <unistd.h>
 
@@ -9,11 +9,11 @@
 
 #include "base/text.h"
 #include "core/timing.h"
-#include "job/environment.h"
+#include "guard/environment.h"
 #include "os/procfs.h"
 #include "store/token.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 std::optional<std::uint64_t> parse_variable(const char* text) {
@@ -89,4 +89,4 @@ config::Config joined_config(config::Config config, const config::LeaseDetails& 
   return config;
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

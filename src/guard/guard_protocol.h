@@ -11,10 +11,10 @@
 
 #include "core/supervision.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
 /// Shared by runner and guard; times are CLOCK_BOOTTIME in nanoseconds.
-struct GuardPage {
+struct SharedPage {
   std::atomic<std::int64_t> stop_at;
   std::atomic<std::int64_t> kill_at;
   /// COMMAND must not be started later than this.
@@ -55,7 +55,7 @@ enum class MessageType : std::uint32_t {
   finished,        ///< the job has finished and the guard is about to exit
 };
 
-struct GuardMessage {
+struct Message {
   MessageType type = MessageType::wake;
   std::int32_t number = 0;
   core::Recipient to = core::Recipient::main;
@@ -65,6 +65,6 @@ struct GuardMessage {
   /// Truncated if there are more; unused entries are 0.
   std::array<pid_t, 8> pids{};
 };
-static_assert(std::is_trivially_copyable_v<GuardMessage>);
+static_assert(std::is_trivially_copyable_v<Message>);
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

@@ -6,7 +6,7 @@
 #include "config/config.h"
 #include "config/lease_details.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
 /// The leases that outer runs hold on `lock` according to the environment, innermost first. Each
 /// may have ended since, or be on other servers.
@@ -21,4 +21,4 @@ inline constexpr char kJoinedName[] = "redlock-joined";
 /// COMMAND if the lease is lost, and never releases it.
 config::Config joined_config(config::Config config, const config::LeaseDetails& outer);
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

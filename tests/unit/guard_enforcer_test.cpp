@@ -11,16 +11,16 @@
 #include <string>
 #include <vector>
 
-#include "job/enforcer.h"
+#include "guard/enforcer.h"
 #include "os/clock.h"
 #include "support/forked.h"
 #include "support/process.h"
 #include "support/requirements.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("job.enforcer");
+TEST_SUITE_BEGIN("guard.enforcer");
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 using test::fork_and_run;
@@ -387,4 +387,4 @@ TEST_CASE("unkillable processes are reported after the kill timeout") {
 }
 
 }  // namespace
-}  // namespace redlock::job
+}  // namespace redlock::guard

@@ -10,7 +10,7 @@
 #include "os/cgroup.h"
 #include "os/process_tree.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
 /// Called synchronously by the Enforcer; must not re-enter it.
 class EnforcerListener {
@@ -77,4 +77,4 @@ class Enforcer {
   Duration recount_interval_;
 };
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

@@ -8,7 +8,7 @@
 
 #include "config/lease_details.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 
 /// Appended to the lock variables of an outer run, once per nesting level.
 inline constexpr std::string_view kOuterSuffix = "_OUTER";
@@ -61,4 +61,4 @@ struct SavedEnvironment {
 /// expose them. The returned environment retains REDISCLI_AUTH for COMMAND.
 SavedEnvironment hide_passwords(int argc, char** argv, char** environment);
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

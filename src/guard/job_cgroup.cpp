@@ -1,11 +1,11 @@
-#include "job/job_cgroup.h"
+#include "guard/job_cgroup.h"
 
 #include <optional>
 #include <utility>
 
 #include "os/own_cgroup.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
@@ -37,4 +37,4 @@ NewCgroup make_job_cgroup(const std::string& where, Log& log) {
   return group;
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard

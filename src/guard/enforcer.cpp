@@ -1,4 +1,4 @@
-#include "job/enforcer.h"
+#include "guard/enforcer.h"
 
 #include <sched.h>
 #include <signal.h>
@@ -10,7 +10,7 @@
 #include "os/clock.h"
 #include "os/seccomp.h"
 
-namespace redlock::job {
+namespace redlock::guard {
 namespace {
 
 /// Leftover processes can exit or leave the session without causing a SIGCHLD here, so they are
@@ -174,4 +174,4 @@ TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
   return std::min(schedule_.wakeup(deadlines), recount_at_);
 }
 
-}  // namespace redlock::job
+}  // namespace redlock::guard
