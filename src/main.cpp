@@ -28,7 +28,6 @@
 #include "cli/options.h"
 #include "client/batch_client.h"
 #include "guard/environment.h"
-#include "guard/job_cgroup.h"
 #include "guard/nesting.h"
 #include "inspect/break.h"
 #include "inspect/forget.h"
@@ -38,7 +37,9 @@
 #include "inspect/pause.h"
 #include "inspect/report_once.h"
 #include "inspect/status.h"
+#include "os/cgroup.h"
 #include "os/descriptors.h"
+#include "os/own_cgroup.h"
 #include "os/signals.h"
 #include "report/run_result.h"
 #include "report/server_warnings.h"
@@ -85,6 +86,35 @@ Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& config) {
   if (std::ranges::none_of(config.servers.urls, &redis::Url::tls))
     return std::unique_ptr<redis::Tls>();
   return redis::make_tls(config.servers.tls);
+}
+
+using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;
+
+NewCgroup create_in_current_cgroup() {
+  const std::optional<os::CgroupLocation> place =
+      os::find_own_cgroup(os::CgroupProcFiles::of_self());
+  if (!place) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
+  if (!os::is_delegated(*place)) {
+    return Error{"cgroup '" + place->directory() + "' is not delegated to this process"};
+  }
+  return os::Cgroup::create_in(place->directory());
+}
+
+/// Creates COMMAND's cgroup in the directory `where`; returns nullptr for `off`. `auto` uses the
+/// current cgroup as the parent, and on failure logs the reason (-v) and returns nullptr.
+NewCgroup make_cgroup(const std::string& where, Log& log) {
+  if (where == "off") return std::unique_ptr<os::Cgroup>();
+  const bool automatic = where == "auto";
+  NewCgroup group = automatic ? create_in_current_cgroup() : os::Cgroup::create_in(where);
+  if (group.ok()) {
+    log.info("running COMMAND in cgroup '" + group.value()->path() + "'");
+  } else if (automatic) {
+    log.info("running COMMAND without a separate cgroup: " + group.error().message);
+    return std::unique_ptr<os::Cgroup>();
+  } else {
+    return Error{"--cgroup: " + group.error().message};
+  }
+  return group;
 }
 
 /// Logs `error` and returns the exit status.
@@ -153,7 +183,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
       return inspect::query_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
-    const auto cgroup = guard::make_job_cgroup(config.job.cgroup, log);
+    const auto cgroup = make_cgroup(config.job.cgroup, log);
     if (!cgroup.ok()) return misconfigured(cgroup.error());
     context.cgroup = cgroup.value().get();
     report::RunResult result = run_command(config, context, log);
