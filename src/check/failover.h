@@ -5,7 +5,7 @@
 
 #include "base/time.h"
 #include "check/findings.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 
 namespace redlock::check {
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "core/timing.h"
+#include "core/timing_limits.h"
 #include "os/event_loop.h"
 #include "os/signals.h"
 #include "redis/cluster_routing.h"

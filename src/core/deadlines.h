@@ -1,15 +1,17 @@
-// The validity of a lease on N servers. One rule covers acquiring, renewing, partial renewals, late
-// replies and N = 1: the lease is valid until the Q-th largest of the servers' lease ends.
+// How long a lease on N servers is valid, and when COMMAND therefore gets the stop signal (SIGTERM
+// by default) and SIGKILL. One rule covers acquiring, renewing, partial renewals, late replies and
+// N = 1: the lease is valid until the Q-th largest of the servers' lease ends.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <vector>
 
 #include "base/assert.h"
 #include "base/time.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 
 namespace redlock::core {
 
@@ -44,6 +46,20 @@ struct Deadlines {
 inline Deadlines deadlines_for(TimePoint valid_until, const Timing& timing) {
   const TimePoint kill = valid_until - timing.kill_margin;
   return {.stop = kill - timing.kill_after, .kill = kill};
+}
+
+/// Estimated for a busy host.
+inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
+/// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.
+inline constexpr Duration kKillTimeout = Duration::seconds(2);
+/// The guard is considered hung if it reports nothing for this long after it should have killed.
+inline constexpr Duration kGuardTimeout = kKillTimeout + Duration::seconds(1);
+
+/// How much earlier than the kill deadline SIGKILL must start for this many processes.
+inline Duration kill_lead_time_for(std::size_t processes, Duration kill_margin) {
+  // Half of the margin is reserved for scheduling latency.
+  return std::max(kKillTimePerProcess * static_cast<std::int64_t>(processes) - kill_margin / 2,
+                  Duration());
 }
 
 }  // namespace redlock::core

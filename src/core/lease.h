@@ -34,9 +34,9 @@
 #include <vector>
 
 #include "base/time.h"
+#include "core/backoff.h"
 #include "core/deadlines.h"
 #include "core/lease_types.h"
-#include "core/random.h"
 
 namespace redlock::model {
 class LeaseText;  // the model checker in tests/model compares private state

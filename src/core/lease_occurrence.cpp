@@ -8,6 +8,7 @@
 // A release carries the result, or cancels a start whose COMMAND was not executed.
 #include <algorithm>
 
+#include "core/exhaustion.h"
 #include "core/lease.h"
 
 namespace redlock::core {
@@ -92,18 +93,17 @@ TimePoint Lease::attempt_deadline() const {
   return std::max(give_up_at_, records_until_ + config_.timing.node_timeout);
 }
 
-/// A start without an end may still succeed as long as its run may hold the lock.
 bool Lease::is_exhausted() const {
-  const Starts starts = other_starts();
-  if (config_.max_starts == 0 || starts.size() < config_.max_starts) return false;
-  if (grant_count() >= quorum()) return true;
-  if (records_read() < quorum()) return false;
-  // A pause hides the holder.
-  if (paused_count() > 0) return false;
-  return std::ranges::none_of(nodes_, [&starts](const ServerState& node) {
-    const auto holder = std::ranges::find(starts, node.report.holder_id, &Start::run);
-    return node.replied && holder != starts.end() && holder->state == Start::State::running;
-  });
+  if (config_.max_starts == 0) return false;
+  std::vector<std::string> holders;
+  if (grant_count() < quorum()) {
+    // A pause hides the holder.
+    if (records_read() < quorum() || paused_count() > 0) return false;
+    for (const ServerState& node : nodes_) {
+      if (node.replied) holders.push_back(node.report.holder_id);
+    }
+  }
+  return core::is_exhausted(other_starts(), config_.max_starts, holders);
 }
 
 bool Lease::is_held_for_occurrence() const {

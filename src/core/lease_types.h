@@ -10,7 +10,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/requests.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 
 namespace redlock::core {
 

@@ -1,6 +1,6 @@
 // Supervises COMMAND: starts it when the lease is granted, forwards signals, stops it on lease loss
 // or --max-run, and determines the result of the run. Like Lease, it performs no I/O. The guard's
-// StopSchedule enforces the deadlines independently, even while the runner hangs; this class is
+// StopSequence enforces the deadlines independently, even while the runner hangs; this class is
 // informed afterwards and never overrides it.
 //
 // Invariants
@@ -18,7 +18,7 @@
 #include "base/time.h"
 #include "core/deadlines.h"
 #include "core/lease.h"
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 #include "core/verdict.h"
 
 namespace redlock::core {

@@ -34,17 +34,17 @@ void try_raise_priority() {
 
 }  // namespace
 
-Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSchedule schedule,
+Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence sequence,
                    EnforcerListener& listener, os::Cgroup* cgroup, Duration kill_margin)
     : tree_(tree),
       stop_signal_(stop_signal),
-      schedule_(std::move(schedule)),
+      sequence_(std::move(sequence)),
       listener_(listener),
       cgroup_(cgroup),
       kill_margin_(kill_margin) {}
 
 void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
-  perform(schedule_.step(now, core::GuardTick{deadlines}), now);
+  perform(sequence_.step(now, core::GuardTick{deadlines}), now);
   if (recount_at_ <= now) count(now);
 }
 
@@ -57,15 +57,15 @@ void Enforcer::on_children(TimePoint now) {
 }
 
 void Enforcer::stop(TimePoint now, const core::StopJob& request) {
-  perform(schedule_.step(now, request), now);
+  perform(sequence_.step(now, request), now);
 }
 
 void Enforcer::on_runner_died(TimePoint now) {
-  perform(schedule_.step(now, core::RunnerGone{}), now);
+  perform(sequence_.step(now, core::RunnerGone{}), now);
 }
 
 void Enforcer::end_leftovers(TimePoint now) {
-  perform(schedule_.step(now, core::EndLeftovers{}), now);
+  perform(sequence_.step(now, core::EndLeftovers{}), now);
 }
 
 void Enforcer::forward(const core::Forward& request) {
@@ -98,7 +98,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
       case core::StopEffect::signal_tree:
         try_raise_priority();
         tree_.signal_all(stop_signal_);
-        static_cast<void>(schedule_.step(
+        static_cast<void>(sequence_.step(
             now, core::KillLeadTime{core::kill_lead_time_for(tree_.listed_count(), kill_margin_)}));
         break;
       case core::StopEffect::kill_tree:
@@ -112,7 +112,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         listener_.on_stop_deadline();
         break;
       case core::StopEffect::report_unkillable:
-        listener_.on_unkillable(list_alive(schedule_.ends_job_only()));
+        listener_.on_unkillable(list_alive(sequence_.ends_job_only()));
         break;
       case core::StopEffect::finish:
         if (only_daemons_left_) report_daemons();
@@ -149,7 +149,7 @@ void Enforcer::count(TimePoint now) {
     recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
     recount_at_ = now + recount_interval_;
   }
-  perform(schedule_.step(now, core::TreeStatus{.main_ended = tree_status.main_ended,
+  perform(sequence_.step(now, core::TreeStatus{.main_ended = tree_status.main_ended,
                                                .job_empty = tree_status.job_empty,
                                                .tree_empty = tree_status.tree_empty}),
           now);
@@ -171,7 +171,7 @@ EnforcerListener::Pids Enforcer::list_alive(bool job_only) {
 }
 
 TimePoint Enforcer::wakeup(const core::Deadlines& deadlines) const {
-  return std::min(schedule_.wakeup(deadlines), recount_at_);
+  return std::min(sequence_.wakeup(deadlines), recount_at_);
 }
 
 }  // namespace redlock::guard

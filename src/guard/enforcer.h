@@ -1,11 +1,11 @@
-// Executes a StopSchedule: signals, kills and counts the descendants of this process. Used by the
+// Executes a StopSequence: signals, kills and counts the descendants of this process. Used by the
 // guard, and by the runner if the guard dies.
 #pragma once
 
 #include <array>
 #include <cstddef>
 
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 #include "core/supervision.h"
 #include "os/cgroup.h"
 #include "os/process_tree.h"
@@ -40,7 +40,7 @@ class EnforcerListener {
 class Enforcer {
  public:
   /// `cgroup` is COMMAND's, or nullptr. It and `listener` must outlive this object.
-  Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSchedule schedule,
+  Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence sequence,
            EnforcerListener& listener, os::Cgroup* cgroup = nullptr,
            Duration kill_margin = Duration());
 
@@ -56,7 +56,7 @@ class Enforcer {
   void forward(const core::Forward& request);
 
   TimePoint wakeup(const core::Deadlines& deadlines) const;
-  bool finished() const { return schedule_.state() == core::StopSchedule::State::over; }
+  bool finished() const { return sequence_.state() == core::StopSequence::State::over; }
 
  private:
   void perform(const core::StopEffects& effects, TimePoint now);
@@ -67,7 +67,7 @@ class Enforcer {
 
   os::ProcessTree tree_;
   const int stop_signal_;
-  core::StopSchedule schedule_;
+  core::StopSequence sequence_;
   EnforcerListener& listener_;
   os::Cgroup* const cgroup_;
   const Duration kill_margin_;

@@ -277,7 +277,7 @@ void Handle::take_over(TimePoint now, const os::ForeignChildren& foreign_childre
   // been reused. The pids of the runner's own children cannot be.
   EnforcerListener& listener = *this;
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
-                                         SIGKILL, core::StopSchedule(Duration(), kTakeoverTimeout),
+                                         SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
                                          listener, spec_.cgroup);
   // There is no grace period, because the job must not run without a guard.
   enforcer_->stop(now, {.kill = now, .signal = false});

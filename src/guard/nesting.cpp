@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 #include "guard/environment.h"
 #include "os/procfs.h"
 #include "store/token.h"

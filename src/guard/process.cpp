@@ -107,11 +107,11 @@ void Process::run(const ExecArguments& command) {
                             .own_group = spec_.own_group,
                             .member_name = kJoinedName,
                             .guard_name = kProcessName};
-    const core::StopSchedule schedule(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
+    const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
                                       spec_.leftover);
     EnforcerListener& listener = *this;
     auto* const enforcer = new (memory.data())
-        Enforcer(tree, spec_.stop_signal, schedule, listener, spec_.cgroup, spec_.kill_margin);
+        Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
     serve(*enforcer);

@@ -16,7 +16,7 @@
 
 #include "base/time.h"
 #include "base/unique_fd.h"
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 #include "core/supervision.h"
 #include "guard/environment.h"
 #include "os/cgroup.h"

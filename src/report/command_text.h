@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/strong.h"
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 
 namespace redlock::report {
 

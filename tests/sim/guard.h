@@ -1,4 +1,4 @@
-// A host's guard and job: the real core::StopSchedule with simulated processes. Like the real
+// A host's guard and job: the real core::StopSequence with simulated processes. Like the real
 // guard, it keeps running if the runner hangs or dies.
 #pragma once
 
@@ -7,7 +7,7 @@
 #include <optional>
 #include <vector>
 
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 #include "core/supervision.h"
 #include "sim/process.h"
 #include "sim/schedule.h"
@@ -70,7 +70,7 @@ class Guard {
   core::Deadlines page_;
   TimePoint must_be_dead_at_ = TimePoint::never();
   std::optional<core::Spawn> spawn_;
-  std::optional<core::StopSchedule> schedule_;
+  std::optional<core::StopSequence> schedule_;
   Job spec_;
   std::vector<std::function<void()>> requests_;  ///< runner requests queued during startup
   bool runner_gone_ = false;

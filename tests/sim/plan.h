@@ -29,7 +29,7 @@
 
 #include "base/time.h"
 #include "core/occurrence.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 #include "core/verdict.h"
 
 namespace redlock::sim {

@@ -1,4 +1,4 @@
-// Simulated servers, hosts and network around the real Lease, Supervision, Run and StopSchedule.
+// Simulated servers, hosts and network around the real Lease, Supervision, Run and StopSequence.
 #pragma once
 
 #include <cstdint>

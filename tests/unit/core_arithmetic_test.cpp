@@ -5,9 +5,9 @@
 #include <random>
 #include <vector>
 
+#include "core/backoff.h"
 #include "core/deadlines.h"
-#include "core/random.h"
-#include "core/timing.h"
+#include "core/timing_limits.h"
 #include "support/ms.h"
 #include "support/seed.h"
 

@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "core/timing.h"
+#include "core/timing_limits.h"
 
 namespace redlock::core {
 namespace {

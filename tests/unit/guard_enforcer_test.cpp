@@ -95,7 +95,7 @@ void enforce(const Command& command, const Body& body,
     const pid_t main = fork_and_run(command);
     Listener listener;
     Enforcer enforcer({.main = main}, SIGTERM,
-                      core::StopSchedule(kGrace, kUnkillableTimeout, leftover), listener, nullptr,
+                      core::StopSequence(kGrace, kUnkillableTimeout, leftover), listener, nullptr,
                       Duration::seconds(1));
     body(enforcer, listener, os::boot_now());
   });
@@ -129,7 +129,7 @@ TEST_CASE("COMMAND's exit is always reported before the end of the job") {
     for (int i = 0; i < 500; ++i) {
       Listener listener;
       Enforcer enforcer({.main = fork_and_run([] { ::_exit(3); })}, SIGTERM,
-                        core::StopSchedule(kGrace, kUnkillableTimeout, core::Leftover::wait),
+                        core::StopSequence(kGrace, kUnkillableTimeout, core::Leftover::wait),
                         listener);
       while (!enforcer.finished()) enforcer.on_children(os::boot_now());
       EXPECT_IN_CHILD(listener.events == "exit 3;over;");

@@ -1,4 +1,4 @@
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 
 #include <algorithm>
 #include <utility>
@@ -20,15 +20,15 @@ constexpr Duration kWaitReportDelay = Duration::seconds(1);
 
 }  // namespace
 
-TimePoint StopSchedule::kill_deadline(const Deadlines& deadlines) const {
+TimePoint StopSequence::kill_deadline(const Deadlines& deadlines) const {
   return deadlines.kill.is_never() ? deadlines.kill : deadlines.kill - kill_lead_time_;
 }
 
-TimePoint StopSchedule::unkillable_from_now() const {
+TimePoint StopSequence::unkillable_from_now() const {
   return now_ + kill_timeout_ + kill_lead_time_ * 2;
 }
 
-StopEffects StopSchedule::step(TimePoint now, const StopInput& input) {
+StopEffects StopSequence::step(TimePoint now, const StopInput& input) {
   now_ = now;
   effects_.clear();
   if (state_ != State::over) {
@@ -37,7 +37,7 @@ StopEffects StopSchedule::step(TimePoint now, const StopInput& input) {
   return std::exchange(effects_, {});
 }
 
-void StopSchedule::on(const GuardTick& tick) {
+void StopSequence::on(const GuardTick& tick) {
   const bool crosses_now = !past_stop_deadline_ && tick.deadlines.stop <= now_;
   if (crosses_now) {
     past_stop_deadline_ = true;
@@ -72,7 +72,7 @@ void StopSchedule::on(const GuardTick& tick) {
 }
 
 /// Kills the leftover processes once their grace period has ended.
-void StopSchedule::end_leftovers() {
+void StopSequence::end_leftovers() {
   if (leftovers_kill_at_ > now_) return;
   if (unkillable_at_.is_never()) unkillable_at_ = unkillable_from_now();
   if (unkillable_at_ <= now_) {
@@ -82,25 +82,25 @@ void StopSchedule::end_leftovers() {
   }
 }
 
-void StopSchedule::report_unkillable() {
+void StopSequence::report_unkillable() {
   state_ = State::over;
   effects_.push_back(StopEffect::report_unkillable);
 }
 
-void StopSchedule::on(const StopJob& stop) {
+void StopSequence::on(const StopJob& stop) {
   if (state_ == State::killing) return;
   stop_by(stop.kill);
   // With a zero grace period only SIGKILL is sent.
   if (stop.signal && stop.kill > now_) effects_.push_back(StopEffect::signal_tree);
 }
 
-void StopSchedule::on(const RunnerGone&) {
+void StopSequence::on(const RunnerGone&) {
   if (state_ == State::killing) return;
   if (!past_stop_deadline_ && grace_ > Duration()) effects_.push_back(StopEffect::signal_tree);
   stop_by(now_ + grace_);
 }
 
-void StopSchedule::on(const TreeStatus& status) {
+void StopSequence::on(const TreeStatus& status) {
   // Killed processes need CPU time to exit, so delay the next round by the duration of this one.
   if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
     next_round_ = std::max(next_round_, now_ + (now_ - began));
@@ -114,11 +114,11 @@ void StopSchedule::on(const TreeStatus& status) {
   }
 }
 
-void StopSchedule::on(const KillLeadTime& lead_time) {
+void StopSequence::on(const KillLeadTime& lead_time) {
   kill_lead_time_ = lead_time.duration;
 }
 
-void StopSchedule::handle_leftovers() {
+void StopSequence::handle_leftovers() {
   if (leftovers_since_.is_never()) leftovers_since_ = now_;
   const Duration delay = leftover_ == Leftover::wait ? kWaitReportDelay : kLeftoverDelay;
   if (now_ - leftovers_since_ < delay || std::exchange(leftovers_reported_, true)) return;
@@ -135,34 +135,34 @@ void StopSchedule::handle_leftovers() {
   }
 }
 
-void StopSchedule::on(const EndLeftovers&) {
+void StopSequence::on(const EndLeftovers&) {
   if (state_ == State::guarding && !leftovers_since_.is_never()) begin_ending_leftovers();
 }
 
-void StopSchedule::begin_ending_leftovers() {
+void StopSequence::begin_ending_leftovers() {
   state_ = State::ending_leftovers;
   leftovers_kill_at_ = now_ + grace_;
   if (grace_ > Duration()) effects_.push_back(StopEffect::signal_job);
 }
 
-void StopSchedule::finish() {
+void StopSequence::finish() {
   state_ = State::over;
   effects_.push_back(StopEffect::finish);
 }
 
-void StopSchedule::stop_by(TimePoint kill) {
+void StopSequence::stop_by(TimePoint kill) {
   if (state_ == State::guarding || state_ == State::ending_leftovers) state_ = State::stopping;
   kill_at_ = std::min(kill_at_, kill);
 }
 
-void StopSchedule::kill(StopEffect effect) {
+void StopSequence::kill(StopEffect effect) {
   next_round_ = now_ + (rounds_ < kQuickRounds ? kQuickRound : kSlowRound);
   round_began_ = now_;
   ++rounds_;
   effects_.push_back(effect);
 }
 
-TimePoint StopSchedule::wakeup(const Deadlines& deadlines) const {
+TimePoint StopSequence::wakeup(const Deadlines& deadlines) const {
   switch (state_) {
     case State::guarding:
       return std::min(deadlines.stop, kill_deadline(deadlines));

@@ -1,4 +1,4 @@
-// The source of randomness for the lock: getrandom in the program, a seed in tests.
+// Randomized delays between the attempts to acquire the lock.
 #pragma once
 
 #include <algorithm>
@@ -10,7 +10,8 @@
 
 namespace redlock::core {
 
-/// Returns 64 uniformly distributed bits per call.
+/// Returns 64 uniformly distributed bits per call: from getrandom(2) in the program, and from a
+/// seed in tests.
 using Random = std::function<std::uint64_t()>;
 
 /// A nearly uniform duration in [min, max].

@@ -1,5 +1,5 @@
-// The timing parameters of a lease, with their defaults and constraints. They are validated once,
-// before any server is contacted; all other code relies on the constraints.
+// The bounds of --ttl, and the defaults and limits of the timeouts that have to fit into it. They
+// are validated once, before any server is contacted; all other code relies on them.
 #pragma once
 
 #include "base/time.h"
@@ -44,13 +44,6 @@ inline constexpr Duration kMinTtl = Duration::milliseconds(500);
 /// Rejects implausible leases, and keeps sums of durations from saturating.
 inline constexpr Duration kMaxTtl = Duration::seconds(30LL * 24 * 3600);
 
-/// Estimated for a busy host.
-inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
-/// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.
-inline constexpr Duration kKillTimeout = Duration::seconds(2);
-/// The guard is considered hung if it reports nothing for this long after it should have killed.
-inline constexpr Duration kGuardTimeout = kKillTimeout + Duration::seconds(1);
-
 /// The first violated constraint.
 enum class TimingError {
   none,
@@ -67,7 +60,5 @@ TimingError check(const Timing& timing);
 
 /// The left side of the `does_not_fit` inequality, for the error message.
 Duration required_ttl(const Timing& timing);
-/// How much earlier than the kill deadline SIGKILL must start for this many processes.
-Duration kill_lead_time_for(std::size_t processes, Duration kill_margin);
 
 }  // namespace redlock::core

@@ -1,4 +1,4 @@
-#include "core/timing.h"
+#include "core/timing_limits.h"
 
 #include <algorithm>
 
@@ -42,12 +42,6 @@ Duration Timing::initial_connect_limit() const {
 Duration required_ttl(const Timing& timing) {
   return timing.renew_interval + timing.node_timeout * 2 + timing.kill_after + timing.kill_margin +
          timing.drift();
-}
-
-Duration kill_lead_time_for(std::size_t processes, Duration kill_margin) {
-  // Half of the margin is reserved for scheduling latency.
-  return std::max(kKillTimePerProcess * static_cast<std::int64_t>(processes) - kill_margin / 2,
-                  Duration());
 }
 
 TimingError check(const Timing& timing) {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "core/stop_schedule.h"
+#include "core/stop_sequence.h"
 #include "support/supervision_driver.h"
 
 namespace redlock::core {
@@ -14,19 +14,19 @@ const Deadlines kLater{.stop = kT0 + Duration::seconds(10), .kill = kT0 + Durati
 using Effects = StopEffects;
 using E = StopEffect;
 
-StopSchedule schedule() {
-  return StopSchedule(ms(500), ms(2000));
+StopSequence schedule() {
+  return StopSequence(ms(500), ms(2000));
 }
 
 TEST_CASE("nothing happens before the stop deadline") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, GuardTick{kLater}).empty());
   CHECK(f.wakeup(kLater) == kLater.stop);
   CHECK(f.step(kLater.stop - Duration::nanoseconds(1), GuardTick{kLater}).empty());
 }
 
 TEST_CASE("the tree is signalled once at the stop deadline and killed from the kill deadline") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.stop + ms(1), GuardTick{kLater}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill);
@@ -41,7 +41,7 @@ TEST_CASE("the tree is signalled once at the stop deadline and killed from the k
 }
 
 TEST_CASE("the next round of SIGKILL is delayed by the duration of the previous one") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::kill_tree});
   CHECK(f.step(kLater.kill + ms(30), TreeStatus{true, false, false}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill + ms(60));
@@ -51,14 +51,14 @@ TEST_CASE("the next round of SIGKILL is delayed by the duration of the previous 
 }
 
 TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.stop, KillLeadTime{ms(700)}).empty());
   CHECK(f.wakeup(kLater) == kLater.kill - ms(700));
   CHECK(f.step(kLater.kill - ms(700), GuardTick{kLater}) == Effects{E::kill_tree});
   TimePoint now = kLater.kill;
   Effects last;
-  while (f.state() != StopSchedule::State::over) {
+  while (f.state() != StopSequence::State::over) {
     now = f.wakeup(kLater);
     last = f.step(now, GuardTick{kLater});
   }
@@ -67,13 +67,13 @@ TEST_CASE("a kill lead time advances SIGKILL and extends the kill timeout") {
 }
 
 TEST_CASE("a guard that wakes after the kill deadline kills immediately") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kLater.kill + ms(5), GuardTick{kLater}) ==
         Effects{E::report_stop_deadline, E::kill_tree});
 }
 
 TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevents the kill") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   static_cast<void>(f.step(kLater.stop, GuardTick{kLater}));
   const Deadlines renewed{.stop = kLater.stop + Duration::seconds(60),
                           .kill = kLater.kill + Duration::seconds(60)};
@@ -83,7 +83,7 @@ TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevent
 }
 
 TEST_CASE("an earlier kill deadline overrides a longer grace period") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kLater.stop);
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
@@ -91,7 +91,7 @@ TEST_CASE("an earlier kill deadline overrides a longer grace period") {
 }
 
 TEST_CASE("a further stop request never postpones the kill") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), StopJob{.kill = kT0 + ms(400)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(200), RunnerGone{}) == Effects{E::signal_tree});
@@ -99,7 +99,7 @@ TEST_CASE("a further stop request never postpones the kill") {
 }
 
 TEST_CASE("after a stop request, a non-empty tree is killed when the grace period ends") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
@@ -107,29 +107,29 @@ TEST_CASE("after a stop request, a non-empty tree is killed when the grace perio
 }
 
 TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
-  StopSchedule f(Duration(), ms(2000));
+  StopSequence f(Duration(), ms(2000));
   CHECK(f.step(kT0, StopJob{.kill = kT0}).empty());
   CHECK(f.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
-  StopSchedule gone(Duration(), ms(2000));
+  StopSequence gone(Duration(), ms(2000));
   CHECK(gone.step(kT0, RunnerGone{}).empty());
   CHECK(gone.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
 TEST_CASE("the grace period after a forwarded signal sends no second signal") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300), .signal = false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
 TEST_CASE("if the runner dies, the tree is signalled and then killed by the earlier deadline") {
   SUBCASE("grace") {
-    StopSchedule f = schedule();
+    StopSequence f = schedule();
     CHECK(f.step(kT0, RunnerGone{}) == Effects{E::signal_tree});
     CHECK(f.wakeup(kLater) == kT0 + ms(500));
     CHECK(f.step(kT0 + ms(500), GuardTick{kLater}) == Effects{E::kill_tree});
   }
   SUBCASE("lease") {
-    StopSchedule f = schedule();
+    StopSequence f = schedule();
     const Deadlines soon{.stop = kT0 + ms(100), .kill = kT0 + ms(200)};
     CHECK(f.step(kT0, RunnerGone{}) == Effects{E::signal_tree});
     CHECK(f.step(kT0 + ms(100), GuardTick{soon}) ==
@@ -139,26 +139,26 @@ TEST_CASE("if the runner dies, the tree is signalled and then killed by the earl
 }
 
 TEST_CASE("a normal exit waits for the job, but not for processes that left it") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, TreeStatus{false, false, false}).empty());
   CHECK(f.step(kT0, TreeStatus{true, false, false}).empty());
   CHECK(f.step(kT0, TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("processes that survive SIGKILL are reported after the kill timeout") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   static_cast<void>(f.step(kLater.kill, GuardTick{kLater}));
   const TimePoint limit = kLater.kill + ms(2000);
   CHECK(f.step(limit - ms(1), GuardTick{kLater}) == Effects{E::kill_tree});
   CHECK(f.step(limit, GuardTick{kLater}) == Effects{E::report_unkillable});
-  CHECK(f.state() == StopSchedule::State::over);
+  CHECK(f.state() == StopSequence::State::over);
 }
 
 /// COMMAND has exited, but another process of the job remains.
 constexpr TreeStatus kLeftovers{.main_ended = true};
 
 TEST_CASE("waiting for leftovers is reported once, after one second") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(999), kLeftovers).empty());
   CHECK(f.step(kT0 + ms(1000), kLeftovers) == Effects{E::report_leftovers});
@@ -167,7 +167,7 @@ TEST_CASE("waiting for leftovers is reported once, after one second") {
 }
 
 TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the grace period") {
-  StopSchedule f(ms(500), ms(2000), Leftover::kill);
+  StopSequence f(ms(500), ms(2000), Leftover::kill);
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_job});
   CHECK(f.wakeup(kLater) == kT0 + ms(510));
@@ -182,28 +182,28 @@ TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the 
 }
 
 TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
-  StopSchedule f = schedule();
+  StopSequence f = schedule();
   CHECK(f.step(kT0, EndLeftovers{}).empty());  // COMMAND runs
   static_cast<void>(f.step(kT0, kLeftovers));
   CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_job});
   CHECK(f.step(kT0 + ms(6), EndLeftovers{}).empty());
-  CHECK(f.state() == StopSchedule::State::ending_leftovers);
+  CHECK(f.state() == StopSequence::State::ending_leftovers);
   CHECK(f.step(kT0 + ms(7), TreeStatus{true, true, false}) == Effects{E::finish});
 }
 
 TEST_CASE("leftovers that exit in the grace period are not killed; zero grace skips the signal") {
-  StopSchedule f(ms(500), ms(2000), Leftover::kill);
+  StopSequence f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, true}) == Effects{E::finish});
-  StopSchedule no_grace(Duration(), ms(2000), Leftover::kill);
+  StopSequence no_grace(Duration(), ms(2000), Leftover::kill);
   static_cast<void>(no_grace.step(kT0, kLeftovers));
   CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers});
   CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_job});
 }
 
 TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") {
-  StopSchedule f(ms(500), ms(2000), Leftover::kill);
+  StopSequence f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   static_cast<void>(f.step(kT0 + ms(510), GuardTick{kLater}));
@@ -212,7 +212,7 @@ TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") 
 }
 
 TEST_CASE("the whole tree is killed if the lease ends while leftovers are being stopped") {
-  StopSchedule f(ms(500), ms(2000), Leftover::kill);
+  StopSequence f(ms(500), ms(2000), Leftover::kill);
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   const Deadlines now{.stop = kT0 + ms(20), .kill = kT0 + ms(120)};
@@ -222,28 +222,28 @@ TEST_CASE("the whole tree is killed if the lease ends while leftovers are being 
 }
 
 TEST_CASE("Leftover::release does not wait for leftovers") {
-  StopSchedule f(ms(500), ms(2000), Leftover::release);
+  StopSequence f(ms(500), ms(2000), Leftover::release);
   CHECK(f.step(kT0, kLeftovers).empty());
   CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::finish});
 }
 
 TEST_CASE("the stop schedule follows its transition table for every state and input") {
-  const auto prepared = [](StopSchedule::State state) {
-    StopSchedule f(ms(500), ms(2000), Leftover::kill);
+  const auto prepared = [](StopSequence::State state) {
+    StopSequence f(ms(500), ms(2000), Leftover::kill);
     switch (state) {
-      case StopSchedule::State::guarding:
+      case StopSequence::State::guarding:
         break;
-      case StopSchedule::State::ending_leftovers:
+      case StopSequence::State::ending_leftovers:
         static_cast<void>(f.step(kT0 - ms(10), kLeftovers));
         static_cast<void>(f.step(kT0, kLeftovers));
         break;
-      case StopSchedule::State::stopping:
+      case StopSequence::State::stopping:
         static_cast<void>(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(5)}));
         break;
-      case StopSchedule::State::killing:
+      case StopSequence::State::killing:
         static_cast<void>(f.step(kT0, GuardTick{{.stop = kT0, .kill = kT0}}));
         break;
-      case StopSchedule::State::over:
+      case StopSequence::State::over:
         static_cast<void>(f.step(kT0, TreeStatus{true, true, true}));
         break;
     }
@@ -259,7 +259,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
                                          TreeStatus{true, false, false},
                                          TreeStatus{true, true, false},
                                          TreeStatus{true, true, true}};
-  using S = StopSchedule::State;
+  using S = StopSequence::State;
   // The next state for each input. Rows: guarding, ending_leftovers, stopping, killing, over.
   const std::vector<std::vector<S>> after = {
       {S::guarding, S::stopping, S::killing, S::stopping, S::stopping, S::guarding, S::guarding,
@@ -277,7 +277,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
     for (std::size_t i = 0; i < inputs.size(); ++i) {
       CAPTURE(s);
       CAPTURE(i);
-      StopSchedule f = prepared(states[s]);
+      StopSequence f = prepared(states[s]);
       const Effects effects = f.step(kT0, inputs[i]);
       CHECK(f.state() == after[s][i]);
       if (states[s] == S::over) CHECK(effects.empty());

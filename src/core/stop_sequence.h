@@ -1,5 +1,6 @@
-// Decides when the guard signals the job, when it kills it, and when the job has ended. It performs
-// no I/O: guard/enforcer.h supplies the inputs and performs the effects. It is independent of the
+// The steps by which the guard stops the processes of a run: stop signal, grace period, and rounds
+// of SIGKILL until none is left. core/deadlines.h computes the times. There is no I/O here:
+// guard/enforcer.h supplies the inputs and performs the effects. The sequence is independent of the
 // runner: if that hangs, is stopped or dies, the last published deadlines are still enforced.
 //
 // "Tree" means all descendants of the guard; "job" those in COMMAND's session or adopted later.
@@ -64,7 +65,7 @@ enum class StopEffect {
 
 using StopEffects = std::vector<StopEffect>;
 
-class StopSchedule {
+class StopSequence {
  public:
   enum class State {
     guarding,          ///< the job runs
@@ -76,7 +77,7 @@ class StopSchedule {
 
   /// `grace`: from the stop signal to SIGKILL, if the runner has died or leftovers are killed.
   /// `kill_timeout`: from the first SIGKILL until survivors are reported as unkillable.
-  StopSchedule(Duration grace, Duration kill_timeout, Leftover leftover = Leftover::wait)
+  StopSequence(Duration grace, Duration kill_timeout, Leftover leftover = Leftover::wait)
       : grace_(grace), kill_timeout_(kill_timeout), leftover_(leftover) {}
 
   [[nodiscard]] StopEffects step(TimePoint now, const StopInput& input);
