@@ -106,9 +106,9 @@ void Lease::on(const ServerReply& reply) {
     case State::held:
       renew_and_heal();
       break;
-    case State::pausing:
+    case State::backing_off:
       if (result_) return fail_attempt(Refusal::already_done, Retry::never);
-      // A request was still pending when the pause began, so we may not be queued here yet.
+      // A request was still pending when the backoff began, so we may not be queued here yet.
       send_queue(index);
       break;
     case State::idle:
@@ -175,7 +175,7 @@ void Lease::on(const Suspend& suspend) {
   switch (state_) {
     case State::acquiring:
     case State::rolling_back:
-    case State::pausing:
+    case State::backing_off:
       suspending_ = true;
       handing_over_ = true;
       state_ = State::rolling_back;
@@ -203,7 +203,7 @@ void Lease::on(const Tick&) {
         evaluate_attempt();
       }
       break;
-    case State::pausing:
+    case State::backing_off:
       if (phase_end_ <= now_) {
         if (give_up_at_ <= now_) return finish_rollback();
         begin_attempt();
@@ -334,7 +334,7 @@ std::optional<std::size_t> Lease::find_duplicate(std::size_t index) const {
 
 /// The delay after an error or a timeout: randomized to desynchronize contenders, and just long
 /// enough to avoid a busy loop during a short outage.
-Duration Lease::retry_pause() const {
+Duration Lease::error_backoff() const {
   const Duration ttl = config_.timing.ttl;
   return random_between(random_, std::min(Duration::milliseconds(100), ttl / 50),
                         std::min(Duration::milliseconds(500), ttl / 10));
@@ -344,7 +344,7 @@ TimePoint Lease::wakeup() const {
   switch (state_) {
     case State::acquiring:
       return acquiring_wakeup();
-    case State::pausing:
+    case State::backing_off:
     case State::suspended:
     case State::rolling_back:
     case State::releasing:

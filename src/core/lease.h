@@ -8,8 +8,9 @@
 //     valid_until() is never later than the Q-th largest lease end.
 // (2) Each server has at most one pending request other than a release, followed by at most one
 //     release. An overdue request is not resent: its late reply still counts.
-// (3) Before the lease gives up, pauses or ends, it sends a release to each server that may have
-//     our key (also after a timeout or an error), ordered after every request that could set it.
+// (3) Before the lease gives up, backs off or ends, it sends a release to each server that may
+//     have our key (also after a timeout or an error), ordered after every request that could set
+//     it.
 // (4) Each attempt has its own token, so a late release never affects a later attempt.
 // (5) Lost is final: nothing is acquired or renewed after it, unless COMMAND never ran (TryAgain).
 // (6) A key that a server has lost is restored (heal) only over an established connection, and only
@@ -52,7 +53,7 @@ class Lease {
     idle,          ///< before Begin
     acquiring,     ///< an attempt is in progress
     rolling_back,  ///< releasing the keys of a failed attempt
-    pausing,       ///< until the next attempt
+    backing_off,   ///< until the next attempt
     suspended,     ///< after Suspend, until TryAgain
     held,          ///< granted, renewing
     lost,          ///< no longer held; waiting for Release
@@ -142,10 +143,10 @@ class Lease {
     bool may_have_start = false;   ///< may list a start of this run as running
     bool has_result = false;       ///< has recorded `result_`, or another success
 
-    // Pausing.
+    // Backing off.
     bool in_queue = false;         ///< may have us in its wait queue, or may have notified us
-    bool queue_requested = false;  ///< during this pause
-    bool notified = false;         ///< during this pause
+    bool queue_requested = false;  ///< during this backoff
+    bool notified = false;         ///< during this backoff
     QueueEntry queue_entry;
 
     // Holding.
@@ -228,7 +229,7 @@ class Lease {
   void plan_retry(Retry retry);
   bool breaks_tie() const;
   bool wins_tie() const;
-  Duration next_pause();
+  Duration next_backoff();
 
   // Between two attempts (lease_wait.cpp).
   void finish_rollback();
@@ -238,7 +239,7 @@ class Lease {
   bool is_throttled() const;
   void leave_queues();
   void finish_suspending();
-  void begin_pause();
+  void begin_backoff();
   void plan_next_attempt();
   void send_queue(std::size_t node);
   void handle_queue_reply(ServerState& node, const Outcome& outcome);
@@ -285,7 +286,7 @@ class Lease {
   void record_reply(ServerState& node, const Outcome& outcome) const;
   /// Another list entry that is known to be the same server as `node`.
   std::optional<std::size_t> find_duplicate(std::size_t node) const;
-  Duration retry_pause() const;
+  Duration error_backoff() const;
   std::size_t quorum() const { return quorum_of(nodes_.size()); }
 
   // All phases.
@@ -295,7 +296,8 @@ class Lease {
   TimePoint now_ = TimePoint::past();
   std::vector<ServerState> nodes_;
   std::uint64_t next_request_ = 1;
-  TimePoint phase_end_ = TimePoint::never();  ///< deadline of rolling_back, pausing or releasing
+  TimePoint phase_end_ =
+      TimePoint::never();  ///< deadline of rolling_back, backing_off or releasing
   LeaseEffects effects_;
 
   // The current attempt.
@@ -327,16 +329,16 @@ class Lease {
   TimePoint first_held_at_ = TimePoint::never();
   TimePoint last_held_at_ = TimePoint::past();
   Refusal last_refusal_ = Refusal::unavailable;
-  int rapid_attempts_ = 0;    ///< consecutive attempts, each begun right after the previous one
-  int ties_ = 0;              ///< split votes to which the tie-break was applied
-  bool skips_pause_ = false;  ///< the next attempt begins right after the rollback
-  bool suspending_ = false;   ///< after the rollback, wait for TryAgain
+  int rapid_attempts_ = 0;      ///< consecutive attempts, each begun right after the previous one
+  int ties_ = 0;                ///< split votes to which the tie-break was applied
+  bool skips_backoff_ = false;  ///< the next attempt begins right after the rollback
+  bool suspending_ = false;     ///< after the rollback, wait for TryAgain
 
-  // Pausing between attempts.
-  TimePoint paused_at_ = TimePoint::past();
-  Duration pause_;         ///< poll interval if no notification is expected
-  Duration queued_pause_;  ///< poll interval if one is expected
-  Duration jitter_;        ///< spreads contenders that wait for the same expiry
+  // Backing off between attempts.
+  TimePoint backoff_began_ = TimePoint::past();
+  Duration poll_interval_;         ///< poll interval if no notification is expected
+  Duration queued_poll_interval_;  ///< poll interval if one is expected
+  Duration jitter_;                ///< spreads contenders that wait for the same expiry
   TimePoint throttled_until_ = TimePoint::past();  ///< applies even after a notification
   TimePoint notified_attempt_at_ = TimePoint::never();
   /// When the waiters notified ahead of us have used up their turns.

@@ -431,7 +431,7 @@ void Lease::grant() {
     const bool contended = node.report.reply_code == ReplyCode::held;
     node.retry_at =
         now_ + (contended ? random_between(random_, kMinContendedRetry, kMaxContendedRetry)
-                          : retry_pause());
+                          : error_backoff());
   }
   if (config_.min_hold > config_.timing.ttl) {
     hold_until_ = now_ + config_.min_hold;

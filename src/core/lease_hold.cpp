@@ -170,11 +170,11 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
 /// Retries quickly while the server may be needed for a quorum. Otherwise backs off exponentially,
 /// down to once per round, but less far if a contender's key is there, which may be released soon.
 void Lease::schedule_retry(ServerState& node) {
-  const Duration pause = retry_pause();
+  const Duration backoff = error_backoff();
   const int doublings = std::min(node.errors, node.report.reply_code == ReplyCode::held ? 2 : 8);
   ++node.errors;
   const bool needed = confirmations(node) < quorum();
-  const TimePoint when = now_ + (needed ? pause : pause * (std::int64_t{1} << doublings));
+  const TimePoint when = now_ + (needed ? backoff : backoff * (std::int64_t{1} << doublings));
   node.retry_at = when < next_round_at_ ? when : TimePoint::never();
 }
 

@@ -69,7 +69,7 @@ void Lease::handle_release_reply(ServerState& node, const PendingRequest& reques
     case ReplyCode::unknown:
       record_reply(node, outcome);
       node.release_failed = true;
-      node.retry_at = now_ + retry_pause();
+      node.retry_at = now_ + error_backoff();
       if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
       break;
     case ReplyCode::invalid_record:

@@ -13,11 +13,12 @@ constexpr Duration kBriefRetry = Duration::seconds(1);
 constexpr Duration kBudgetGrace = Duration::milliseconds(250);
 /// How long some servers are kept locked while the connections to others are being made.
 constexpr Duration kConnectWait = Duration::seconds(1);
-/// The longest pause of a run that waits for servers and not for a holder.
-constexpr Duration kMaxRetryPause = Duration::milliseconds(500);
-/// The winner of a tie skips its pause at most this often, because the blocking keys may be stale.
+/// The longest backoff of a run that waits for servers and not for a holder.
+constexpr Duration kMaxOutageBackoff = Duration::milliseconds(500);
+/// The winner of a tie skips its backoff at most this often, because the blocking keys may be
+/// stale.
 constexpr int kMaxQuickTies = 3;
-/// Bounds for the round trip on which the pause after a lost tie is based. Below the minimum,
+/// Bounds for the round trip on which the backoff after a lost tie is based. Below the minimum,
 /// scheduling delays dominate; above the maximum, it was a stall.
 constexpr Duration kMinTieRoundTrip = Duration::milliseconds(20);
 constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
@@ -94,13 +95,13 @@ void Lease::plan_retry(Retry retry) {
   const TimePoint last = std::min(give_up_at_ - kBudgetGrace, failing_since_ + kBriefRetry);
   retry_by_ = retry != Retry::never && now_ < last ? last : TimePoint::never();
   if (breaks_tie()) {
-    skips_pause_ = ++ties_ <= kMaxQuickTies && wins_tie();
+    skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie();
     return;
   }
   // Keep hosts that the same stall has delayed synchronized, so that a short job does not finish
   // before the last of them has seen its lock.
-  skips_pause_ = last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
-                 !config_.timing.strict_node_timeout && vote_duration_ >= kMaxRetryPause;
+  skips_backoff_ = last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
+                   !config_.timing.strict_node_timeout && vote_duration_ >= kMaxOutageBackoff;
 }
 
 /// Once the lock has had a holder, the wait queue determines the order instead.
@@ -116,20 +117,20 @@ bool Lease::wins_tie() const {
          });
 }
 
-Duration Lease::next_pause() {
-  Duration pause = backoff_.next(random_);
+Duration Lease::next_backoff() {
+  Duration backoff = backoff_.next(random_);
   const bool waits = config_.wait > Duration();
-  if (!waits && pause > kMaxRetryPause) {
-    pause = random_between(random_, kMaxRetryPause / 2, kMaxRetryPause);
+  if (!waits && backoff > kMaxOutageBackoff) {
+    backoff = random_between(random_, kMaxOutageBackoff / 2, kMaxOutageBackoff);
   }
-  if (!breaks_tie() || wins_tie()) return pause;
+  if (!breaks_tie() || wins_tie()) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& node : nodes_) {
     round_trip = std::clamp(node.report.round_trip, round_trip, kMaxTieRoundTrip);
   }
   // The winner's requests arrive after half a round trip, and it cannot release before a whole one.
   if (ties_ == 1 && !waits) return round_trip * 3 / 4;
-  return pause + round_trip * std::min(ties_, kMaxQuickTies);
+  return backoff + round_trip * std::min(ties_, kMaxQuickTies);
 }
 
 }  // namespace redlock::core

@@ -93,7 +93,7 @@ struct TryAgain {};
 /// End immediately and let the remaining keys expire.
 struct Abandon {};
 /// Since the last step the wall clock has advanced `missed` more than the monotonic clock: it was
-/// set, or this machine was paused and the monotonic clock did not count that time.
+/// set, or this machine was frozen and the monotonic clock did not count that time.
 struct ClockJumped {
   Duration missed;
 };

@@ -35,7 +35,7 @@ constexpr Duration kMinNotificationWait = Duration::milliseconds(2);
 constexpr Duration kMaxNotificationWait = Duration::milliseconds(50);
 /// Caps the number of waiters ahead of us, which is untrusted server input.
 constexpr std::int64_t kMaxAhead = 1000;
-/// Consecutive rapid attempts before a forced pause, in case the lock is falsely reported free.
+/// Consecutive rapid attempts before a forced backoff, in case the lock is falsely reported free.
 constexpr int kMaxRapidAttempts = 5;
 
 /// After a lease expires, a waiter delays its attempt by this much for each waiter ahead of it.
@@ -55,10 +55,10 @@ void Lease::finish_rollback() {
   const bool waiting = config_.wait > Duration();
   // If another slot was just reported free, try it now: that yields the lock or the error to
   // report. Not after a split vote, because all contenders would move to that slot together.
-  const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_pause_;
+  const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_backoff_;
   const bool definite = retry_by_.is_never() || (is_held() && !awaits_start_of_holder());
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
-  if (!final && try_again) return immediate ? begin_attempt() : begin_pause();
+  if (!final && try_again) return immediate ? begin_attempt() : begin_backoff();
   const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(),
                                     [](const ServerState& node) { return node.in_queue; });
   if (in_queue && !handing_over_) return leave_queues();
@@ -129,13 +129,13 @@ void Lease::finish_suspending() {
   effects_.emplace_back(Suspended{});
 }
 
-void Lease::begin_pause() {
-  state_ = State::pausing;
+void Lease::begin_backoff() {
+  state_ = State::backing_off;
   handing_over_ = false;
-  paused_at_ = now_;
-  pause_ = next_pause();
-  throttled_until_ = is_throttled() ? now_ + retry_pause() : now_;
-  queued_pause_ = random_between(random_, kMinQueuedPoll, kMaxQueuedPoll);
+  backoff_began_ = now_;
+  poll_interval_ = next_backoff();
+  throttled_until_ = is_throttled() ? now_ + error_backoff() : now_;
+  queued_poll_interval_ = random_between(random_, kMinQueuedPoll, kMaxQueuedPoll);
   jitter_ = random_between(random_, Duration(), kMaxExpiryJitter);
   notified_attempt_at_ = TimePoint::never();
   standby_until_ = TimePoint::never();
@@ -148,7 +148,7 @@ void Lease::begin_pause() {
   plan_next_attempt();
 }
 
-/// Joins the server's wait queue, once per pause, if it reported another holder. A server that is
+/// Joins the server's wait queue, once per backoff, if it reported another holder. A server that is
 /// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
   const ServerState& node = nodes_[index];
@@ -170,22 +170,22 @@ void Lease::handle_queue_reply(ServerState& node, const Outcome& outcome) {
   // Only the next attempt can tell whether a new holder also works on the occurrence.
   if (outcome.reply_code == ReplyCode::held && !is_held_for_occurrence())
     set_last_held(node.report);
-  if (state_ == State::pausing) plan_next_attempt();
+  if (state_ == State::backing_off) plan_next_attempt();
 }
 
 /// A server does not notify disconnected waiters.
 void Lease::drop_queue_entry(ServerState& node) {
   node.in_queue = false;
-  if (!std::exchange(node.queue_entry, {}).subscribed || state_ != State::pausing) return;
+  if (!std::exchange(node.queue_entry, {}).subscribed || state_ != State::backing_off) return;
   // All waiters on this server see the disconnect at once; a random delay spreads their retries.
-  paused_at_ = now_;
-  pause_ = std::min(pause_, retry_pause());
+  backoff_began_ = now_;
+  poll_interval_ = std::min(poll_interval_, error_backoff());
   plan_next_attempt();
 }
 
 void Lease::on(const Notified& notification) {
   // A notification received during an attempt is superseded by the attempt's replies.
-  if (state_ != State::pausing) return;
+  if (state_ != State::backing_off) return;
   notified_slot_ = notification.slot;
   ServerState& node = nodes_.at(notification.node.get());
   if (notification.turns > 0) {
@@ -212,8 +212,8 @@ void Lease::plan_next_attempt() {
   const bool held = last_refusal_ == Refusal::held;
   const bool in_queue = held && notifiers >= quorum();
   const std::int64_t before_us = ahead();
-  TimePoint next = paused_at_ + (in_queue ? queued_pause_ : pause_) *
-                                    std::min<std::int64_t>(before_us + 1, kMaxPollFactor);
+  TimePoint next = backoff_began_ + (in_queue ? queued_poll_interval_ : poll_interval_) *
+                                        std::min<std::int64_t>(before_us + 1, kMaxPollFactor);
   if (held) {
     const Duration turn = turn_after_expiry(config_.timing.ttl) * before_us;
     next = std::min(next, quorum_free_at() + turn + (in_queue ? Duration() : jitter_));
@@ -221,16 +221,16 @@ void Lease::plan_next_attempt() {
   next = std::min({next, notified_attempt_at_, standby_until_});
   // Wait for the queue replies: they report whether the lock is now free, and our position.
   const bool too_early = nodes_.size() - awaited < quorum();
-  if (too_early) next = std::max(next, paused_at_ + config_.timing.node_timeout);
+  if (too_early) next = std::max(next, backoff_began_ + config_.timing.node_timeout);
   next = std::max(next, throttled_until_);
   if (!give_up_at_.is_never()) {
     const Duration lead_time =
         std::clamp(vote_duration_ * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
     const TimePoint last = give_up_at_ - lead_time;
-    if (paused_at_ < last) next = std::min(next, last);
+    if (backoff_began_ < last) next = std::min(next, last);
     // The final attempt may be aborted, so an earlier one has to confirm the holder.
     const TimePoint confirmation = give_up_at_ - max_evidence_age() / 2;
-    if (held && paused_at_ < confirmation - max_evidence_age() / 4)
+    if (held && backoff_began_ < confirmation - max_evidence_age() / 4)
       next = std::min(next, confirmation);
   }
   phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
@@ -259,7 +259,7 @@ TimePoint Lease::quorum_free_at() const {
   }
   const auto nth = free.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
   std::nth_element(free.begin(), nth, free.end());
-  return std::max(*nth, paused_at_);
+  return std::max(*nth, backoff_began_);
 }
 
 }  // namespace redlock::core

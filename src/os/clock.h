@@ -1,6 +1,6 @@
 // Clocks and timers. All intervals use CLOCK_BOOTTIME, which advances during suspend, as leases on
 // the servers do. The wall clock is used only for timestamps, as a lower bound for fencing tokens,
-// and to detect that this machine was paused.
+// and to detect that this machine was frozen.
 #pragma once
 
 #include <cstdint>

@@ -258,8 +258,8 @@ void Runtime::process_events() {
   if (check_quota_at_ <= now_) check_quota();
 }
 
-/// A pause of a virtual machine may be missing from CLOCK_BOOTTIME, but appears as a jump of the
-/// wall clock when that is corrected.
+/// The time for which a virtual machine was frozen may be missing from CLOCK_BOOTTIME, but appears
+/// as a jump of the wall clock when that is corrected.
 void Runtime::detect_clock_jump() {
   const Duration offset = wall_clock_offset();
   const Duration missed = offset - std::exchange(wall_clock_offset_, offset);

@@ -52,7 +52,7 @@ void write_start(std::string& text, const core::Start& start) {
 }
 
 bool sends_releases(LeaseState state) {
-  return state == LeaseState::rolling_back || state == LeaseState::pausing ||
+  return state == LeaseState::rolling_back || state == LeaseState::backing_off ||
          state == LeaseState::releasing;
 }
 
@@ -82,20 +82,21 @@ std::string LeaseText::common(const core::Lease& lease) {
                attempt_began, stragglers, vote_duration, result, records_until,
                ignores_server_counts, backoff, give_up, retry_by, failing_since, last_held,
                confirmed_holder, first_held_at, last_held_at, last_refusal, rapid_attempts, ties,
-               skips_pause, suspending, paused_at, pause, queued_pause, jitter, throttled_until,
-               notified_attempt_at, standby_until, notified_slot, ticket, round, round_began,
-               next_round, retake_until, hold_until, keep_until, end, linger_until, handing_over,
-               untouched] = lease;
+               skips_backoff, suspending, backoff_began, poll_interval, queued_poll_interval,
+               jitter, throttled_until, notified_attempt_at, standby_until, notified_slot, ticket,
+               round, round_began, next_round, retake_until, hold_until, keep_until, end,
+               linger_until, handing_over, untouched] = lease;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
   const bool seen_held = !first_held_at.is_never();
   (void)std::tie(last_held_at, confirmed_holder);  // select only the reason for giving up
-  // Without wait queues the end of a pause is computed only once.
+  // Without wait queues the end of a backoff is computed only once.
   RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
             !notified_slot);
-  (void)std::tie(paused_at, pause, queued_pause, jitter, vote_duration, handing_over);
+  (void)std::tie(backoff_began, poll_interval, queued_poll_interval, jitter, vote_duration,
+                 handing_over);
   RR_ASSERT(keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());              // kept locks are not modelled
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
@@ -123,7 +124,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   model::write(text, attempt.get());
   model::write(text, fence.get());
   model::write(text, static_cast<std::uint64_t>(rapid_attempts));
-  if (state == LeaseState::pausing) write_until(text, throttled_until, now);
+  if (state == LeaseState::backing_off) write_until(text, throttled_until, now);
   if (state == LeaseState::acquiring) {
     model::write(text, attempt_began, now);
     write_until(text, stragglers, now);
@@ -132,8 +133,8 @@ std::string LeaseText::common(const core::Lease& lease) {
     const TimePoint long_ago = now - config.timing.node_timeout * 10;
     model::write(text, std::max(attempt_began, long_ago), now);
   }
-  core::Backoff next_pause = backoff;
-  model::write(text, static_cast<std::uint64_t>(next_pause.next([] { return 0U; }).ns()));
+  core::Backoff next_backoff = backoff;
+  model::write(text, static_cast<std::uint64_t>(next_backoff.next([] { return 0U; }).ns()));
   model::write(text, round);
   if (state == LeaseState::held) {
     model::write(text, round_began, now);
@@ -145,7 +146,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   }
   if (state == LeaseState::rolling_back) {
     write_enum(text, last_refusal);
-    write_flags(text, {skips_pause});
+    write_flags(text, {skips_backoff});
   }
   write_flags(text, {untouched});
   return text;
@@ -197,7 +198,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   }
   if (lease.config_.once) {
     write_flags(text, {in_history, may_have_start, has_result});
-    // The pause after a lost tie depends on it.
+    // The backoff after a lost tie depends on it.
     if (state != LeaseState::releasing)
       model::write(text, static_cast<std::uint64_t>(round_trip.ns()));
   }

@@ -64,7 +64,7 @@ bool World::considers_lease_valid(const Client& client) const {
 
 bool World::at_search_bound(const Client& client) const {
   const LeaseSummary& now = summary(client);
-  if (now.state == Phase::pausing) return now.attempt >= rules_.attempts;
+  if (now.state == Phase::backing_off) return now.attempt >= rules_.attempts;
   if (now.state != Phase::held || now.round < rules_.rounds) return false;
   return !rules_.timed || next_tick(client) <= 0;
 }

@@ -115,7 +115,7 @@ bool World::can_prune_run(const Client& client) const {
   switch (summary(client).state) {
     case core::Lease::State::acquiring:
       return false;
-    case core::Lease::State::pausing:
+    case core::Lease::State::backing_off:
       return at_search_bound(client);
     case core::Lease::State::rolling_back:
       return summary(client).attempt >= rules_.attempts ||

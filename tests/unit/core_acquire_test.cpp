@@ -298,7 +298,7 @@ TEST_CASE("a split vote is retried after a random delay instead of being reporte
   d.held(1, ms(900));
   const auto pause = only<GaveUp>(d.reply(0, ReplyCode::granted));
   CHECK_FALSE(pause);
-  CHECK(d.lease.state() == Lease::State::pausing);
+  CHECK(d.lease.state() == Lease::State::backing_off);
   d.wake();
   CHECK(d.pending(0)->attempt == core::Attempt(2));
 }

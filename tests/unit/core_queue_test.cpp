@@ -209,7 +209,7 @@ TEST_CASE("the next attempt waits for the queue reply, up to the node timeout") 
   d.held(0, ms(1));
   REQUIRE(kind(d) == RequestKind::queue);
   d.after(ms(149));
-  CHECK(d.lease.state() == Lease::State::pausing);
+  CHECK(d.lease.state() == Lease::State::backing_off);
   d.after(ms(1));
   CHECK(d.lease.state() == Lease::State::acquiring);
 }
@@ -313,7 +313,7 @@ TEST_CASE("after a grant that came too late, the run joins the queue and stays q
   d.grant(1);
   d.held(2, kLongTtl);
   for (std::size_t i = 0; i < 2; ++i) d.reply(i, ReplyCode::granted);
-  REQUIRE(d.lease.state() == Lease::State::pausing);
+  REQUIRE(d.lease.state() == Lease::State::backing_off);
   REQUIRE(kind(d, 2) == RequestKind::queue);
   d.tick();
   CHECK(d.pending_count(2) == 1);

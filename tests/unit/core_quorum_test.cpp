@@ -181,7 +181,7 @@ TEST_CASE("with --wait, servers below minimum uptime are retried") {
   LeaseDriver d(lease_config(3, Duration::seconds(60)));
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.reply(i, ReplyCode::below_min_uptime);
-  CHECK(d.lease.state() == Lease::State::pausing);
+  CHECK(d.lease.state() == Lease::State::backing_off);
   d.wake();
   d.grant(0);
   CHECK(only<Granted>(d.grant(1)));
@@ -305,7 +305,7 @@ TEST_CASE("a failed release is retried between attempts") {
   std::size_t in_pauses = 0;
   for (int turns = 0; turns < 500 && in_pauses == 0; ++turns) {
     if (!d.pending(0)) d.wake();
-    const bool pausing = d.lease.state() == Lease::State::pausing;
+    const bool pausing = d.lease.state() == Lease::State::backing_off;
     for (const std::size_t i : {std::size_t{1}, std::size_t{2}}) {
       if (d.pending(i)) d.held(i, ms(5000));
     }

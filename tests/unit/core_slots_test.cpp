@@ -102,7 +102,7 @@ TEST_CASE("the lock is held only if a quorum agrees on the holder of every slot"
   taken_by(split, 0, {"a", "b", "c"});
   taken_by(split, 1, {"a", "b", "d"});
   CHECK_FALSE(only<GaveUp>(taken_by(split, 2, {"a", "b", "e"})));
-  CHECK(split.lease.state() == Lease::State::pausing);
+  CHECK(split.lease.state() == Lease::State::backing_off);
 }
 
 TEST_CASE("a notification selects the slot of the next attempt") {

@@ -141,7 +141,7 @@ TEST_CASE("suspension between two attempts completes immediately") {
   LeaseDriver d(test::lease_config(1, Duration::infinite()));
   d.begin();
   d.held(0, Duration::seconds(2));
-  REQUIRE(d.lease.state() == Lease::State::pausing);
+  REQUIRE(d.lease.state() == Lease::State::backing_off);
   CHECK(only<Suspended>(d.step(Suspend{ms(1000)})));
   CHECK(d.lease.wakeup().is_never());
 }
