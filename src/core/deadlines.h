@@ -16,8 +16,8 @@
 namespace redlock::core {
 
 /// The size of a majority. Any two majorities share a server.
-constexpr std::size_t quorum_of(std::size_t nodes) {
-  return nodes / 2 + 1;
+constexpr std::size_t quorum_of(std::size_t servers) {
+  return servers / 2 + 1;
 }
 
 /// The instant until which a server certainly keeps the key, given that the request was sent at

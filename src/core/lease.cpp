@@ -13,8 +13,8 @@ bool Lease::sets_key(RequestKind kind) {
 }
 
 Lease::Lease(const LeaseConfig& config, const Random& random)
-    : config_(config), random_(random), nodes_(config.nodes), backoff_(config.timing.ttl) {
-  RR_ASSERT(config.nodes > 0 && config.slots > 0);
+    : config_(config), random_(random), servers_(config.servers), backoff_(config.timing.ttl) {
+  RR_ASSERT(config.servers > 0 && config.slots > 0);
   RR_ASSERT(!config.once || (config.slots == 1 && !config.id.empty()));
   RR_ASSERT(check(config.timing) == TimingError::none);
 }
@@ -38,54 +38,54 @@ void Lease::on(const Begin&) {
 }
 
 void Lease::on(const ServerLink& link) {
-  ServerState& node = nodes_.at(link.node.get());
-  node.up = link.up;
-  node.suspect = link.suspect;
+  ServerState& server = servers_.at(link.server.get());
+  server.up = link.up;
+  server.suspect = link.suspect;
   if (!link.up) {
-    drop_queue_entry(node);
+    drop_queue_entry(server);
     // A request that does not fail with this connection is sent on the next one.
-    if (node.pending) node.pending->written_at = TimePoint::never();
+    if (server.pending) server.pending->written_at = TimePoint::never();
     // The server may have restarted and lost the key: renew early, so that it is healed early.
-    const bool idle = node.holds && !node.pending && node.retry_at.is_never();
-    if (state_ == State::held && idle) schedule_retry(node);
+    const bool idle = server.holds && !server.pending && server.retry_at.is_never();
+    if (state_ == State::held && idle) schedule_retry(server);
     return;
   }
   // Requests buffered while connecting are sent now.
-  for (std::optional<PendingRequest>* request : {&node.pending, &node.pending_release}) {
+  for (std::optional<PendingRequest>* request : {&server.pending, &server.pending_release}) {
     if (!request->has_value() || !(*request)->written_at.is_never()) continue;
     (*request)->written_at = now_;
-    node.report.overdue = false;
-    record_written(node, **request);
+    server.report.overdue = false;
+    record_written(server, **request);
   }
 }
 
 /// From now on the server may execute the request, even if no reply arrives.
-void Lease::record_written(ServerState& node, const PendingRequest& request) {
-  if (request.records == Start::State::running) node.may_have_start = true;
+void Lease::record_written(ServerState& server, const PendingRequest& request) {
+  if (request.records == Start::State::running) server.may_have_start = true;
   if (!sets_key(request.kind)) return;
-  node.may_have_key = true;
-  node.key_attempt = request.attempt;
+  server.may_have_key = true;
+  server.key_attempt = request.attempt;
 }
 
 void Lease::on(const ServerReply& reply) {
-  const std::size_t index = reply.node.get();
-  ServerState& node = nodes_.at(index);
-  if (node.pending_release && node.pending_release->id == reply.request) {
-    const PendingRequest request = *std::exchange(node.pending_release, std::nullopt);
-    handle_release_reply(node, request, reply.outcome);
+  const std::size_t index = reply.server.get();
+  ServerState& server = servers_.at(index);
+  if (server.pending_release && server.pending_release->id == reply.request) {
+    const PendingRequest request = *std::exchange(server.pending_release, std::nullopt);
+    handle_release_reply(server, request, reply.outcome);
   } else {
-    RR_ASSERT(node.pending && node.pending->id == reply.request);
-    const PendingRequest request = *std::exchange(node.pending, std::nullopt);
+    RR_ASSERT(server.pending && server.pending->id == reply.request);
+    const PendingRequest request = *std::exchange(server.pending, std::nullopt);
     switch (request.kind) {
       case RequestKind::acquire:
       case RequestKind::heal:
         handle_acquire_reply(index, request, reply.outcome);
         break;
       case RequestKind::renew:
-        handle_renew_reply(node, request, reply.outcome);
+        handle_renew_reply(server, request, reply.outcome);
         break;
       case RequestKind::queue:
-        handle_queue_reply(node, reply.outcome);
+        handle_queue_reply(server, reply.outcome);
         break;
       case RequestKind::release:
         RR_UNREACHABLE();
@@ -125,7 +125,7 @@ void Lease::on(const Release& release) {
   if (state_ == State::held || left_to_expire) keep_until_ = release.keep_until;
   // The key may have outlasted a lease that could not be renewed.
   const bool expired =
-      state_ == State::lost && std::ranges::none_of(nodes_, &ServerState::lost_key);
+      state_ == State::lost && std::ranges::none_of(servers_, &ServerState::lost_key);
   if (expired && !left_to_expire) keep_until_ = std::min(release.keep_until, hold_until_);
   end_ = release.end;
   if (end_) end_->lost_lock = state_ == State::lost && end_->verdict.ending != Ending::lost;
@@ -156,9 +156,9 @@ void Lease::on(const Abandon&) {
 /// Backdates the pending requests. A held lease is not shortened, because the clock may only have
 /// been set; an immediate renewal checks it against the servers instead.
 void Lease::on(const ClockJumped& jump) {
-  for (ServerState& node : nodes_) {
-    if (node.pending) node.pending->sent = node.pending->sent - jump.missed;
-    if (state_ == State::acquiring) node.lease_end = node.lease_end - jump.missed;
+  for (ServerState& server : servers_) {
+    if (server.pending) server.pending->sent = server.pending->sent - jump.missed;
+    if (state_ == State::acquiring) server.lease_end = server.lease_end - jump.missed;
   }
   if (state_ != State::held) return;
   next_round_at_ = now_;
@@ -234,17 +234,17 @@ void Lease::on(const Tick&) {
 
 TimePoint Lease::valid_until() const {
   std::vector<TimePoint> ends;
-  ends.reserve(nodes_.size());
-  for (const ServerState& node : nodes_) ends.push_back(node.lease_end);
+  ends.reserve(servers_.size());
+  for (const ServerState& server : servers_) ends.push_back(server.lease_end);
   return core::valid_until(std::move(ends));
 }
 
 void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
-  ServerState& node = nodes_[index];
+  ServerState& server = servers_[index];
   // If a slow server executes our acquire late, the release that follows it must notify the next
   // waiter, because we may have exited by then.
-  const bool follows_acquire = node.pending && sets_key(node.pending->kind);
-  const bool may_have_waiters = node.in_queue || nodes_.size() == 1;
+  const bool follows_acquire = server.pending && sets_key(server.pending->kind);
+  const bool may_have_waiters = server.in_queue || servers_.size() == 1;
   const bool releases = kind == RequestKind::release;
   const bool ends = releases && attempt == attempt_;
   const Duration life = releases ? Duration() : min_key_life();
@@ -257,21 +257,21 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
                   .keep = ends ? kept_for() : life,
                   .end = ends ? end_ : std::nullopt};
   if (kind == RequestKind::acquire) request.checks_pause = state_ == State::acquiring;
-  if (kind == RequestKind::queue) request.checks_pause = node.report.paused;
-  if (config_.once) add_occurrence(request, node);
-  std::optional<PendingRequest>& pending = releases ? node.pending_release : node.pending;
+  if (kind == RequestKind::queue) request.checks_pause = server.report.paused;
+  if (config_.once) add_occurrence(request, server);
+  std::optional<PendingRequest>& pending = releases ? server.pending_release : server.pending;
   RR_ASSERT(!pending);  // invariant (2)
   pending = {.id = request.id,
              .kind = kind,
              .attempt = attempt,
              .fence = fence_,
              .sent = now_,
-             .written_at = node.up ? now_ : TimePoint::never(),
+             .written_at = server.up ? now_ : TimePoint::never(),
              .hand_over = request.hand_over};
   if (request.start) pending->records = request.start->state;
-  if (node.up) record_written(node, *pending);
-  if (kind == RequestKind::queue) node.in_queue = node.queue_requested = true;
-  if (!releases && node.report.awaiting_since.is_never()) node.report.awaiting_since = now_;
+  if (server.up) record_written(server, *pending);
+  if (kind == RequestKind::queue) server.in_queue = server.queue_requested = true;
+  if (!releases && server.report.awaiting_since.is_never()) server.report.awaiting_since = now_;
   effects_.emplace_back(Send{ServerIndex(index), std::move(request)});
 }
 
@@ -285,11 +285,11 @@ Duration Lease::kept_for() const {
 /// orphaned by a failed attempt would block other hosts for that long.
 Duration Lease::min_key_life() const {
   if (state_ == State::held) return std::max(hold_until_, now_) - now_;
-  return nodes_.size() == 1 ? config_.min_hold : Duration();
+  return servers_.size() == 1 ? config_.min_hold : Duration();
 }
 
-void Lease::record_reply(ServerState& node, const Outcome& outcome) const {
-  ServerReport& report = node.report;
+void Lease::record_reply(ServerState& server, const Outcome& outcome) const {
+  ServerReport& report = server.report;
   report.reply_code = outcome.reply_code;
   report.remaining = outcome.remaining;
   report.holder = outcome.holder;
@@ -325,9 +325,9 @@ void Lease::record_reply(ServerState& node, const Outcome& outcome) const {
 }
 
 std::optional<std::size_t> Lease::find_duplicate(std::size_t index) const {
-  const std::string& server = nodes_[index].server;
-  for (std::size_t i = 0; i < nodes_.size() && !server.empty(); ++i) {
-    if (i != index && nodes_[i].server == server) return i;
+  const std::string& id = servers_[index].id;
+  for (std::size_t i = 0; i < servers_.size() && !id.empty(); ++i) {
+    if (i != index && servers_[i].id == id) return i;
   }
   return std::nullopt;
 }

@@ -75,8 +75,8 @@ class Lease {
   Duration connect_limit() const;
   /// past() unless a quorum holds our token.
   TimePoint valid_until() const;
-  const ServerReport& report(ServerIndex node) const { return nodes_.at(node.get()).report; }
-  bool may_have_key(ServerIndex node) const { return nodes_.at(node.get()).may_have_key; }
+  const ServerReport& report(ServerIndex server) const { return servers_.at(server.get()).report; }
+  bool may_have_key(ServerIndex server) const { return servers_.at(server.get()).may_have_key; }
   /// The latest report of another holder, if any.
   const std::optional<ServerReport>& last_held() const { return last_held_; }
   /// Whether the last failed attempt had enough replies, so that last_held() explains the wait.
@@ -91,7 +91,7 @@ class Lease {
   /// histories show that this run ended without recording a result.
   std::optional<PastRun> unfinished_run() const;
   /// Whether the server has yet to store result(), or the cancellation of our start.
-  bool needs_record(ServerIndex node) const { return needs_record(nodes_.at(node.get())); }
+  bool needs_record(ServerIndex server) const { return needs_record(servers_.at(server.get())); }
 
  private:
   /// How long a run without --wait retries after a failed attempt.
@@ -115,7 +115,7 @@ class Lease {
   struct ServerState {
     // Connection and requests.
     ServerReport report;
-    std::string server;                     ///< see Outcome::server
+    std::string id;                         ///< see Outcome::server_id
     std::optional<PendingRequest> pending;  ///< an acquire, heal, renew or queue
     std::optional<PendingRequest> pending_release;
     TimePoint retry_at = TimePoint::never();  ///< of a failed request, or of a release
@@ -182,16 +182,16 @@ class Lease {
   std::uint32_t choose_slot() const;
   std::size_t free_count(std::uint32_t slot) const;
   bool sees_free_slot() const;
-  bool has_other_slot(const ServerState& node) const;
-  void send_acquire(std::size_t node);
-  void handle_acquire_reply(std::size_t node, const PendingRequest& request,
+  bool has_other_slot(const ServerState& server) const;
+  void send_acquire(std::size_t index);
+  void handle_acquire_reply(std::size_t index, const PendingRequest& request,
                             const Outcome& outcome);
-  void record_grant(ServerState& node, const PendingRequest& request, const Outcome& outcome);
+  void record_grant(ServerState& server, const PendingRequest& request, const Outcome& outcome);
   void evaluate_attempt();
   bool detect_invalid_list();
   bool other_holder_outlasts_ttl() const;
   void grant_or_raise();
-  void send_raise(std::size_t node);
+  void send_raise(std::size_t index);
   bool waits_for_stragglers(std::int64_t fraction);
   void grant();
   void fail_attempt(Refusal why, Retry retry);
@@ -207,24 +207,24 @@ class Lease {
   TimePoint acquiring_wakeup() const;
 
   // The occurrence (lease_occurrence.cpp).
-  void add_occurrence(Request& request, const ServerState& node) const;
-  bool ends_occurrence(const ServerState& node) const;
-  void read_starts(ServerState& node, const PendingRequest& request, const Outcome& outcome);
+  void add_occurrence(Request& request, const ServerState& server) const;
+  bool ends_occurrence(const ServerState& server) const;
+  void read_starts(ServerState& server, const PendingRequest& request, const Outcome& outcome);
   std::size_t records_read() const;
   bool waits_for_records();
   TimePoint attempt_deadline() const;
   bool is_exhausted() const;
   bool awaits_start_of_holder() const;
-  bool lacks_start(const ServerState& node) const { return config_.once && !node.has_start; }
+  bool lacks_start(const ServerState& server) const { return config_.once && !server.has_start; }
   void set_own_result(const Verdict& verdict);
-  bool needs_record(const ServerState& node) const;
-  static void confirm_record(ServerState& node, const PendingRequest& request);
+  bool needs_record(const ServerState& server) const;
+  static void confirm_record(ServerState& server, const PendingRequest& request);
   bool is_result_recorded() const;
 
   // Timeouts and retries before the lock is granted (lease_retry.cpp).
   void start_budget();
   void mark_overdue();
-  TimePoint overdue_at(const ServerState& node) const;
+  TimePoint overdue_at(const ServerState& server) const;
   Retry retry_for(Refusal why) const;
   void plan_retry(Retry retry);
   bool breaks_tie() const;
@@ -241,9 +241,9 @@ class Lease {
   void finish_suspending();
   void begin_backoff();
   void plan_next_attempt();
-  void send_queue(std::size_t node);
-  void handle_queue_reply(ServerState& node, const Outcome& outcome);
-  void drop_queue_entry(ServerState& node);
+  void send_queue(std::size_t index);
+  void handle_queue_reply(ServerState& server, const Outcome& outcome);
+  void drop_queue_entry(ServerState& server);
   std::int64_t ahead() const;
   TimePoint quorum_free_at() const;
 
@@ -251,12 +251,13 @@ class Lease {
   void renew_and_heal();
   void begin_round();
   Duration min_round_interval() const;
-  void handle_renew_reply(ServerState& node, const PendingRequest& request, const Outcome& outcome);
-  void handle_heal_reply(std::size_t node, const PendingRequest& request, const Outcome& outcome);
-  void schedule_retry(ServerState& node);
+  void handle_renew_reply(ServerState& server, const PendingRequest& request,
+                          const Outcome& outcome);
+  void handle_heal_reply(std::size_t index, const PendingRequest& request, const Outcome& outcome);
+  void schedule_retry(ServerState& server);
   std::size_t confirmations(const ServerState& missing) const;
-  bool is_due_for_healing(const ServerState& node) const;
-  RequestKind restore_request_kind(const ServerState& node) const;
+  bool is_due_for_healing(const ServerState& server) const;
+  RequestKind restore_request_kind(const ServerState& server) const;
   void request_confirmations(const PendingRequest& found_missing);
   void evaluate_lease(TimePoint before);
   bool is_retaking() const { return retake_until_ > TimePoint::past(); }
@@ -267,34 +268,34 @@ class Lease {
   // Releasing (lease_release.cpp).
   void begin_releases(TimePoint end, Duration linger);
   void send_due_releases();
-  bool needs_release(const ServerState& node) const;
-  void record_last_holder(ServerState& node, const Outcome& outcome);
-  void handle_release_reply(ServerState& node, const PendingRequest& request,
+  bool needs_release(const ServerState& server) const;
+  void record_last_holder(ServerState& server, const Outcome& outcome);
+  void handle_release_reply(ServerState& server, const PendingRequest& request,
                             const Outcome& outcome);
   bool releases_settled() const;
-  bool is_lagging(const ServerState& node) const;
+  bool is_lagging(const ServerState& server) const;
   Duration max_linger() const;
   void finish_releasing();
   std::optional<Loss> loss_found_on_release() const;
   TimePoint release_wakeup() const;
 
   static bool sets_key(RequestKind kind);
-  void send(std::size_t node, RequestKind kind, Attempt attempt);
+  void send(std::size_t index, RequestKind kind, Attempt attempt);
   Duration kept_for() const;
   Duration min_key_life() const;
-  static void record_written(ServerState& node, const PendingRequest& request);
-  void record_reply(ServerState& node, const Outcome& outcome) const;
-  /// Another list entry that is known to be the same server as `node`.
-  std::optional<std::size_t> find_duplicate(std::size_t node) const;
+  static void record_written(ServerState& server, const PendingRequest& request);
+  void record_reply(ServerState& server, const Outcome& outcome) const;
+  /// Another list entry that is known to be the same server as `index`.
+  std::optional<std::size_t> find_duplicate(std::size_t index) const;
   Duration error_backoff() const;
-  std::size_t quorum() const { return quorum_of(nodes_.size()); }
+  std::size_t quorum() const { return quorum_of(servers_.size()); }
 
   // All phases.
   const LeaseConfig config_;
   const Random& random_;
   State state_ = State::idle;
   TimePoint now_ = TimePoint::past();
-  std::vector<ServerState> nodes_;
+  std::vector<ServerState> servers_;
   std::uint64_t next_request_ = 1;
   TimePoint phase_end_ =
       TimePoint::never();  ///< deadline of rolling_back, backing_off or releasing

@@ -36,24 +36,24 @@ void Lease::begin_attempt() {
   records_until_ = TimePoint::never();
   handing_over_ = false;
   fence_ = FencingToken();
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    ServerState& node = nodes_[i];
-    node.holds = false;
-    node.replied = false;
-    node.previous_run.reset();
-    node.was_free = false;
-    node.starts.reset();
-    node.has_start = false;
-    node.lost_key = false;
-    node.foreign = false;
-    node.release_refused = false;
-    node.counter = FencingToken();
-    node.raise_target = FencingToken();
-    node.lease_end = TimePoint::past();
-    node.confirmed = TimePoint::past();
-    node.missing = TimePoint::past();
-    node.errors = 0;
-    node.report.overdue = false;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    ServerState& server = servers_[i];
+    server.holds = false;
+    server.replied = false;
+    server.previous_run.reset();
+    server.was_free = false;
+    server.starts.reset();
+    server.has_start = false;
+    server.lost_key = false;
+    server.foreign = false;
+    server.release_refused = false;
+    server.counter = FencingToken();
+    server.raise_target = FencingToken();
+    server.lease_end = TimePoint::past();
+    server.confirmed = TimePoint::past();
+    server.missing = TimePoint::past();
+    server.errors = 0;
+    server.report.overdue = false;
     send_acquire(i);
   }
   mark_overdue();
@@ -77,9 +77,9 @@ std::uint32_t Lease::choose_slot() const {
 /// Counts the servers that reported this slot free in the current or just finished attempt.
 std::size_t Lease::free_count(std::uint32_t slot) const {
   return static_cast<std::size_t>(
-      std::count_if(nodes_.begin(), nodes_.end(), [slot](const ServerState& node) {
-        const bool reported = node.replied && slot < node.report.slots.size();
-        return reported && node.report.slots[slot].empty();
+      std::count_if(servers_.begin(), servers_.end(), [slot](const ServerState& server) {
+        const bool reported = server.replied && slot < server.report.slots.size();
+        return reported && server.report.slots[slot].empty();
       }));
 }
 
@@ -89,77 +89,78 @@ bool Lease::sees_free_slot() const {
 
 /// Whether the server may still hold our key for another slot, which has to be released before the
 /// next acquire.
-bool Lease::has_other_slot(const ServerState& node) const {
-  return node.may_have_key &&
-         slot_of(node.key_attempt, config_.slots) != slot_of(attempt_, config_.slots);
+bool Lease::has_other_slot(const ServerState& server) const {
+  return server.may_have_key &&
+         slot_of(server.key_attempt, config_.slots) != slot_of(attempt_, config_.slots);
 }
 
 void Lease::send_acquire(std::size_t index) {
-  ServerState& node = nodes_[index];
-  if (node.pending || node.pending_release || node.replied) return;
-  if (has_other_slot(node)) return send(index, RequestKind::release, node.key_attempt);
-  ServerReport previous = std::exchange(node.report, {});
-  node.report.uptime_hidden = previous.uptime_hidden;
-  node.report.round_trip = previous.round_trip;
-  node.report.latency = previous.latency;
-  node.report.previous_reason = std::move(previous.reason);
-  node.report.previous_holder = std::move(previous.holder);
+  ServerState& server = servers_[index];
+  if (server.pending || server.pending_release || server.replied) return;
+  if (has_other_slot(server)) return send(index, RequestKind::release, server.key_attempt);
+  ServerReport previous = std::exchange(server.report, {});
+  server.report.uptime_hidden = previous.uptime_hidden;
+  server.report.round_trip = previous.round_trip;
+  server.report.latency = previous.latency;
+  server.report.previous_reason = std::move(previous.reason);
+  server.report.previous_holder = std::move(previous.holder);
   send(index, RequestKind::acquire, attempt_);
 }
 
 void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& request,
                                  const Outcome& outcome) {
-  ServerState& node = nodes_[index];
+  ServerState& server = servers_[index];
   const bool denied =
       outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::below_min_uptime ||
       outcome.reply_code == ReplyCode::refused || outcome.reply_code == ReplyCode::misconfigured ||
       outcome.reply_code == ReplyCode::is_sentinel || outcome.reply_code == ReplyCode::finished ||
       outcome.reply_code == ReplyCode::invalid_record;
-  if (denied && node.key_attempt == request.attempt) node.may_have_key = false;
-  if (denied && request.records) node.may_have_start = false;
-  read_starts(node, request, outcome);
+  if (denied && server.key_attempt == request.attempt) server.may_have_key = false;
+  if (denied && request.records) server.may_have_start = false;
+  read_starts(server, request, outcome);
   if (outcome.reply_code != ReplyCode::unknown && !request.written_at.is_never()) {
-    node.report.round_trip = now_ - request.written_at;
-    node.report.latency = now_ - request.sent;
+    server.report.round_trip = now_ - request.written_at;
+    server.report.latency = now_ - request.sent;
   }
   if (request.attempt != attempt_) return;
-  node.replied = true;
-  if (!outcome.server.empty()) node.server = outcome.server;
+  server.replied = true;
+  if (!outcome.server_id.empty()) server.id = outcome.server_id;
   // The server does not have our key, and its restart may have erased a contender's.
-  if (outcome.reply_code == ReplyCode::below_min_uptime) node.missing = request.sent;
-  record_reply(node, outcome);
+  if (outcome.reply_code == ReplyCode::below_min_uptime) server.missing = request.sent;
+  record_reply(server, outcome);
   if (state_ == State::held) {
     handle_heal_reply(index, request, outcome);
   } else if (state_ == State::acquiring) {
-    node.was_free =
+    server.was_free =
         outcome.reply_code == ReplyCode::granted || outcome.reply_code == ReplyCode::finished;
-    node.previous_run = outcome.previous_run;
-    if (node.previous_run)
-      node.previous_run->age = node.previous_run->age - (now_ - attempt_began_);
-    if (outcome.reply_code == ReplyCode::held) set_last_held(node.report);
-    if (outcome.reply_code == ReplyCode::granted) record_grant(node, request, outcome);
+    server.previous_run = outcome.previous_run;
+    if (server.previous_run)
+      server.previous_run->age = server.previous_run->age - (now_ - attempt_began_);
+    if (outcome.reply_code == ReplyCode::held) set_last_held(server.report);
+    if (outcome.reply_code == ReplyCode::granted) record_grant(server, request, outcome);
   }
 }
 
-void Lease::record_grant(ServerState& node, const PendingRequest& request, const Outcome& outcome) {
+void Lease::record_grant(ServerState& server, const PendingRequest& request,
+                         const Outcome& outcome) {
   // A pending release would delete the key that was just granted.
-  RR_ASSERT(!node.pending_release);
-  node.holds = true;
-  node.in_history = true;
-  confirm_record(node, request);
-  node.lost_key = false;
-  node.foreign = false;
-  node.errors = 0;
-  node.lease_end = std::max(node.lease_end, lease_end(request.sent, config_.timing));
-  node.counter = outcome.fence;
+  RR_ASSERT(!server.pending_release);
+  server.holds = true;
+  server.in_history = true;
+  confirm_record(server, request);
+  server.lost_key = false;
+  server.foreign = false;
+  server.errors = 0;
+  server.lease_end = std::max(server.lease_end, lease_end(request.sent, config_.timing));
+  server.counter = outcome.fence;
   // A key requested before this round began still has to be renewed in this round.
-  node.renewed_in = request.sent >= round_began_ ? round_ : 0;
-  node.retry_at = TimePoint::never();
+  server.renewed_in = request.sent >= round_began_ ? round_ : 0;
+  server.retry_at = TimePoint::never();
 }
 
 /// How many servers have granted this attempt.
 std::size_t Lease::grant_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::holds));
+  return static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::holds));
 }
 
 /// An attempt ends as soon as no pending reply can change its result.
@@ -174,10 +175,10 @@ void Lease::evaluate_attempt() {
   std::size_t held = 0;
   std::size_t finished = 0;
   std::size_t outstanding = 0;
-  for (const ServerState& node : nodes_) {
-    if (node.replied && node.report.reply_code == ReplyCode::held) ++held;
-    if (node.replied && node.report.reply_code == ReplyCode::finished) ++finished;
-    if (!node.replied && !node.report.overdue) ++outstanding;
+  for (const ServerState& server : servers_) {
+    if (server.replied && server.report.reply_code == ReplyCode::held) ++held;
+    if (server.replied && server.report.reply_code == ReplyCode::finished) ++finished;
+    if (!server.replied && !server.report.overdue) ++outstanding;
   }
   if (grant_count() >= quorum() && other_holder_outlasts_ttl()) {
     fail_attempt(Refusal::unconfirmed, Retry::until_timeout);
@@ -210,12 +211,12 @@ void Lease::evaluate_attempt() {
 /// Detects definite errors: a server listed twice would vote twice, and a Sentinel never votes.
 bool Lease::detect_invalid_list() {
   bool invalid = false;
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    ServerState& node = nodes_[i];
-    if (!node.replied) continue;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    ServerState& server = servers_[i];
+    if (!server.replied) continue;
     const std::optional<std::size_t> duplicate_of = find_duplicate(i);
-    if (duplicate_of) node.report.duplicate_of = ServerIndex(*duplicate_of);
-    invalid = invalid || duplicate_of || node.report.reply_code == ReplyCode::is_sentinel;
+    if (duplicate_of) server.report.duplicate_of = ServerIndex(*duplicate_of);
+    invalid = invalid || duplicate_of || server.report.reply_code == ReplyCode::is_sentinel;
   }
   return invalid;
 }
@@ -223,9 +224,10 @@ bool Lease::detect_invalid_list() {
 /// Whether another running holder's remaining TTL exceeds our TTL. A restarted server may have lost
 /// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
-  return std::any_of(nodes_.begin(), nodes_.end(), [this](const ServerState& node) {
-    const bool held = node.replied && node.report.reply_code == ReplyCode::held && node.report.runs;
-    const Duration remaining = node.report.slot_remaining.value_or(node.report.remaining);
+  return std::any_of(servers_.begin(), servers_.end(), [this](const ServerState& server) {
+    const bool held =
+        server.replied && server.report.reply_code == ReplyCode::held && server.report.runs;
+    const Duration remaining = server.report.slot_remaining.value_or(server.report.remaining);
     return held && !remaining.is_infinite() && remaining > config_.timing.ttl;
   });
 }
@@ -233,16 +235,16 @@ bool Lease::other_holder_outlasts_ttl() const {
 /// How many servers have reported this holder in the current attempt.
 std::size_t Lease::held_count(const std::string& holder_id) const {
   return static_cast<std::size_t>(
-      std::ranges::count_if(nodes_, [&holder_id](const ServerState& node) {
-        return node.replied && node.report.reply_code == ReplyCode::held &&
-               node.report.holder_id == holder_id;
+      std::ranges::count_if(servers_, [&holder_id](const ServerState& server) {
+        return server.replied && server.report.reply_code == ReplyCode::held &&
+               server.report.holder_id == holder_id;
       }));
 }
 
 /// The largest number of servers held by any single other holder.
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
-  for (const ServerState& one : nodes_) {
+  for (const ServerState& one : servers_) {
     if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
     max_count = std::max(max_count, held_count(one.report.holder_id));
   }
@@ -253,12 +255,12 @@ std::size_t Lease::max_held_by_other() const {
 bool Lease::is_held() const {
   if (max_held_by_other() < quorum()) return false;
   for (std::uint32_t slot = 0; config_.slots > 1 && slot < config_.slots; ++slot) {
-    std::map<std::string, std::size_t> servers;
+    std::map<std::string, std::size_t> votes;
     std::size_t max_count = 0;
-    for (const ServerState& node : nodes_) {
-      const bool reported = node.replied && slot < node.report.slots.size();
-      if (!reported || node.report.slots[slot].empty()) continue;
-      max_count = std::max(max_count, ++servers[node.report.slots[slot]]);
+    for (const ServerState& server : servers_) {
+      const bool reported = server.replied && slot < server.report.slots.size();
+      if (!reported || server.report.slots[slot].empty()) continue;
+      max_count = std::max(max_count, ++votes[server.report.slots[slot]]);
     }
     if (max_count < quorum()) return false;
   }
@@ -268,11 +270,11 @@ bool Lease::is_held() const {
 Refusal Lease::refusal_of_votes() const {
   const auto count_replies = [this](ReplyCode reply_code) {
     return static_cast<std::size_t>(
-        std::count_if(nodes_.begin(), nodes_.end(), [reply_code](const ServerState& node) {
-          return node.replied && node.report.reply_code == reply_code;
+        std::count_if(servers_.begin(), servers_.end(), [reply_code](const ServerState& server) {
+          return server.replied && server.report.reply_code == reply_code;
         }));
   };
-  const std::size_t blocking = nodes_.size() - quorum() + 1;
+  const std::size_t blocking = servers_.size() - quorum() + 1;
   if (max_held_by_other() >= quorum()) return is_held() ? Refusal::held : Refusal::contended;
   if (count_replies(ReplyCode::misconfigured) >= blocking) return Refusal::misconfigured;
   if (count_replies(ReplyCode::refused) >= blocking) return Refusal::denied;
@@ -280,8 +282,8 @@ Refusal Lease::refusal_of_votes() const {
 }
 
 std::size_t Lease::paused_count() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(nodes_, [](const ServerState& node) { return node.report.paused; }));
+  return static_cast<std::size_t>(std::ranges::count_if(
+      servers_, [](const ServerState& server) { return server.report.paused; }));
 }
 
 /// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
@@ -290,8 +292,10 @@ void Lease::set_last_held(const ServerReport& report) {
   const bool in_minority =
       report.reply_code == ReplyCode::held && held_count(report.holder_id) < quorum();
   if (in_minority && max_held_by_other() >= quorum()) return;
-  const auto held = static_cast<std::size_t>(std::ranges::count_if(
-      nodes_, [](const ServerState& node) { return node.report.reply_code == ReplyCode::held; }));
+  const auto held =
+      static_cast<std::size_t>(std::ranges::count_if(servers_, [](const ServerState& server) {
+        return server.report.reply_code == ReplyCode::held;
+      }));
   const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
   if (report.paused == paused) last_held_ = report;
 }
@@ -299,9 +303,9 @@ void Lease::set_last_held(const ServerReport& report) {
 /// Whether all blocking keys are pauses or were kept after a run. Unlike the key of a contender,
 /// even one such key is a reason not to run.
 bool Lease::is_blocked_on_purpose() const {
-  return std::ranges::all_of(nodes_, [](const ServerState& node) {
-    return !node.replied || node.report.reply_code != ReplyCode::held || node.report.finished ||
-           node.report.paused;
+  return std::ranges::all_of(servers_, [](const ServerState& server) {
+    return !server.replied || server.report.reply_code != ReplyCode::held ||
+           server.report.finished || server.report.paused;
   });
 }
 
@@ -309,11 +313,11 @@ bool Lease::is_blocked_on_purpose() const {
 /// stays the same, whereas that of a contender changes with each attempt.
 bool Lease::may_be_held_on_unreachable() const {
   std::size_t unknown = 0;
-  for (const ServerState& node : nodes_) {
-    const ServerReport& report = node.report;
-    if (node.replied && report.reply_code == ReplyCode::held) {
+  for (const ServerState& server : servers_) {
+    const ServerReport& report = server.report;
+    if (server.replied && report.reply_code == ReplyCode::held) {
       if (report.holder.empty() || report.holder != report.previous_holder) return false;
-    } else if (!node.holds) {
+    } else if (!server.holds) {
       ++unknown;
     }
   }
@@ -326,20 +330,20 @@ bool Lease::may_be_held_on_unreachable() const {
 /// key, would produce duplicate tokens.
 void Lease::grant_or_raise() {
   if (waits_for_stragglers(kStragglerFraction)) return;
-  for (const ServerState& node : nodes_) {
-    if (node.holds) fence_ = std::max(fence_, node.counter);
+  for (const ServerState& server : servers_) {
+    if (server.holds) fence_ = std::max(fence_, server.counter);
   }
   std::size_t agreeing = 0;
   std::size_t possible = 0;
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
     send_raise(i);
-    const ServerState& node = nodes_[i];
-    if (node.holds && node.counter >= fence_ && !lacks_start(node)) {
+    const ServerState& server = servers_[i];
+    if (server.holds && server.counter >= fence_ && !lacks_start(server)) {
       ++agreeing;
       continue;
     }
-    const bool outstanding = node.pending || !node.replied;
-    if (outstanding && !node.report.overdue) ++possible;
+    const bool outstanding = server.pending || !server.replied;
+    if (outstanding && !server.report.overdue) ++possible;
   }
   if (agreeing >= quorum()) {
     grant();
@@ -350,10 +354,10 @@ void Lease::grant_or_raise() {
 
 /// The same request records our start of the occurrence.
 void Lease::send_raise(std::size_t index) {
-  ServerState& node = nodes_[index];
-  if (!node.holds || node.pending || node.raise_target >= fence_) return;
-  if (node.counter >= fence_ && !lacks_start(node)) return;
-  node.raise_target = fence_;
+  ServerState& server = servers_[index];
+  if (!server.holds || server.pending || server.raise_target >= fence_) return;
+  if (server.counter >= fence_ && !lacks_start(server)) return;
+  server.raise_target = fence_;
   send(index, RequestKind::renew, attempt_);
 }
 
@@ -365,18 +369,18 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
   }
   const bool within_timeout = now_ < stragglers_until_;
   // No reply is imminent from a server that is disconnected or has a release pending.
-  return std::any_of(nodes_.begin(), nodes_.end(), [within_timeout](const ServerState& node) {
-    return node.up && !node.pending_release && !node.replied && !node.report.overdue &&
-           (within_timeout || node.suspect);
+  return std::any_of(servers_.begin(), servers_.end(), [within_timeout](const ServerState& server) {
+    return server.up && !server.pending_release && !server.replied && !server.report.overdue &&
+           (within_timeout || server.suspect);
   });
 }
 
 /// A run's entry and its key are written and removed together, so an unfinished entry on a server
 /// without that key belongs to a run that has died, or whose release has missed this server.
 std::optional<PastRun> Lease::unfinished_run() const {
-  if (static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::was_free)) < quorum())
+  if (static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::was_free)) < quorum())
     return std::nullopt;
-  for (const ServerState& candidate : nodes_) {
+  for (const ServerState& candidate : servers_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;
     // The servers on which it may have held the lock. Without a quorum it did not start COMMAND.
@@ -384,11 +388,11 @@ std::optional<PastRun> Lease::unfinished_run() const {
     std::size_t certain = 0;
     bool ended = false;
     bool superseded = false;
-    for (const ServerState& node : nodes_) {
-      const std::optional<PastRun>& other = node.previous_run;
-      if (!node.was_free || (other && other->unfinished)) {
+    for (const ServerState& server : servers_) {
+      const std::optional<PastRun>& other = server.previous_run;
+      if (!server.was_free || (other && other->unfinished)) {
         ++possible;
-        if (node.was_free && other->id == run->id) ++certain;
+        if (server.was_free && other->id == run->id) ++certain;
       } else if (other) {
         ended = ended || other->id == run->id;
         // The margin covers the delays with which different servers record one event.
@@ -412,31 +416,31 @@ void Lease::grant() {
   round_ = 0;
   round_began_ = attempt_began_;
   next_round_at_ = attempt_began_ + config_.timing.renew_interval;
-  for (ServerState& node : nodes_) {
-    node.renewed_in = 0;
-    node.healed_in = 0;
-    node.retry_at = TimePoint::never();
-    if (node.holds) continue;
-    if (!node.replied) {
+  for (ServerState& server : servers_) {
+    server.renewed_in = 0;
+    server.healed_in = 0;
+    server.retry_at = TimePoint::never();
+    if (server.holds) continue;
+    if (!server.replied) {
       // A request of an earlier attempt, or the release of another slot, may still be pending. Send
       // the acquire as soon as that completes.
-      node.retry_at = now_;
+      server.retry_at = now_;
       continue;
     }
     // Below minimum uptime only a confirmed heal can set the key, so begin the next round early.
-    if (node.report.reply_code == ReplyCode::below_min_uptime) {
+    if (server.report.reply_code == ReplyCode::below_min_uptime) {
       next_round_at_ = attempt_began_ + min_round_interval();
       continue;
     }
-    const bool contended = node.report.reply_code == ReplyCode::held;
-    node.retry_at =
+    const bool contended = server.report.reply_code == ReplyCode::held;
+    server.retry_at =
         now_ + (contended ? random_between(random_, kMinContendedRetry, kMaxContendedRetry)
                           : error_backoff());
   }
   if (config_.min_hold > config_.timing.ttl) {
     hold_until_ = now_ + config_.min_hold;
     // Renew before COMMAND starts, since it may shut down this host; see min_key_life().
-    if (nodes_.size() > 1) {
+    if (servers_.size() > 1) {
       begin_round();
       renew_and_heal();
     }
@@ -462,8 +466,8 @@ TimePoint Lease::acquiring_wakeup() const {
   TimePoint when = attempt_deadline();
   if (stragglers_until_ > now_) when = std::min(when, stragglers_until_);
   if (records_until_ > now_) when = std::min(when, records_until_);
-  for (const ServerState& node : nodes_) {
-    when = std::min(when, overdue_at(node));
+  for (const ServerState& server : servers_) {
+    when = std::min(when, overdue_at(server));
   }
   return when;
 }

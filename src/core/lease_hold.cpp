@@ -18,26 +18,26 @@ Duration Lease::min_round_interval() const {
 
 void Lease::renew_and_heal() {
   if (next_round_at_ <= now_) begin_round();
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    ServerState& node = nodes_[i];
-    if (node.pending || node.pending_release || node.report.duplicate_of) continue;
-    const bool retry_due = node.retry_at <= now_;
-    if (node.holds && (node.renewed_in < round_ || retry_due)) {
-      node.renewed_in = round_;
-      node.retry_at = TimePoint::never();
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    ServerState& server = servers_[i];
+    if (server.pending || server.pending_release || server.report.duplicate_of) continue;
+    const bool retry_due = server.retry_at <= now_;
+    if (server.holds && (server.renewed_in < round_ || retry_due)) {
+      server.renewed_in = round_;
+      server.retry_at = TimePoint::never();
       send(i, RequestKind::renew, attempt_);
-    } else if (!node.holds && (retry_due || is_due_for_healing(node))) {
-      node.healed_in = round_;
-      node.retry_at = TimePoint::never();
-      send(i, restore_request_kind(node), attempt_);
+    } else if (!server.holds && (retry_due || is_due_for_healing(server))) {
+      server.healed_in = round_;
+      server.retry_at = TimePoint::never();
+      send(i, restore_request_kind(server), attempt_);
     }
   }
 }
 
 /// Once per round. A server that lost the key or is below minimum uptime needs confirmations first.
-bool Lease::is_due_for_healing(const ServerState& node) const {
-  if (node.healed_in >= round_) return false;
-  return node.missing == TimePoint::past() || is_retaking() || confirmations(node) >= quorum();
+bool Lease::is_due_for_healing(const ServerState& server) const {
+  if (server.healed_in >= round_) return false;
+  return server.missing == TimePoint::past() || is_retaking() || confirmations(server) >= quorum();
 }
 
 /// Selects the request for a server without our key. If it never had the key: acquire. A restart
@@ -45,11 +45,11 @@ bool Lease::is_due_for_healing(const ServerState& node) const {
 /// long as that vote may count. If it lost the key: renew, which cannot create one. With
 /// confirmations, such a server or one below minimum uptime gets a heal, but only over an
 /// established connection, because it could restart again before the next connection.
-RequestKind Lease::restore_request_kind(const ServerState& node) const {
-  const bool confirmed = node.missing > TimePoint::past() && confirmations(node) >= quorum();
-  const bool retakes = is_retaking() && node.lost_key;
-  if ((confirmed || retakes) && node.up) return RequestKind::heal;
-  return node.lost_key ? RequestKind::renew : RequestKind::acquire;
+RequestKind Lease::restore_request_kind(const ServerState& server) const {
+  const bool confirmed = server.missing > TimePoint::past() && confirmations(server) >= quorum();
+  const bool retakes = is_retaking() && server.lost_key;
+  if ((confirmed || retakes) && server.up) return RequestKind::heal;
+  return server.lost_key ? RequestKind::renew : RequestKind::acquire;
 }
 
 void Lease::begin_round() {
@@ -63,39 +63,39 @@ void Lease::begin_round() {
 std::size_t Lease::confirmations(const ServerState& missing) const {
   const TimePoint since = std::max(round_began_, missing.missing);
   return static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(),
-      [since](const ServerState& node) { return node.holds && node.confirmed >= since; }));
+      servers_.begin(), servers_.end(),
+      [since](const ServerState& server) { return server.holds && server.confirmed >= since; }));
 }
 
-void Lease::handle_renew_reply(ServerState& node, const PendingRequest& request,
+void Lease::handle_renew_reply(ServerState& server, const PendingRequest& request,
                                const Outcome& outcome) {
   if (request.attempt != attempt_) return;  // stale reply for an aborted attempt
   const TimePoint before = valid_until();
-  record_reply(node, outcome);
+  record_reply(server, outcome);
   switch (outcome.reply_code) {
     case ReplyCode::granted:
       // The server may have had the key all along, if its reply to the acquire was lost.
-      node.holds = true;
-      node.lost_key = false;
-      node.foreign = false;
-      node.lease_end = std::max(node.lease_end, lease_end(request.sent, config_.timing));
-      node.confirmed = request.sent;
-      confirm_record(node, request);
-      node.errors = 0;
+      server.holds = true;
+      server.lost_key = false;
+      server.foreign = false;
+      server.lease_end = std::max(server.lease_end, lease_end(request.sent, config_.timing));
+      server.confirmed = request.sent;
+      confirm_record(server, request);
+      server.errors = 0;
       // The counter has reached the number in the request, which may be less than fence_ by now.
-      if (outcome.raised) node.counter = std::max(node.counter, request.fence);
+      if (outcome.raised) server.counter = std::max(server.counter, request.fence);
       break;
     case ReplyCode::held:
     case ReplyCode::foreign:
     case ReplyCode::gone:
-      node.holds = false;
-      node.lost_key = true;
-      node.foreign = outcome.reply_code != ReplyCode::gone;
-      node.may_have_key = false;
-      node.lease_end = TimePoint::past();
-      node.missing = request.sent;
-      node.retry_at = TimePoint::never();
-      if (is_retaking()) node.healed_in = 0;
+      server.holds = false;
+      server.lost_key = true;
+      server.foreign = outcome.reply_code != ReplyCode::gone;
+      server.may_have_key = false;
+      server.lease_end = TimePoint::past();
+      server.missing = request.sent;
+      server.retry_at = TimePoint::never();
+      if (is_retaking()) server.healed_in = 0;
       break;
     case ReplyCode::below_min_uptime:
     case ReplyCode::finished:
@@ -106,11 +106,11 @@ void Lease::handle_renew_reply(ServerState& node, const PendingRequest& request,
     case ReplyCode::is_sentinel:
     case ReplyCode::unknown:
       // Not a loss: the previous lease_end of this server still applies.
-      schedule_retry(node);
+      schedule_retry(server);
       break;
   }
   if (state_ != State::held) return;
-  if (node.missing == request.sent) request_confirmations(request);
+  if (server.missing == request.sent) request_confirmations(request);
   evaluate_lease(before);
 }
 
@@ -123,23 +123,23 @@ void Lease::request_confirmations(const PendingRequest& found_missing) {
 
 void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
                               const Outcome& outcome) {
-  ServerState& node = nodes_[index];
+  ServerState& server = servers_[index];
   switch (outcome.reply_code) {
     case ReplyCode::granted: {
       if (const std::optional<std::size_t> duplicate_of = find_duplicate(index)) {
         // Both entries are the same server, with one vote and one key; the other entry releases it.
-        node.report.duplicate_of = ServerIndex(*duplicate_of);
-        node.may_have_key = false;
+        server.report.duplicate_of = ServerIndex(*duplicate_of);
+        server.may_have_key = false;
         return;
       }
       const TimePoint before = valid_until();
       // The counter proves that another run has held the lock since our key was lost.
       if (is_retaking() && outcome.fence > fence_) {
-        node.foreign = true;
+        server.foreign = true;
         evaluate_lease(before);
         return;
       }
-      record_grant(node, request, outcome);
+      record_grant(server, request, outcome);
       evaluate_lease(before);
       break;
     }
@@ -147,13 +147,13 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
     case ReplyCode::foreign:
     case ReplyCode::gone:
       // The key may belong to a contender that is about to release it.
-      node.foreign = true;
-      schedule_retry(node);
+      server.foreign = true;
+      schedule_retry(server);
       if (is_retaking()) evaluate_lease(valid_until());
       break;
     case ReplyCode::below_min_uptime:
       request_confirmations(request);
-      schedule_retry(node);
+      schedule_retry(server);
       break;
     case ReplyCode::finished:
     case ReplyCode::invalid_record:
@@ -162,20 +162,21 @@ void Lease::handle_heal_reply(std::size_t index, const PendingRequest& request,
     case ReplyCode::misconfigured:
     case ReplyCode::is_sentinel:
     case ReplyCode::unknown:
-      schedule_retry(node);
+      schedule_retry(server);
       break;
   }
 }
 
 /// Retries quickly while the server may be needed for a quorum. Otherwise backs off exponentially,
 /// down to once per round, but less far if a contender's key is there, which may be released soon.
-void Lease::schedule_retry(ServerState& node) {
+void Lease::schedule_retry(ServerState& server) {
   const Duration backoff = error_backoff();
-  const int doublings = std::min(node.errors, node.report.reply_code == ReplyCode::held ? 2 : 8);
-  ++node.errors;
-  const bool needed = confirmations(node) < quorum();
+  const int doublings =
+      std::min(server.errors, server.report.reply_code == ReplyCode::held ? 2 : 8);
+  ++server.errors;
+  const bool needed = confirmations(server) < quorum();
   const TimePoint when = now_ + (needed ? backoff : backoff * (std::int64_t{1} << doublings));
-  node.retry_at = when < next_round_at_ ? when : TimePoint::never();
+  server.retry_at = when < next_round_at_ ? when : TimePoint::never();
 }
 
 void Lease::evaluate_lease(TimePoint before) {
@@ -187,8 +188,8 @@ void Lease::evaluate_lease(TimePoint before) {
   }
   // If the lease was valid until this reply, it ended through a lost key rather than by expiry.
   const bool key_lost = before > now_ || is_retaking();
-  const bool foreign = std::any_of(nodes_.begin(), nodes_.end(), [](const ServerState& node) {
-    return node.lost_key && node.foreign;
+  const bool foreign = std::any_of(servers_.begin(), servers_.end(), [](const ServerState& server) {
+    return server.lost_key && server.foreign;
   });
   if (key_lost && !foreign && config_.retakes) {
     if (!is_retaking()) begin_retaking(before);
@@ -209,17 +210,17 @@ void Lease::begin_retaking(TimePoint until) {
 
 void Lease::finish_retaking() {
   retake_until_ = TimePoint::past();
-  for (const ServerState& node : nodes_) {
-    if (node.holds) fence_ = std::max(fence_, node.counter);
+  for (const ServerState& server : servers_) {
+    if (server.holds) fence_ = std::max(fence_, server.counter);
   }
   effects_.emplace_back(Retaken{fence_});
 }
 
 TimePoint Lease::held_wakeup() const {
   TimePoint when = is_retaking() ? retake_until_ : valid_until();
-  for (const ServerState& node : nodes_) {
-    if (node.pending || node.pending_release || node.report.duplicate_of) continue;
-    when = std::min({when, next_round_at_, node.retry_at});
+  for (const ServerState& server : servers_) {
+    if (server.pending || server.pending_release || server.report.duplicate_of) continue;
+    when = std::min({when, next_round_at_, server.retry_at});
   }
   return when;
 }

@@ -13,12 +13,12 @@
 
 namespace redlock::core {
 
-void Lease::add_occurrence(Request& request, const ServerState& node) const {
+void Lease::add_occurrence(Request& request, const ServerState& server) const {
   Start own{.run = config_.id, .attempt = attempt_};
   if (request.kind == RequestKind::release) {
-    request.notifies_all = ends_occurrence(node);
-    const bool follows_start = node.pending && node.pending->records;
-    if (!needs_record(node) && !follows_start) return;
+    request.notifies_all = ends_occurrence(server);
+    const bool follows_start = server.pending && server.pending->records;
+    if (!needs_record(server) && !follows_start) return;
     own.state = Start::State::cancelled;
     request.start = result_.value_or(own);
   } else if (state_ == State::acquiring) {
@@ -26,34 +26,35 @@ void Lease::add_occurrence(Request& request, const ServerState& node) const {
     request.reads_starts = request.kind == RequestKind::acquire;
     // A run without attempts must not take the lock even briefly, or other runs would be refused.
     if (!ignores_server_counts_) request.max_starts = config_.max_starts;
-    if (!request.reads_starts || nodes_.size() == 1) request.start = own;
+    if (!request.reads_starts || servers_.size() == 1) request.start = own;
   }
 }
 
 /// Whether all waiters on this server have to be notified. Any other failure concerns only the
 /// next.
-bool Lease::ends_occurrence(const ServerState& node) const {
+bool Lease::ends_occurrence(const ServerState& server) const {
   // The last attempt may have died without notifying them.
   if (!result_) return last_refusal_ == Refusal::exhausted;
-  if (result_->state == Start::State::succeeded) return !node.has_result;
+  if (result_->state == Start::State::succeeded) return !server.has_result;
   return other_starts().size() + 1 == config_.max_starts;
 }
 
-void Lease::read_starts(ServerState& node, const PendingRequest& request, const Outcome& outcome) {
+void Lease::read_starts(ServerState& server, const PendingRequest& request,
+                        const Outcome& outcome) {
   const bool granted_or_ending =
       state_ == State::held || state_ == State::lost || state_ == State::releasing;
   if (!outcome.starts || granted_or_ending) return;
   const Starts& starts = *outcome.starts;
   // A queue entry or a reservation outlives a reconnect. It must be handed over if this reply ends
   // the wait without the lock.
-  if (ticket_ > 0) node.in_queue = true;
-  node.may_have_start = std::ranges::any_of(starts, [this](const Start& start) {
+  if (ticket_ > 0) server.in_queue = true;
+  server.may_have_start = std::ranges::any_of(starts, [this](const Start& start) {
     return start.run == config_.id && start.state == Start::State::running;
   });
-  if (request.attempt == attempt_) node.starts = starts;
+  if (request.attempt == attempt_) server.starts = starts;
   // A success stays true, so one copy is enough, even in the reply to an earlier attempt.
   if (const Start* const success = find_success(starts)) {
-    node.has_result = true;
+    server.has_result = true;
     if (!result_) result_ = *success;
   }
 }
@@ -61,8 +62,8 @@ void Lease::read_starts(ServerState& node, const PendingRequest& request, const 
 Starts Lease::other_starts() const {
   Starts all;
   if (result_) all.push_back(*result_);
-  for (const ServerState& node : nodes_) {
-    if (node.starts) merge(all, *node.starts);
+  for (const ServerState& server : servers_) {
+    if (server.starts) merge(all, *server.starts);
   }
   std::erase_if(all,
                 [this](const Start& start) { return !start.counts() || start.run == config_.id; });
@@ -71,7 +72,7 @@ Starts Lease::other_starts() const {
 
 std::size_t Lease::records_read() const {
   return static_cast<std::size_t>(std::ranges::count_if(
-      nodes_, [](const ServerState& node) { return node.starts.has_value(); }));
+      servers_, [](const ServerState& server) { return server.starts.has_value(); }));
 }
 
 /// Servers that have lost their data can form a quorum, so the others get the node timeout to
@@ -83,7 +84,8 @@ bool Lease::waits_for_records() {
   records_until_ = std::min(records_until_, now_ + limit);
   return now_ < records_until_ &&
          std::ranges::any_of(
-             nodes_, [](const ServerState& node) { return !node.replied && !node.report.overdue; });
+             servers_,
+             [](const ServerState& server) { return !server.replied && !server.report.overdue; });
 }
 
 /// An attempt that has won the vote may exceed --wait, to read the remaining records and then
@@ -99,8 +101,8 @@ bool Lease::is_exhausted() const {
   if (grant_count() < quorum()) {
     // A pause hides the holder.
     if (records_read() < quorum() || paused_count() > 0) return false;
-    for (const ServerState& node : nodes_) {
-      if (node.replied) holders.push_back(node.report.holder_id);
+    for (const ServerState& server : servers_) {
+      if (server.replied) holders.push_back(server.report.holder_id);
     }
   }
   return core::is_exhausted(other_starts(), config_.max_starts, holders);
@@ -117,14 +119,14 @@ bool Lease::awaits_start_of_holder() const {
   const ServerReport& holder = *last_held_;
   const bool reserved = holder.notifies_next && !holder.runs && !holder.finished && !holder.paused;
   // A single server records the start together with the key.
-  if (!reserved && !(holder.runs && nodes_.size() > 1)) return false;
+  if (!reserved && !(holder.runs && servers_.size() > 1)) return false;
   // The holder may wait for the records of slow servers, and then sends one more request.
   const Duration limit = config_.timing.node_timeout * 2;
   return now_ < first_held_at_ + limit &&
          std::ranges::none_of(
-             nodes_,
-             [&holder, limit](const ServerState& node) {
-               const std::optional<PastRun>& run = node.previous_run;
+             servers_,
+             [&holder, limit](const ServerState& server) {
+               const std::optional<PastRun>& run = server.previous_run;
                return run && holder.holder_id.starts_with(run->id) && run->age >= limit;
              });
 }
@@ -140,24 +142,24 @@ void Lease::set_own_result(const Verdict& verdict) {
 }
 
 /// A result goes to all servers, which also repairs those that have lost or missed a success.
-bool Lease::needs_record(const ServerState& node) const {
-  return result_ ? !node.has_result : node.may_have_start;
+bool Lease::needs_record(const ServerState& server) const {
+  return result_ ? !server.has_result : server.may_have_start;
 }
 
 /// The server has executed a request, and stored its start if it had one.
-void Lease::confirm_record(ServerState& node, const PendingRequest& request) {
+void Lease::confirm_record(ServerState& server, const PendingRequest& request) {
   if (request.records == Start::State::running) {
-    node.has_start = true;
+    server.has_start = true;
   } else if (request.records == Start::State::cancelled) {
-    node.may_have_start = false;
+    server.may_have_start = false;
   } else if (request.records) {
-    node.has_result = true;
+    server.has_result = true;
   }
 }
 
 bool Lease::is_result_recorded() const {
   const auto count =
-      static_cast<std::size_t>(std::ranges::count_if(nodes_, &ServerState::has_result));
+      static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::has_result));
   return !end_ || !result_ || count >= quorum();
 }
 

@@ -9,87 +9,87 @@ void Lease::begin_releases(TimePoint end, Duration linger) {
   phase_end_ = end;
   linger_until_ = now_ + linger;
   // Any one copy of a start counts, so every quorum has to find its cancellation.
-  const bool started = std::ranges::any_of(nodes_, &ServerState::may_have_start);
-  for (ServerState& node : nodes_) {
-    node.may_have_start = started;
-    node.retry_at = now_;
-    node.release_failed = false;
+  const bool started = std::ranges::any_of(servers_, &ServerState::may_have_start);
+  for (ServerState& server : servers_) {
+    server.may_have_start = started;
+    server.retry_at = now_;
+    server.release_failed = false;
   }
   send_due_releases();
 }
 
 /// Whether the server may have our key, has a pending request that sets it, still needs the run's
 /// result, or has a wait queue entry to remove.
-bool Lease::needs_release(const ServerState& node) const {
-  return node.may_have_key || (node.pending && sets_key(node.pending->kind)) ||
-         (end_ && node.in_history) || needs_record(node) || (handing_over_ && node.in_queue);
+bool Lease::needs_release(const ServerState& server) const {
+  return server.may_have_key || (server.pending && sets_key(server.pending->kind)) ||
+         (end_ && server.in_history) || needs_record(server) || (handing_over_ && server.in_queue);
 }
 
 void Lease::send_due_releases() {
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    const ServerState& node = nodes_[i];
-    if (!needs_release(node) || node.release_refused || node.pending_release) continue;
-    const bool follows_acquire = node.pending && sets_key(node.pending->kind);
-    const Attempt attempt = follows_acquire ? node.pending->attempt : node.key_attempt;
-    if (node.retry_at <= now_) send(i, RequestKind::release, attempt);
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const ServerState& server = servers_[i];
+    if (!needs_release(server) || server.release_refused || server.pending_release) continue;
+    const bool follows_acquire = server.pending && sets_key(server.pending->kind);
+    const Attempt attempt = follows_acquire ? server.pending->attempt : server.key_attempt;
+    if (server.retry_at <= now_) send(i, RequestKind::release, attempt);
   }
 }
 
-void Lease::handle_release_reply(ServerState& node, const PendingRequest& request,
+void Lease::handle_release_reply(ServerState& server, const PendingRequest& request,
                                  const Outcome& outcome) {
   // Leaving the queue is not retried: the server skips a waiter that is no longer subscribed.
-  if (request.hand_over) node.in_queue = false;
+  if (request.hand_over) server.in_queue = false;
   // After a late reply the server may have the key of a later attempt.
-  const bool same_attempt = request.attempt == node.key_attempt;
+  const bool same_attempt = request.attempt == server.key_attempt;
   switch (outcome.reply_code) {
     case ReplyCode::granted:
-      if (same_attempt) node.may_have_key = node.in_history = false;
-      confirm_record(node, request);
+      if (same_attempt) server.may_have_key = server.in_history = false;
+      confirm_record(server, request);
       break;
     case ReplyCode::held:
     case ReplyCode::foreign:
     case ReplyCode::gone:
-      if (same_attempt) node.may_have_key = node.in_history = false;
-      confirm_record(node, request);
+      if (same_attempt) server.may_have_key = server.in_history = false;
+      confirm_record(server, request);
       // A missing key proves no loss if an earlier release, whose reply was lost, may have deleted
       // it. That exception does not apply to a kept lock, whose key is never deleted.
-      if (node.holds && (!node.release_failed ||
-                         (kept_for() > Duration() && outcome.reply_code == ReplyCode::gone))) {
+      if (server.holds && (!server.release_failed ||
+                           (kept_for() > Duration() && outcome.reply_code == ReplyCode::gone))) {
         untouched_ = false;
-        if (state_ == State::releasing) record_reply(node, outcome);
-        node.holds = false;
-        node.lost_key = true;
-        node.foreign = outcome.reply_code != ReplyCode::gone;
+        if (state_ == State::releasing) record_reply(server, outcome);
+        server.holds = false;
+        server.lost_key = true;
+        server.foreign = outcome.reply_code != ReplyCode::gone;
       }
-      record_last_holder(node, outcome);
+      record_last_holder(server, outcome);
       break;
     case ReplyCode::below_min_uptime:
     case ReplyCode::finished:
     case ReplyCode::failed:
     case ReplyCode::unknown:
-      record_reply(node, outcome);
-      node.release_failed = true;
-      node.retry_at = now_ + error_backoff();
-      if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
+      record_reply(server, outcome);
+      server.release_failed = true;
+      server.retry_at = now_ + error_backoff();
+      if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
       break;
     case ReplyCode::invalid_record:
-      if (same_attempt) node.may_have_key = false;
+      if (same_attempt) server.may_have_key = false;
       [[fallthrough]];
     case ReplyCode::refused:
     case ReplyCode::misconfigured:
     case ReplyCode::is_sentinel:
-      record_reply(node, outcome);
-      node.release_refused = true;
-      if (state_ == State::acquiring && has_other_slot(node)) node.replied = true;
+      record_reply(server, outcome);
+      server.release_refused = true;
+      if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
       break;
   }
 }
 
 /// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
-void Lease::record_last_holder(ServerState& node, const Outcome& outcome) {
+void Lease::record_last_holder(ServerState& server, const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.empty()) return;
-  node.report.received_at = now_;
-  node.report.remaining = outcome.remaining;
+  server.report.received_at = now_;
+  server.report.remaining = outcome.remaining;
   // This reply has no starts, so a new holder would appear to be blocking the occurrence.
   if (config_.once) return;
   ServerState scratch;
@@ -104,23 +104,23 @@ Duration Lease::max_linger() const {
 
 /// Whether the server can be ignored once the lock is free: its release failed or timed out, or
 /// follows a pending request and will execute after we exit, or it never received a request.
-bool Lease::is_lagging(const ServerState& node) const {
-  if (!node.pending_release) return node.release_failed;
-  if (node.pending_release->sent + max_linger() <= now_) return true;
-  return node.pending_release->written_at.is_never() ? !node.may_have_key
-                                                     : node.pending.has_value();
+bool Lease::is_lagging(const ServerState& server) const {
+  if (!server.pending_release) return server.release_failed;
+  if (server.pending_release->sent + max_linger() <= now_) return true;
+  return server.pending_release->written_at.is_never() ? !server.may_have_key
+                                                       : server.pending.has_value();
 }
 
 bool Lease::releases_settled() const {
   std::size_t free = 0;
   bool all_lagging = true;
   bool waiting = false;
-  for (const ServerState& node : nodes_) {
+  for (const ServerState& server : servers_) {
     // Only a server that has the key can keep the lock taken.
-    if (!node.may_have_key && (node.holds || kept_for() == Duration())) ++free;
-    if (!needs_release(node) || node.release_refused) continue;
+    if (!server.may_have_key && (server.holds || kept_for() == Duration())) ++free;
+    if (!needs_release(server) || server.release_refused) continue;
     waiting = true;
-    all_lagging = all_lagging && is_lagging(node);
+    all_lagging = all_lagging && is_lagging(server);
   }
   return !waiting ||
          (free >= quorum() && is_result_recorded() && all_lagging && linger_until_ <= now_);
@@ -128,9 +128,10 @@ bool Lease::releases_settled() const {
 
 void Lease::finish_releasing() {
   state_ = State::ended;
-  const auto free = static_cast<std::size_t>(std::count_if(
-      nodes_.begin(), nodes_.end(), [](const ServerState& node) { return !node.may_have_key; }));
-  effects_.emplace_back(Released{.everywhere = free == nodes_.size(),
+  const auto free = static_cast<std::size_t>(
+      std::count_if(servers_.begin(), servers_.end(),
+                    [](const ServerState& server) { return !server.may_have_key; }));
+  effects_.emplace_back(Released{.everywhere = free == servers_.size(),
                                  .free = free >= quorum(),
                                  .untouched = untouched_,
                                  .loss = loss_found_on_release(),
@@ -140,24 +141,24 @@ void Lease::finish_releasing() {
 /// Why a granted lease was already lost when it was released; nullopt if it was not.
 std::optional<Loss> Lease::loss_found_on_release() const {
   const auto count = [this](const auto& predicate) {
-    return static_cast<std::size_t>(std::count_if(nodes_.begin(), nodes_.end(), predicate));
+    return static_cast<std::size_t>(std::count_if(servers_.begin(), servers_.end(), predicate));
   };
-  const std::size_t holding = count([](const ServerState& node) { return node.holds; });
+  const std::size_t holding = count([](const ServerState& server) { return server.holds; });
   if (untouched_ || fence_ == FencingToken() || holding >= quorum()) return std::nullopt;
   const bool foreign =
-      count([](const ServerState& node) { return node.lost_key && node.foreign; }) > 0;
+      count([](const ServerState& server) { return server.lost_key && server.foreign; }) > 0;
   return foreign ? Loss::foreign : Loss::gone;
 }
 
 TimePoint Lease::release_wakeup() const {
   TimePoint when = phase_end_;
   if (linger_until_ > now_) when = std::min(when, linger_until_);
-  for (const ServerState& node : nodes_) {
-    if (!needs_release(node) || node.release_refused) continue;
-    if (!node.pending_release) {
-      when = std::min(when, node.retry_at);
-    } else if (!is_lagging(node)) {
-      when = std::min(when, node.pending_release->sent + max_linger());
+  for (const ServerState& server : servers_) {
+    if (!needs_release(server) || server.release_refused) continue;
+    if (!server.pending_release) {
+      when = std::min(when, server.retry_at);
+    } else if (!is_lagging(server)) {
+      when = std::min(when, server.pending_release->sent + max_linger());
     }
   }
   return when;

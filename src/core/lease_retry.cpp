@@ -38,18 +38,19 @@ Duration Lease::connect_limit() const {
 }
 
 void Lease::mark_overdue() {
-  for (ServerState& node : nodes_) {
-    if (overdue_at(node) <= now_) node.report.overdue = true;
+  for (ServerState& server : servers_) {
+    if (overdue_at(server) <= now_) server.report.overdue = true;
   }
 }
 
 /// When the server's reply becomes overdue; never() if none is expected. The default timeout adapts
 /// to the observed latency, up to the renewal interval.
-TimePoint Lease::overdue_at(const ServerState& node) const {
-  const std::optional<PendingRequest>& awaited = node.pending ? node.pending : node.pending_release;
-  if (!awaited || node.report.overdue) return TimePoint::never();
+TimePoint Lease::overdue_at(const ServerState& server) const {
+  const std::optional<PendingRequest>& awaited =
+      server.pending ? server.pending : server.pending_release;
+  if (!awaited || server.report.overdue) return TimePoint::never();
   const Timing& timing = config_.timing;
-  if (!timing.strict_node_timeout && std::ranges::none_of(nodes_, &ServerState::replied)) {
+  if (!timing.strict_node_timeout && std::ranges::none_of(servers_, &ServerState::replied)) {
     // A new attempt could not do better. This one ends just before the connection is replaced, so
     // that the release follows the acquire on it.
     return awaited->written_at + connect_limit() * 19 / 20;
@@ -58,11 +59,12 @@ TimePoint Lease::overdue_at(const ServerState& node) const {
     if (timing.strict_node_timeout) return timing.node_timeout;
     return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
   };
-  if (!awaited->written_at.is_never()) return awaited->written_at + timeout(node.report.round_trip);
+  if (!awaited->written_at.is_never())
+    return awaited->written_at + timeout(server.report.round_trip);
   // A contender may need the servers that this run holds while it connects to the others.
-  if (max_held_by_other() > 0) return awaited->sent + timeout(node.report.latency);
+  if (max_held_by_other() > 0) return awaited->sent + timeout(server.report.latency);
   if (timing.strict_node_timeout) return TimePoint::never();
-  return awaited->sent + std::max(timeout(node.report.latency), kConnectWait);
+  return awaited->sent + std::max(timeout(server.report.latency), kConnectWait);
 }
 
 Lease::Retry Lease::retry_for(Refusal why) const {
@@ -72,17 +74,17 @@ Lease::Retry Lease::retry_for(Refusal why) const {
   if (why != Refusal::unavailable) return Retry::never;
   std::size_t expected = 0;
   std::size_t failing = 0;
-  for (const ServerState& node : nodes_) {
-    const ServerReport& report = node.report;
-    if (!node.replied) {
-      const bool timed_out = config_.timing.strict_node_timeout && report.overdue && node.up;
+  for (const ServerState& server : servers_) {
+    const ServerReport& report = server.report;
+    if (!server.replied) {
+      const bool timed_out = config_.timing.strict_node_timeout && report.overdue && server.up;
       if (!timed_out) ++expected;
     } else if (report.reply_code == ReplyCode::granted || report.reply_code == ReplyCode::held ||
                report.reply_code == ReplyCode::finished) {
       ++expected;
     } else if (report.reply_code == ReplyCode::failed || report.reply_code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.
-      const bool orphan = report.reply_code == ReplyCode::unknown && node.may_have_key;
+      const bool orphan = report.reply_code == ReplyCode::unknown && server.may_have_key;
       ++(report.transient || orphan ? expected : failing);
     }
   }
@@ -111,9 +113,9 @@ bool Lease::breaks_tie() const {
 
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
-  return grant_count() > 0 && std::ranges::none_of(nodes_, [this](const ServerState& node) {
-           return node.replied && node.report.reply_code == ReplyCode::held &&
-                  node.report.holder_id < config_.id;
+  return grant_count() > 0 && std::ranges::none_of(servers_, [this](const ServerState& server) {
+           return server.replied && server.report.reply_code == ReplyCode::held &&
+                  server.report.holder_id < config_.id;
          });
 }
 
@@ -125,8 +127,8 @@ Duration Lease::next_backoff() {
   }
   if (!breaks_tie() || wins_tie()) return backoff;
   Duration round_trip = kMinTieRoundTrip;
-  for (const ServerState& node : nodes_) {
-    round_trip = std::clamp(node.report.round_trip, round_trip, kMaxTieRoundTrip);
+  for (const ServerState& server : servers_) {
+    round_trip = std::clamp(server.report.round_trip, round_trip, kMaxTieRoundTrip);
   }
   // The winner's requests arrive after half a round trip, and it cannot release before a whole one.
   if (ties_ == 1 && !waits) return round_trip * 3 / 4;

@@ -15,7 +15,7 @@
 namespace redlock::core {
 
 struct LeaseConfig {
-  std::size_t nodes = 1;
+  std::size_t servers = 1;
   /// Maximum number of concurrent holders, each with its own key.
   std::uint32_t slots = 1;
   Timing timing;
@@ -61,21 +61,21 @@ enum class Loss {
 struct Begin {};
 /// The connection to a server was established (`up`), which sends the buffered requests, or lost.
 struct ServerLink {
-  ServerIndex node;
+  ServerIndex server;
   bool up = false;
   /// This list entry may be a duplicate or otherwise invalid, so the attempt waits for its reply
   /// even after a quorum has granted.
   bool suspect = false;
 };
 struct ServerReply {
-  ServerIndex node;
+  ServerIndex server;
   RequestId request;
   Outcome outcome;
 };
 /// A server's notification that `slot` is free. `turns` waiters were notified ahead of us; each
 /// gets one turn to acquire it before we try.
 struct Notified {
-  ServerIndex node;
+  ServerIndex server;
   std::uint32_t turns = 0;
   std::uint32_t slot = 0;
 };
@@ -111,7 +111,7 @@ using LeaseInput = std::variant<Begin, ServerLink, ServerReply, Notified, Releas
 
 // Effects.
 struct Send {
-  ServerIndex node;
+  ServerIndex server;
   Request request;
 };
 /// The lease is held, with at least one renewal interval left before the stop deadline.

@@ -59,8 +59,8 @@ void Lease::finish_rollback() {
   const bool definite = retry_by_.is_never() || (is_held() && !awaits_start_of_holder());
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_backoff();
-  const bool in_queue = std::any_of(nodes_.begin(), nodes_.end(),
-                                    [](const ServerState& node) { return node.in_queue; });
+  const bool in_queue = std::any_of(servers_.begin(), servers_.end(),
+                                    [](const ServerState& server) { return server.in_queue; });
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   const Refusal why = final ? last_refusal_ : conclude();
@@ -78,10 +78,10 @@ void Lease::finish_rollback() {
 void Lease::confirm_holder() {
   if (max_held_by_other() < quorum()) return;
   std::vector<TimePoint> times;
-  for (const ServerState& node : nodes_) {
-    if (!node.replied || node.report.reply_code != ReplyCode::held) continue;
-    times.push_back(node.report.received_at);
-    if (held_count(node.report.holder_id) >= quorum()) confirmed_holder_ = node.report;
+  for (const ServerState& server : servers_) {
+    if (!server.replied || server.report.reply_code != ReplyCode::held) continue;
+    times.push_back(server.report.received_at);
+    if (held_count(server.report.holder_id) >= quorum()) confirmed_holder_ = server.report;
   }
   std::ranges::sort(times, std::greater());
   last_held_at_ = std::max(last_held_at_, times[quorum() - 1]);
@@ -92,7 +92,8 @@ void Lease::confirm_holder() {
 /// for an attempt.
 Duration Lease::max_evidence_age() const {
   Duration round_trip;
-  for (const ServerState& node : nodes_) round_trip = std::max(round_trip, node.report.round_trip);
+  for (const ServerState& server : servers_)
+    round_trip = std::max(round_trip, server.report.round_trip);
   return std::max(kMinEvidenceAge, config_.timing.node_timeout) + round_trip * 4;
 }
 
@@ -139,10 +140,10 @@ void Lease::begin_backoff() {
   jitter_ = random_between(random_, Duration(), kMaxExpiryJitter);
   notified_attempt_at_ = TimePoint::never();
   standby_until_ = TimePoint::never();
-  for (std::size_t i = 0; i < nodes_.size(); ++i) {
-    nodes_[i].notified = false;
-    nodes_[i].queue_requested = false;
-    nodes_[i].queue_entry = {};
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    servers_[i].notified = false;
+    servers_[i].queue_requested = false;
+    servers_[i].queue_entry = {};
     send_queue(i);
   }
   plan_next_attempt();
@@ -151,32 +152,33 @@ void Lease::begin_backoff() {
 /// Joins the server's wait queue, once per backoff, if it reported another holder. A server that is
 /// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
-  const ServerState& node = nodes_[index];
-  const bool held = node.replied && node.report.reply_code == ReplyCode::held;
-  if (!config_.use_queue || config_.wait == Duration() || !held || node.queue_requested) return;
-  if (node.up && !node.pending && !node.pending_release) send(index, RequestKind::queue, attempt_);
+  const ServerState& server = servers_[index];
+  const bool held = server.replied && server.report.reply_code == ReplyCode::held;
+  if (!config_.use_queue || config_.wait == Duration() || !held || server.queue_requested) return;
+  if (server.up && !server.pending && !server.pending_release)
+    send(index, RequestKind::queue, attempt_);
 }
 
-void Lease::handle_queue_reply(ServerState& node, const Outcome& outcome) {
+void Lease::handle_queue_reply(ServerState& server, const Outcome& outcome) {
   // The previous holder may have completed the occurrence before we subscribed.
   const bool replaced =
-      outcome.reply_code == ReplyCode::held && outcome.holder != node.report.holder;
+      outcome.reply_code == ReplyCode::held && outcome.holder != server.report.holder;
   if (config_.once && replaced && last_refusal_ == Refusal::held) notified_attempt_at_ = now_;
-  record_reply(node, outcome);
+  record_reply(server, outcome);
   const bool valid = outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::gone;
   if (!valid) return;
-  node.queue_entry = outcome.queue_entry;
+  server.queue_entry = outcome.queue_entry;
   ticket_ = std::max(ticket_, outcome.queue_entry.ticket);
   // Only the next attempt can tell whether a new holder also works on the occurrence.
   if (outcome.reply_code == ReplyCode::held && !is_held_for_occurrence())
-    set_last_held(node.report);
+    set_last_held(server.report);
   if (state_ == State::backing_off) plan_next_attempt();
 }
 
 /// A server does not notify disconnected waiters.
-void Lease::drop_queue_entry(ServerState& node) {
-  node.in_queue = false;
-  if (!std::exchange(node.queue_entry, {}).subscribed || state_ != State::backing_off) return;
+void Lease::drop_queue_entry(ServerState& server) {
+  server.in_queue = false;
+  if (!std::exchange(server.queue_entry, {}).subscribed || state_ != State::backing_off) return;
   // All waiters on this server see the disconnect at once; a random delay spreads their retries.
   backoff_began_ = now_;
   poll_interval_ = std::min(poll_interval_, error_backoff());
@@ -187,14 +189,14 @@ void Lease::on(const Notified& notification) {
   // A notification received during an attempt is superseded by the attempt's replies.
   if (state_ != State::backing_off) return;
   notified_slot_ = notification.slot;
-  ServerState& node = nodes_.at(notification.node.get());
+  ServerState& server = servers_.at(notification.server.get());
   if (notification.turns > 0) {
     // By then the waiters notified ahead of us have had their turns.
     standby_until_ = now_ + kTurnDuration * notification.turns;
   } else {
-    node.notified = true;
+    server.notified = true;
     const auto notifications = static_cast<std::size_t>(std::count_if(
-        nodes_.begin(), nodes_.end(), [](const ServerState& one) { return one.notified; }));
+        servers_.begin(), servers_.end(), [](const ServerState& one) { return one.notified; }));
     const Duration others = std::clamp(vote_duration_, kMinNotificationWait, kMaxNotificationWait);
     notified_attempt_at_ =
         std::min(notified_attempt_at_, notifications >= quorum() ? now_ : now_ + others);
@@ -205,9 +207,9 @@ void Lease::on(const Notified& notification) {
 void Lease::plan_next_attempt() {
   std::size_t notifiers = 0;
   std::size_t awaited = 0;
-  for (const ServerState& node : nodes_) {
-    if (node.queue_entry.subscribed && node.report.notifies_next) ++notifiers;
-    if (node.up && node.pending && node.pending->kind == RequestKind::queue) ++awaited;
+  for (const ServerState& server : servers_) {
+    if (server.queue_entry.subscribed && server.report.notifies_next) ++notifiers;
+    if (server.up && server.pending && server.pending->kind == RequestKind::queue) ++awaited;
   }
   const bool held = last_refusal_ == Refusal::held;
   const bool in_queue = held && notifiers >= quorum();
@@ -220,7 +222,7 @@ void Lease::plan_next_attempt() {
   }
   next = std::min({next, notified_attempt_at_, standby_until_});
   // Wait for the queue replies: they report whether the lock is now free, and our position.
-  const bool too_early = nodes_.size() - awaited < quorum();
+  const bool too_early = servers_.size() - awaited < quorum();
   if (too_early) next = std::max(next, backoff_began_ + config_.timing.node_timeout);
   next = std::max(next, throttled_until_);
   if (!give_up_at_.is_never()) {
@@ -239,8 +241,8 @@ void Lease::plan_next_attempt() {
 /// How many waiters are ahead of us: a quorum of the servers reports no more than this.
 std::int64_t Lease::ahead() const {
   std::vector<std::int64_t> all;
-  for (const ServerState& node : nodes_) {
-    const std::uint64_t ahead = node.queue_entry.ahead;
+  for (const ServerState& server : servers_) {
+    const std::uint64_t ahead = server.queue_entry.ahead;
     all.push_back(static_cast<std::int64_t>(std::min<std::uint64_t>(ahead, kMaxAhead)));
   }
   const auto nth = all.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);
@@ -251,9 +253,9 @@ std::int64_t Lease::ahead() const {
 /// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
-  for (const ServerState& node : nodes_) {
-    const ServerReport& report = node.report;
-    const bool blocking = node.replied && report.reply_code == ReplyCode::held;
+  for (const ServerState& server : servers_) {
+    const ServerReport& report = server.report;
+    const bool blocking = server.replied && report.reply_code == ReplyCode::held;
     free.push_back(blocking ? report.received_at + report.remaining + kExpiryMargin
                             : report.received_at);
   }

@@ -133,7 +133,7 @@ struct Outcome {
   /// queue: set if the reply is held or gone.
   QueueEntry queue_entry;
   /// acquire, granted or held: identifies the server; empty if not reported.
-  std::string server;
+  std::string server_id;
   /// acquire with `reads_starts`: the record after the request. Not set if it was not read.
   std::optional<Starts> starts;
   /// acquire, if granted or with `reads_starts`: not set if the history has no other run.

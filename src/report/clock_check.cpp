@@ -8,7 +8,7 @@
 namespace redlock::report {
 
 void ClockCheck::on_request(const core::Send& send, std::int64_t now) {
-  if (send.request.reads_starts) sent_[send.node.get()] = now;
+  if (send.request.reads_starts) sent_[send.server.get()] = now;
 }
 
 void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
@@ -16,9 +16,9 @@ void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
   if (!outcome.starts) return;
   // The server has executed the request at some time in this interval. The time that gives the
   // smallest offset is assumed, so that a delay is not mistaken for a wrong clock.
-  const std::int64_t sent = std::min(sent_[reply.node.get()], now);
+  const std::int64_t sent = std::min(sent_[reply.server.get()], now);
   if (const std::optional<std::int64_t> time = outcome.server_time)
-    offsets_[reply.node.get()] = std::clamp(*time, sent, now) - *time;
+    offsets_[reply.server.get()] = std::clamp(*time, sent, now) - *time;
 
   const std::optional<core::PastRun>& run = outcome.previous_run;
   const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;

@@ -18,7 +18,7 @@ class FailureReasons {
   /// client::LeaseClient::pending() of the server with this index.
   using Pending = std::function<std::string(std::size_t server)>;
 
-  /// `servers` holds the names by node index. It and `lease` must outlive this object.
+  /// `servers` holds the names by ServerIndex. It and `lease` must outlive this object.
   FailureReasons(const core::Lease& lease, const std::vector<std::string>& servers, Pending pending)
       : lease_(lease), servers_(servers), pending_(std::move(pending)) {}
 

@@ -103,7 +103,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   }
   // After any other result there is output anyway, and the servers may be the cause.
   if (!core::is_routine(verdict)) return found;
-  for (std::size_t i = 0; i < lease_.config().nodes; ++i) {
+  for (std::size_t i = 0; i < lease_.config().servers; ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
     const bool failing = !report.awaiting_since.is_never() &&

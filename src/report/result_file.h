@@ -52,7 +52,7 @@ struct RunRecord {
 
 class Recorder {
  public:
-  /// `run` must outlive this object; `servers` holds the names by node index.
+  /// `run` must outlive this object; `servers` holds the names by ServerIndex.
   Recorder(const core::Run& run, std::vector<std::string> servers, std::string occurrence);
 
   /// Call before the run processes `input`.

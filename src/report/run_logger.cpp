@@ -115,7 +115,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     log_hidden_pause(*reply);
   } else if (const auto* call = std::get_if<core::Notified>(&input)) {
     log_.debug(fmt::format(
-        "{}: {}", servers_[call->node.get()],
+        "{}: {}", servers_[call->server.get()],
         call->turns > 0 ? "notified: another waiter is next" : "notified: this waiter is next"));
   } else if (const auto* ended = std::get_if<core::CommandEnded>(&input)) {
     command_status_ = ended->status;
@@ -162,12 +162,12 @@ void RunLogger::on_notice(const std::string& text) {
 }
 
 void RunLogger::log_request(const core::Send& send) {
-  log_.debug(fmt::format("{}: {} #{}", servers_[send.node.get()], name_of(send.request.kind),
+  log_.debug(fmt::format("{}: {} #{}", servers_[send.server.get()], name_of(send.request.kind),
                          send.request.id.get()));
 }
 
 void RunLogger::log_reply(const core::ServerReply& reply) {
-  log_.debug(fmt::format("{}: #{} {}{}{}", servers_[reply.node.get()], reply.request.get(),
+  log_.debug(fmt::format("{}: #{} {}{}{}", servers_[reply.server.get()], reply.request.get(),
                          name_of(reply.outcome.reply_code),
                          reply.outcome.reason.empty() ? "" : ": ", reply.outcome.reason));
 }

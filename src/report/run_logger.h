@@ -25,7 +25,7 @@ namespace redlock::report {
 
 class RunLogger {
  public:
-  /// `config`, `run` and `log` must outlive this object; `servers` holds the names by node index.
+  /// `config`, `run` and `log` must outlive this object; `servers` holds the names by ServerIndex.
   RunLogger(const config::Config& config, const core::Run& run, std::vector<std::string> servers,
             FailureReasons::Pending pending, Log& log);
 

@@ -195,14 +195,15 @@ void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
   log_.info(fmt::format(
       "{} cannot send release notifications: {}; polling instead (the wait queue requires "
       "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
-      servers_[reply.node.get()], outcome.reason));
+      servers_[reply.server.get()], outcome.reason));
 }
 
 /// Not a warning, which every run with an ACL from before the upgrade would print.
 void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
-                        servers_[reply.node.get()], printable(store::pause_key(config_.lock.key))));
+                        servers_[reply.server.get()],
+                        printable(store::pause_key(config_.lock.key))));
 }
 
 void RunLogger::schedule_progress(TimePoint now) {

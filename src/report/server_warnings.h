@@ -22,7 +22,7 @@ inline constexpr const char* kDefaultServerWarning =
 
 class ServerWarnings {
  public:
-  /// `lease` must outlive this object; `names` holds the server names by node index.
+  /// `lease` must outlive this object; `names` holds the server names by ServerIndex.
   ServerWarnings(const core::Lease& lease, std::vector<std::string> names)
       : lease_(lease), names_(std::move(names)) {}
 

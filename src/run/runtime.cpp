@@ -72,7 +72,7 @@ constexpr int kKillWorkMs = 400;
 core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
   const bool kills_leftovers = config.job.leftover == core::Leftover::kill;
   return {
-      .lease = {.nodes = config.servers.urls.size(),
+      .lease = {.servers = config.servers.urls.size(),
                 .slots = static_cast<std::uint32_t>(config.lock.slot_keys.size()),
                 .timing = config.lock.timing,
                 .wait = config.lock.wait,
@@ -143,46 +143,47 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   identity_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
   std::vector<std::string> names;
   for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
-    add_node(ServerIndex(i), config.servers.urls[i]);
-    names.push_back(nodes_.back()->name());
+    add_client(ServerIndex(i), config.servers.urls[i]);
+    names.push_back(clients_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
     recorder_ = std::make_unique<report::Recorder>(run_, names, config.lock.occurrence.id);
   }
-  const auto pending = [this](std::size_t node) { return nodes_[node]->pending(); };
+  const auto pending = [this](std::size_t server) { return clients_[server]->pending(); };
   logger_ = std::make_unique<report::RunLogger>(config, run_, std::move(names), pending, log_);
   loop_.watch(inbox_.fd(), {.readable = true}, [this](os::Readiness) { signals_ready_ = true; });
 }
 
 Runtime::~Runtime() = default;
 
-client::LeaseTimeouts Runtime::node_limits() const {
+client::LeaseTimeouts Runtime::client_timeouts() const {
   const Duration limit = run_.lease().connect_limit();
   return {.connect = limit, .reply = limit};
 }
 
-void Runtime::add_node(ServerIndex node, const redis::Url& server) {
+void Runtime::add_client(ServerIndex server, const redis::Url& url) {
   const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
   const client::LeaseClient::Sinks sinks{
       .outcome =
-          [this, node](core::RequestId request, core::Outcome outcome) {
-            node_events_.emplace_back(core::ServerReply{node, request, std::move(outcome)});
+          [this, server](core::RequestId request, core::Outcome outcome) {
+            server_events_.emplace_back(core::ServerReply{server, request, std::move(outcome)});
           },
       .link =
-          [this, node](client::LeaseClient::Link link) {
+          [this, server](client::LeaseClient::Link link) {
             const bool up = link != client::LeaseClient::Link::down;
             const bool suspect =
-                link == client::LeaseClient::Link::suspect || (up && may_be_duplicate(node));
-            node_events_.emplace_back(core::ServerLink{node, up, suspect});
+                link == client::LeaseClient::Link::suspect || (up && may_be_duplicate(server));
+            server_events_.emplace_back(core::ServerLink{server, up, suspect});
           },
       .notification =
-          [this, node](const client::LeaseClient::Notification& notification) {
-            node_events_.emplace_back(core::Notified{node, notification.turns, notification.slot});
+          [this, server](const client::LeaseClient::Notification& notification) {
+            server_events_.emplace_back(
+                core::Notified{server, notification.turns, notification.slot});
           },
       .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
-  nodes_.push_back(std::make_unique<client::LeaseClient>(server, config_.servers.sentinel,
-                                                         node_limits(), io, identity_, sinks));
+  clients_.push_back(std::make_unique<client::LeaseClient>(
+      url, config_.servers.sentinel, client_timeouts(), io, identity_, sinks));
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
@@ -210,11 +211,11 @@ Token Runtime::token(core::Attempt attempt) {
   return token_;
 }
 
-/// Whether this node may be connected to the same server as another node.
-bool Runtime::may_be_duplicate(ServerIndex node) const {
-  const std::optional<redis::Peer>& peer = nodes_.at(node.get())->peer();
-  return peer && std::any_of(nodes_.begin(), nodes_.end(), [&](const auto& other) {
-           return other != nodes_[node.get()] && other->peer() &&
+/// Whether this entry of the list may be connected to the same server as another one.
+bool Runtime::may_be_duplicate(ServerIndex server) const {
+  const std::optional<redis::Peer>& peer = clients_.at(server.get())->peer();
+  return peer && std::any_of(clients_.begin(), clients_.end(), [&](const auto& other) {
+           return other != clients_[server.get()] && other->peer() &&
                   redis::may_be_same_server(*peer, *other->peer());
          });
 }
@@ -223,7 +224,7 @@ core::Verdict Runtime::run() {
   now_ = os::boot_now();
   wall_clock_offset_ = wall_clock_offset();
   feed(core::Begin{});
-  feed_node_events();
+  feed_server_events();
   while (!run_.done()) {
     loop_.wait_until(wakeup());
     process_events();
@@ -249,10 +250,10 @@ void Runtime::process_events() {
   feed_guard();
   if (std::exchange(resumed_, false)) feed(core::Resumed{});
   feed_signals();
-  feed_node_events();
+  feed_server_events();
   feed(core::Tick{});
-  feed_node_events();
-  for (const auto& node : nodes_) node->set_timeouts(node_limits());
+  feed_server_events();
+  for (const auto& server : clients_) server->set_timeouts(client_timeouts());
   logger_->tick(now_);
   service_manager_.tick(now_);
   if (check_quota_at_ <= now_) check_quota();
@@ -293,22 +294,22 @@ void Runtime::feed(const core::RunInput& input) {
 /// Handle connection events before timeouts, so that an aborted attempt knows which requests were
 /// sent.
 void Runtime::feed_connection_events() {
-  for (std::size_t i = 0; i < node_events_.size();) {
-    const core::RunInput input = node_events_[i];
+  for (std::size_t i = 0; i < server_events_.size();) {
+    const core::RunInput input = server_events_[i];
     if (!std::holds_alternative<core::ServerLink>(input)) {
       ++i;
       continue;
     }
-    node_events_.erase(node_events_.begin() + static_cast<std::ptrdiff_t>(i));
+    server_events_.erase(server_events_.begin() + static_cast<std::ptrdiff_t>(i));
     feed(input);
   }
 }
 
-void Runtime::feed_node_events() {
+void Runtime::feed_server_events() {
   // The queue can grow: a reply may trigger a request that completes synchronously.
-  while (!node_events_.empty()) {
-    const core::RunInput event = std::move(node_events_.front());
-    node_events_.pop_front();
+  while (!server_events_.empty()) {
+    const core::RunInput event = std::move(server_events_.front());
+    server_events_.pop_front();
     feed(event);
   }
 }
@@ -327,7 +328,7 @@ void Runtime::check_quota() {
 void Runtime::perform(const core::RunEffect& effect) {
   // No catch-all handler, so that a new effect is a compile error.
   const EffectHandlers handlers{
-      [this](const core::Send& send) { nodes_.at(send.node.get())->send(send.request); },
+      [this](const core::Send& send) { clients_.at(send.server.get())->send(send.request); },
       [this](const core::Spawn& request) { spawn(request); },
       [this](const core::Publish& request) {
         if (guard_) {

@@ -62,14 +62,14 @@ class Runtime {
   /// The start of an attempt in ms since the epoch; cached, so that all servers get the same value.
   std::int64_t attempt_start_ms(core::Attempt attempt);
   Token token(core::Attempt attempt);
-  void add_node(ServerIndex node, const redis::Url& server);
-  client::LeaseTimeouts node_limits() const;
-  bool may_be_duplicate(ServerIndex node) const;
+  void add_client(ServerIndex server, const redis::Url& url);
+  client::LeaseTimeouts client_timeouts() const;
+  bool may_be_duplicate(ServerIndex server) const;
   void process_events();
   void detect_clock_jump();
   void feed(const core::RunInput& input);
   void feed_connection_events();
-  void feed_node_events();
+  void feed_server_events();
   void feed_guard();
   void feed_signals();
   bool command_received(const os::Signal& signal) const;
@@ -97,8 +97,8 @@ class Runtime {
   core::Run run_;
   report::IncidentFinder incident_finder_;
   store::LeaseParameters identity_;
-  std::deque<core::RunInput> node_events_;
-  std::vector<std::unique_ptr<client::LeaseClient>> nodes_;
+  std::deque<core::RunInput> server_events_;
+  std::vector<std::unique_ptr<client::LeaseClient>> clients_;
   std::unique_ptr<report::RunLogger> logger_;
   std::unique_ptr<report::Recorder> recorder_;
   ServiceManager service_manager_;

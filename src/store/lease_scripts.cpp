@@ -123,7 +123,7 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
 /// `server` is the server's run_id, empty if unknown, or "-" if INFO is denied.
 void set_server_id(const std::string& server, Outcome& outcome) {
   outcome.uptime_hidden = server == "-";
-  if (!outcome.uptime_hidden) outcome.server = server;
+  if (!outcome.uptime_hidden) outcome.server_id = server;
 }
 
 ParsedReply absent(ReplyCode reply_code) {

@@ -38,23 +38,23 @@ TEST_CASE("granted and held replies include the server's run_id, which a restart
   const Outcome granted = first.outcome(first.acquire());
   const Outcome held = late.outcome(late.acquire());
   CHECK(granted.reply_code == ReplyCode::granted);
-  CHECK(granted.server == one.info("server", "run_id"));
+  CHECK(granted.server_id == one.info("server", "run_id"));
   CHECK(held.reply_code == ReplyCode::held);
-  CHECK(held.server == granted.server);
-  CHECK(second.outcome(second.acquire()).server == two.info("server", "run_id"));
+  CHECK(held.server_id == granted.server_id);
+  CHECK(second.outcome(second.acquire()).server_id == two.info("server", "run_id"));
   one.kill9();
   one.restart();
   NodeDriver again(one.url(), multi_server_options());
   const Outcome after = again.outcome(again.acquire());
-  CHECK(!after.server.empty());
-  CHECK(after.server != granted.server);
+  CHECK(!after.server_id.empty());
+  CHECK(after.server_id != granted.server_id);
 }
 
 TEST_CASE("the server's identity is not queried when there is only one server") {
   RedisServer server;
   server.reset_counters();
   NodeDriver driver(server.url());
-  CHECK(driver.outcome(driver.acquire()).server.empty());
+  CHECK(driver.outcome(driver.acquire()).server_id.empty());
   CHECK(server.calls("info") == 0);
 }
 
@@ -124,7 +124,7 @@ TEST_CASE("a server that denies INFO grants the lock, and its uptime is reported
   NodeDriver driver(server.url("app:pw"), min_uptime_options(Duration::seconds(3600)));
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::granted);
-  CHECK(outcome.server.empty());
+  CHECK(outcome.server_id.empty());
   CHECK(outcome.uptime_hidden);
 }
 

@@ -1,6 +1,7 @@
 // Differential test: random requests go to the Lua scripts on a real server and to the server
-// models of the simulator (sim/node.h) and the model checker (model/serve.h). Replies, stored data
-// and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single sequence.
+// models of the simulator (sim/server.h) and the model checker (model/serve.h). Replies, stored
+// data and notifications must be equal after every step. RR_REDIS_MODEL_SEED=N runs a single
+// sequence.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 #include <hiredis/hiredis.h>
@@ -153,7 +154,7 @@ std::string format_outcome(const core::Outcome& o) {
       "score={} ahead={} subscribed={} identified={} slots=",
       static_cast<int>(o.reply_code), o.fence.get(), o.raised, o.remaining.ms(),
       normalize(o.holder), normalize(o.holder_id), o.notifies_next, o.runs, o.finished,
-      o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server.empty());
+      o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server_id.empty());
   for (const std::string& holder : o.slots) text += normalize(holder) + ",";
   text += fmt::format(" paused={}", o.paused);
   if (o.slot_remaining) text += fmt::format(" slot_ttl={}", o.slot_remaining->ms());
@@ -211,14 +212,14 @@ class Sequence {
         once_(seed > kLastPlainSequence),
         run_count_(basic_ || pick(2) == 0 ? 3 : 12),
         world_(random_plan()),
-        node_(*world_.nodes[0]) {
+        node_(*world_.servers[0]) {
     server_.command({"FLUSHALL"});
     // A name per sequence, because the previous subscriptions may not have been closed yet.
     identity_.key = LockKey(fmt::format("lock:{}", seed));
     identity_.slots = store::slot_keys(identity_.key, world_.plan.slots, pick(2) == 0);
     identity_.ttl = world_.plan.timing.ttl;
     identity_.min_uptime = world_.plan.min_uptime;
-    identity_.multiple_servers = world_.plan.nodes > 1;
+    identity_.multiple_servers = world_.plan.servers > 1;
   }
 
   void step() {
@@ -277,7 +278,7 @@ class Sequence {
     sim::Plan plan;
     plan.hosts = 0;
     plan.max_drift_ppm = 0;
-    plan.nodes = 1 + pick(2);
+    plan.servers = 1 + pick(2);
     plan.slots = basic_ || once_ ? 1 : 1 + pick(3);
     plan.min_uptime = Duration::seconds(pick(2));
     return plan;
@@ -584,7 +585,7 @@ class Sequence {
   int generation_ = 0;
   const std::uint32_t run_count_;
   sim::World world_;
-  sim::Node& node_;
+  sim::Server& node_;
   model::Server checker_;
   store::LeaseParameters identity_;
   std::set<std::string> occurrence_channels_;

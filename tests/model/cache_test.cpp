@@ -42,7 +42,7 @@ class Unmerged {
 
 /// Whether the step gives the same result with the servers permuted.
 bool is_symmetric(LeaseCache& cache, const World::LoggedInput& logged) {
-  if (cache.config().nodes == 1) return true;
+  if (cache.config().servers == 1) return true;
   constexpr Permutation kOrder = {1, 2, 0};     // new index to old index
   constexpr Permutation kNewIndex = {2, 0, 1};  // old index to new index
   Input input = logged.input;

@@ -101,8 +101,8 @@ Symmetry World::make_canonical(State& state) {
   if (rules_.mutant == Mutant::private_server) return symmetry;  // the servers are not symmetric
   State other = state;
   swap_clients(other);
-  symmetry.order = sort_sites(state, rules_.lease.nodes);
-  const Permutation other_order = sort_sites(other, rules_.lease.nodes);
+  symmetry.order = sort_sites(state, rules_.lease.servers);
+  const Permutation other_order = sort_sites(other, rules_.lease.servers);
   // State that is not specific to a server is compared through the lease IDs.
   for (std::size_t i = 0; i < kClients; ++i) {
     state.clients[i].lease = cache_.permuted(state.clients[i].lease, symmetry.order);

@@ -155,7 +155,7 @@ void report(const std::string& title, const Rules& rules, const Result& result) 
     const std::uint32_t limit = rules.lease.max_starts;
     std::printf(
         "  occurrence: %zu server(s), --attempts %s, at most %d %s runs and %d declined starts\n",
-        rules.lease.nodes, limit == 0 ? "inf" : std::to_string(limit).c_str(), rules.total_runs,
+        rules.lease.servers, limit == 0 ? "inf" : std::to_string(limit).c_str(), rules.total_runs,
         rules.sequential ? "sequential" : "concurrent", rules.declines);
   }
   std::printf(

@@ -77,7 +77,7 @@ LeaseCache::LeaseCache(const core::LeaseConfig& config, std::uint64_t random_bit
 
 core::Lease LeaseCache::concrete() const {
   core::Lease lease(config_, random_);
-  for (std::size_t i = 0; i < config_.nodes; ++i) {
+  for (std::size_t i = 0; i < config_.servers; ++i) {
     RR_ASSERT(lease.step(TimePoint(), core::ServerLink{ServerIndex(i), true}).empty());
   }
   return lease;
@@ -86,7 +86,7 @@ core::Lease LeaseCache::concrete() const {
 LeaseId LeaseCache::intern(const core::Lease& lease) {
   std::array<std::string, kNodes> servers;
   std::string text = LeaseText::common(lease);
-  for (std::size_t i = 0; i < config_.nodes; ++i) {
+  for (std::size_t i = 0; i < config_.servers; ++i) {
     servers[i] = LeaseText::server(lease, i);
     text += '|' + servers[i];
   }
@@ -102,7 +102,7 @@ LeaseId LeaseCache::intern(const core::Lease& lease) {
   summary.refusal = LeaseText::refusal(lease);
   summary.wakeup = relative_ns(lease.wakeup(), now);
   summary.valid_for = relative_ns(lease.valid_until(), now);
-  for (std::size_t i = 0; i < config_.nodes; ++i) {
+  for (std::size_t i = 0; i < config_.servers; ++i) {
     const auto number = static_cast<std::uint32_t>(views_.size());
     summary.views[i] = views_.try_emplace(servers[i], number).first->second;
   }
@@ -138,7 +138,7 @@ std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,
   for (const core::LeaseEffect& effect : core_effects) {
     Effect converted;
     if (const auto* out = std::get_if<core::Send>(&effect)) {
-      converted.node = static_cast<std::uint8_t>(out->node.get());
+      converted.node = static_cast<std::uint8_t>(out->server.get());
       converted.request = out->request.kind;
       converted.attempt = static_cast<std::uint8_t>(out->request.attempt.get());
       converted.fence = static_cast<std::uint8_t>(out->request.fence.get());
@@ -147,7 +147,7 @@ std::vector<Effect> LeaseCache::effects_of(const core::Lease& after,
       converted.kind = Effect::granted;
       converted.attempt = static_cast<std::uint8_t>(granted->attempt.get());
       converted.fence = static_cast<std::uint8_t>(granted->fence.get());
-      for (std::size_t i = 0; i < after.config().nodes; ++i) {
+      for (std::size_t i = 0; i < after.config().servers; ++i) {
         if (LeaseText::agrees(after, i)) converted.agreeing |= static_cast<std::uint8_t>(1U << i);
       }
     } else if (std::holds_alternative<core::Lost>(effect)) {

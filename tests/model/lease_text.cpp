@@ -78,8 +78,8 @@ void LeaseText::write(std::string& text, const PendingRequest& request, TimePoin
 // breaks compilation until it is handled here.
 
 std::string LeaseText::common(const core::Lease& lease) {
-  const auto& [config, random, state, now, nodes, next_request, phase_end, effects, attempt, fence,
-               attempt_began, stragglers, vote_duration, result, records_until,
+  const auto& [config, random, state, now, servers, next_request, phase_end, effects, attempt,
+               fence, attempt_began, stragglers, vote_duration, result, records_until,
                ignores_server_counts, backoff, give_up, retry_by, failing_since, last_held,
                confirmed_holder, first_held_at, last_held_at, last_refusal, rapid_attempts, ties,
                skips_backoff, suspending, backoff_began, poll_interval, queued_poll_interval,
@@ -157,11 +157,11 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   std::string text;
   if (state == LeaseState::ended) return text;
   const TimePoint now = lease.now_;
-  const auto& [report, server, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
+  const auto& [report, id, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
                in_history, key_attempt, end, counter, raise_target, replied, previous_run, was_free,
                starts, has_start, may_have_start, has_result, in_queue, queue_requested, notified,
                queue_entry, confirmed, missing, renewed_in, healed_in, errors, lost_key, foreign,
-               release_refused, release_failed] = lease.nodes_[node];
+               release_refused, release_failed] = lease.servers_[node];
   RR_ASSERT(!previous_run);  // the history is not modelled
   (void)was_free;            // matters only together with it
   RR_ASSERT(!in_queue && !queue_requested && !notified && !queue_entry.subscribed);
@@ -202,7 +202,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     if (state != LeaseState::releasing)
       model::write(text, static_cast<std::uint64_t>(round_trip.ns()));
   }
-  RR_ASSERT(server.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
+  RR_ASSERT(id.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
   if (votes_count(state)) {
     write_flags(text, {replied, overdue});
     if (replied) write_enum(text, reply_code);
@@ -216,29 +216,31 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
 
 std::string LeaseText::serialize(const core::Lease& lease) {
   std::string text = common(lease);
-  for (std::size_t i = 0; i < lease.nodes_.size(); ++i) text += '|' + server(lease, i);
+  for (std::size_t i = 0; i < lease.servers_.size(); ++i) text += '|' + server(lease, i);
   return text;
 }
 
 core::Lease LeaseText::permuted(const core::Lease& lease, const Permutation& order) {
   core::Lease other = lease;
-  for (std::size_t i = 0; i < order.size(); ++i) other.nodes_[i] = lease.nodes_[order[i]];
+  for (std::size_t i = 0; i < order.size(); ++i) other.servers_[i] = lease.servers_[order[i]];
   return other;
 }
 
 core::RequestId LeaseText::request(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& request = release ? lease.nodes_[node].pending_release : lease.nodes_[node].pending;
+  const auto& request =
+      release ? lease.servers_[node].pending_release : lease.servers_[node].pending;
   RR_ASSERT(request);
   return request->id;
 }
 
 Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool release) {
-  const auto& request = release ? lease.nodes_[node].pending_release : lease.nodes_[node].pending;
+  const auto& request =
+      release ? lease.servers_[node].pending_release : lease.servers_[node].pending;
   return request ? lease.now_ - request->sent : Duration();
 }
 
 bool LeaseText::agrees(const core::Lease& lease, std::size_t node) {
-  const core::Lease::ServerState& server = lease.nodes_[node];
+  const core::Lease::ServerState& server = lease.servers_[node];
   return server.holds && server.counter >= lease.fence_;
 }
 

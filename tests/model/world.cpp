@@ -209,7 +209,7 @@ void World::server_actions(const State& state, std::uint8_t node, std::vector<Ac
 /// server is `dirty` from its first action until then.
 void World::actions(const State& state, std::vector<Action>& list) const {
   list.clear();
-  const std::uint8_t nodes = to_byte(rules_.lease.nodes);
+  const std::uint8_t nodes = to_byte(rules_.lease.servers);
   std::size_t dirty = 0;
   for (const Site& site : state.sites) dirty += site.server.dirty;
   for (std::uint8_t client = 0; client < kClients && dirty == 0; ++client) {

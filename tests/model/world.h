@@ -53,7 +53,7 @@ class World {
 
  private:
   const LeaseSummary& summary(const Client& client) const { return cache_.summary(client.lease); }
-  std::size_t quorum() const { return core::quorum_of(rules_.lease.nodes); }
+  std::size_t quorum() const { return core::quorum_of(rules_.lease.servers); }
   bool considers_lease_valid(const Client& client) const;
   /// Whether the search bounds allow the client nothing but a release.
   bool at_search_bound(const Client& client) const;

@@ -112,7 +112,7 @@ void World::clear_votes(std::uint8_t index) {
 /// Called after the server has executed a request.
 void World::observe_record(const Server& server) {
   History& history = state_->history;
-  if (rules_.lease.nodes == 1 && server.owner != 0) {
+  if (rules_.lease.servers == 1 && server.owner != 0) {
     add_tag(history.won, tag_of(server.owner - 1U, server.run));
   }
   for (std::size_t tag = 0; tag < kTags; ++tag) {

@@ -14,7 +14,7 @@ namespace redlock::model {
 /// renewals as possible fit into one TTL.
 inline Rules base_rules() {
   Rules rules;
-  rules.lease.nodes = kNodes;
+  rules.lease.servers = kNodes;
   rules.lease.wait = Duration::infinite();
   // Notifications only affect when attempts start, and the model starts them at any time.
   rules.lease.use_queue = false;
@@ -50,7 +50,7 @@ inline constexpr std::uint64_t kLongPauses = 40'000'000;
 /// Renewals, and timeouts without clocks, are disabled.
 inline Rules for_occurrence(Rules rules, std::size_t nodes, std::uint32_t max_starts,
                             std::uint8_t runs) {
-  rules.lease.nodes = nodes;
+  rules.lease.servers = nodes;
   rules.lease.id = kOwnId;
   rules.lease.once = true;
   rules.lease.max_starts = max_starts;

@@ -53,9 +53,9 @@ Calendar weekday_calendar() {
 
 class ScheduledFleet {
  public:
-  explicit ScheduledFleet(Calendar calendar, std::size_t nodes = 3)
+  explicit ScheduledFleet(Calendar calendar, std::size_t servers = 3)
       : due(std::move(calendar.due)),
-        world(plan_for(nodes)),
+        world(plan_for(servers)),
         cron_(schedule::parse_cron(calendar.expression).value()),
         jobs_(due.size()) {
     for (std::size_t i = 0; i < kFleetSize; ++i)
@@ -90,9 +90,9 @@ class ScheduledFleet {
   Duration job_duration = Duration::seconds(20);
 
  private:
-  static Plan plan_for(std::size_t nodes) {
+  static Plan plan_for(std::size_t servers) {
     Plan plan;
-    plan.nodes = nodes;
+    plan.servers = servers;
     // A simulated Host runs one command at a time, so overlapping invocations need spare ones.
     plan.hosts = kFleetSize + 4;
     plan.timing = core::Timing::for_ttl(Duration::seconds(30));
@@ -158,8 +158,8 @@ void check_year(ScheduledFleet& fleet) {
 }
 
 TEST_CASE("a year of nightly runs at 02:30 has no missed and no repeated occurrence") {
-  for (const std::size_t nodes : {1U, 3U}) {
-    ScheduledFleet fleet(nightly_calendar(), nodes);
+  for (const std::size_t servers : {1U, 3U}) {
+    ScheduledFleet fleet(nightly_calendar(), servers);
     check_year(fleet);
   }
 }

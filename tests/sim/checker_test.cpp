@@ -30,9 +30,9 @@ int count_detections(const Plan& baseline, Check check,
 }
 
 /// Many faults, all within the assumptions in plan.h.
-Plan faulty_plan(std::size_t nodes) {
+Plan faulty_plan(std::size_t servers) {
   Plan plan;
-  plan.nodes = nodes;
+  plan.servers = servers;
   plan.fault_period = Duration::seconds(12);
   plan.slow_one_in = 12;
   plan.max_wall_skew = Duration::seconds(600);
@@ -40,9 +40,9 @@ Plan faulty_plan(std::size_t nodes) {
   return plan;
 }
 
-Plan fault_free_plan(std::size_t nodes) {
+Plan fault_free_plan(std::size_t servers) {
   Plan plan;
-  plan.nodes = nodes;
+  plan.servers = servers;
   plan.fault_period = Duration::seconds(1);
   return plan;
 }
@@ -208,7 +208,7 @@ TEST_CASE("the occurrence checks detect defects of the record and of its notific
     for (std::uint64_t seed = 1; seed <= kCheckerSeeds && !detected; ++seed) {
       Plan plan;
       plan.seed = seed;
-      plan.nodes = 3;
+      plan.servers = 3;
       plan.occurrences = {0, 1, 2};
       REQUIRE(run_simulation(plan).violations.empty());
       plan.broken = defects;

@@ -26,7 +26,7 @@ void Checks::violate(Check check, const std::string& text) {
 
 Checks::RunState& Checks::state_of(const Host& host) {
   RunState& state = runs_[host.index];
-  state.servers.resize(std::max(world_.nodes.size(), host.links.size()));
+  state.servers.resize(std::max(world_.servers.size(), host.links.size()));
   return state;
 }
 
@@ -73,8 +73,8 @@ void Checks::check_loss(const Host& host) {
   const std::int64_t required_uptime =
       (world_.plan.min_uptime.ms() + world_.plan.timing.ttl.ms()) / 1000 + 3;
   const bool all_eligible =
-      std::all_of(world_.nodes.begin(), world_.nodes.end(), [&](const auto& node) {
-        return world_.plan.min_uptime == Duration() || node->uptime_seconds() > required_uptime;
+      std::all_of(world_.servers.begin(), world_.servers.end(), [&](const auto& server) {
+        return world_.plan.min_uptime == Duration() || server->uptime_seconds() > required_uptime;
       });
   if (!all_eligible) return;
   violate(Check::false_loss,
@@ -95,7 +95,7 @@ void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   Duration limit =
       (wait > Duration() ? wait : timing.connect_timeout) + Duration::milliseconds(450);
   // See Lease::attempt_deadline().
-  if (!host.command().occurrence.empty() && world_.nodes.size() > 1)
+  if (!host.command().occurrence.empty() && world_.servers.size() > 1)
     limit = limit + timing.node_timeout * 2;
   if (world_.schedule.now() - host.began() > limit) {
     violate(Check::wait, host_name(host.index) + " gives up too late");

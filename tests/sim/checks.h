@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "core/supervision.h"
-#include "sim/node.h"
 #include "sim/occurrence_checks.h"
 #include "sim/report_checks.h"
 #include "sim/schedule.h"
+#include "sim/server.h"
 
 namespace redlock::sim {
 
@@ -81,10 +81,10 @@ class Checks {
   void on_reply(const Host& host, const core::ServerReply& reply);
 
   // Called by servers before they act.
-  void on_execute(Node& node, const Message& message);
-  void on_key_set(Node& node, const Message& message);
-  void on_key_deleted(Node& node, std::uint64_t by, std::uint32_t slot);
-  void on_data_loss(Node& node);
+  void on_execute(Server& server, const Message& message);
+  void on_key_set(Server& server, const Message& message);
+  void on_key_deleted(Server& server, std::uint64_t by, std::uint32_t slot);
+  void on_data_loss(Server& server);
 
   OccurrenceChecks occurrences;
   ReportChecks reports;
@@ -132,10 +132,10 @@ class Checks {
   void check_validity(const Host& host);
   void check_job(const Host& host);
   void check_progress();
-  void check_pending(const Host& host, ServerState& server, const Message& message);
-  void check_request_rate(const Host& host, ServerState& server);
-  void check_waiting_rate(const Host& host, ServerState& server);
-  void check_confirmations(const Host& host, std::size_t node, TimePoint since);
+  void check_pending(const Host& host, ServerState& known, const Message& message);
+  void check_request_rate(const Host& host, ServerState& known);
+  void check_waiting_rate(const Host& host, ServerState& known);
+  void check_confirmations(const Host& host, std::size_t server, TimePoint since);
   void check_wait(const Host& host, const core::Verdict& verdict);
   void check_leaked_keys(const Host& host);
   void check_history(const Host& host, const core::Request& release);
@@ -149,8 +149,8 @@ class Checks {
 
   bool fencing_applies(const Host& host) const;
   std::size_t keys_of(const Host& host, bool include_lost);
-  bool has_lost_key(std::size_t node, std::uint64_t run, core::Attempt attempt);
-  void erase_lost_key(std::size_t node, std::uint64_t run);
+  bool has_lost_key(std::size_t server, std::uint64_t run, core::Attempt attempt);
+  void erase_lost_key(std::size_t server, std::uint64_t run);
   RunState& state_of(const Host& host);
 
   World& world_;

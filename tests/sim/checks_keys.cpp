@@ -11,37 +11,37 @@ namespace redlock::sim {
 
 // --- a valid lease implies a quorum
 
-void Checks::on_data_loss(Node& node) {
+void Checks::on_data_loss(Server& server) {
   counter_lost_ = true;
-  occurrences.on_data_loss(node);
+  occurrences.on_data_loss(server);
   reports.on_data_loss();
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
-    const Key* const key = node.key(slot);
+    const Key* const key = server.key(slot);
     if (key == nullptr || key->run == kForeignClient) continue;
-    lost_keys_[node.index].push_back({key->run, key->attempt, key->expires});
+    lost_keys_[server.index].push_back({key->run, key->attempt, key->expires});
     for (const auto& host : world_.hosts) {
       if (host->run_id() != key->run) continue;
       RunState& state = state_of(*host);
       const TimePoint first_renewal = state.granted_at + world_.plan.timing.renew_interval;
       if (world_.schedule.now() >= first_renewal) continue;
-      const auto remaining = std::ranges::count_if(world_.nodes, [&](const auto& other) {
-        return other->index != node.index && other->holds(key->run, key->attempt) &&
+      const auto remaining = std::ranges::count_if(world_.servers, [&](const auto& other) {
+        return other->index != server.index && other->holds(key->run, key->attempt) &&
                state.servers[other->index].acknowledged == key->attempt;
       });
       state.lost_initial_quorum |=
-          static_cast<std::size_t>(remaining) < core::quorum_of(world_.nodes.size());
+          static_cast<std::size_t>(remaining) < core::quorum_of(world_.servers.size());
     }
   }
 }
 
-void Checks::erase_lost_key(std::size_t node, std::uint64_t run) {
-  std::erase_if(lost_keys_[node], [run](const LostKey& lost_key) { return lost_key.run == run; });
+void Checks::erase_lost_key(std::size_t server, std::uint64_t run) {
+  std::erase_if(lost_keys_[server], [run](const LostKey& lost_key) { return lost_key.run == run; });
 }
 
-bool Checks::has_lost_key(std::size_t node, std::uint64_t run, core::Attempt attempt) {
+bool Checks::has_lost_key(std::size_t server, std::uint64_t run, core::Attempt attempt) {
   if (lost_keys_.empty()) return false;
-  std::vector<LostKey>& lost_keys = lost_keys_[node];
-  const TimePoint now = world_.nodes[node]->local();
+  std::vector<LostKey>& lost_keys = lost_keys_[server];
+  const TimePoint now = world_.servers[server]->local();
   std::erase_if(lost_keys, [now](const LostKey& lost_key) { return lost_key.expires <= now; });
   return std::any_of(lost_keys.begin(), lost_keys.end(), [&](const LostKey& lost_key) {
     return lost_key.run == run && lost_key.attempt == attempt;
@@ -52,13 +52,13 @@ bool Checks::has_lost_key(std::size_t node, std::uint64_t run, core::Attempt att
 std::size_t Checks::keys_of(const Host& host, bool include_lost) {
   std::size_t count = 0;
   for (std::size_t i = 0; i < host.links.size(); ++i) {
-    const std::size_t node = host.links[i]->node();
+    const std::size_t server = host.links[i]->server();
     const bool duplicate =
         std::any_of(host.links.begin(), host.links.begin() + static_cast<std::ptrdiff_t>(i),
-                    [node](const auto& earlier) { return earlier->node() == node; });
+                    [server](const auto& earlier) { return earlier->server() == server; });
     if (duplicate) continue;
-    const bool holds = world_.nodes[node]->holds(host.run_id(), host.attempt()) ||
-                       (include_lost && has_lost_key(node, host.run_id(), host.attempt()));
+    const bool holds = world_.servers[server]->holds(host.run_id(), host.attempt()) ||
+                       (include_lost && has_lost_key(server, host.run_id(), host.attempt()));
     count += holds ? 1 : 0;
   }
   return count;
@@ -74,16 +74,16 @@ void Checks::check_validity(const Host& host) {
 }
 
 void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
-  const std::size_t node = host.links[reply.node.get()]->node();
+  const std::size_t server = host.links[reply.server.get()]->server();
   record_rejection(host, reply.outcome);
   occurrences.on_reply(host, reply.outcome);
   switch (reply.outcome.reply_code) {
     case core::ReplyCode::gone:
     case core::ReplyCode::foreign:
-      erase_lost_key(node, host.run_id());
+      erase_lost_key(server, host.run_id());
       break;
     case core::ReplyCode::granted:
-      state_of(host).servers[node].acknowledged = state_of(host).servers[node].carried;
+      state_of(host).servers[server].acknowledged = state_of(host).servers[server].carried;
       break;
     case core::ReplyCode::held:
     case core::ReplyCode::below_min_uptime:
@@ -97,23 +97,23 @@ void Checks::on_reply(const Host& host, const core::ServerReply& reply) {
       break;
   }
   if (world_.plan.broken.requests_stay_pending) return;
-  std::erase_if(state_of(host).servers[reply.node.get()].pending,
+  std::erase_if(state_of(host).servers[reply.server.get()].pending,
                 [&reply](const core::Request& pending) { return pending.id == reply.request; });
 }
 
 // --- ownership and healing
 
-void Checks::on_execute(Node& node, const Message& message) {
-  if (message.request.kind == core::RequestKind::release) reports.on_release(node, message);
-  const bool ours = node.holds(message.run, message.request.attempt);
+void Checks::on_execute(Server& server, const Message& message) {
+  if (message.request.kind == core::RequestKind::release) reports.on_release(server, message);
+  const bool ours = server.holds(message.run, message.request.attempt);
   for (const auto& host : world_.hosts) {
     const bool current = host->attempt() == message.request.attempt;
     if (host->run_id() != message.run || !current) continue;
     if (message.request.kind == core::RequestKind::release) check_history(*host, message.request);
-    ServerState& server = state_of(*host).servers[node.index];
+    ServerState& known = state_of(*host).servers[server.index];
     // A server that never had the key has not lost it.
-    if (!ours && server.carried != message.request.attempt) continue;
-    TimePoint& since = ours ? server.confirmed : server.missing;
+    if (!ours && known.carried != message.request.attempt) continue;
+    TimePoint& since = ours ? known.confirmed : known.missing;
     if (message.request.kind == core::RequestKind::renew) since = std::max(since, message.sent);
   }
 }
@@ -123,45 +123,45 @@ void Checks::check_history(const Host& host, const core::Request& release) {
   violate(Check::history, "the release omits the job result of " + host_name(host.index));
 }
 
-void Checks::on_key_set(Node& node, const Message& message) {
-  const Key* const key = node.key(core::slot_of(message.request.attempt, world_.plan.slots));
+void Checks::on_key_set(Server& server, const Message& message) {
+  const Key* const key = server.key(core::slot_of(message.request.attempt, world_.plan.slots));
   if (key != nullptr && key->run != message.run) {
     violate(Check::foreign_key, "run " + std::to_string(message.run) +
                                     " overwrites the key of run " + std::to_string(key->run) +
-                                    " on node " + std::to_string(node.index + 1));
+                                    " on node " + std::to_string(server.index + 1));
   }
-  erase_lost_key(node.index, message.run);
-  occurrences.on_key_set(node, message);
+  erase_lost_key(server.index, message.run);
+  occurrences.on_key_set(server, message);
   for (const auto& host : world_.hosts) {
     if (host->run_id() == message.run) {
-      state_of(*host).servers[node.index].carried = message.request.attempt;
+      state_of(*host).servers[server.index].carried = message.request.attempt;
     }
   }
   if (message.request.kind != core::RequestKind::renew || key != nullptr) return;
   for (const auto& host : world_.hosts) {
-    if (host->run_id() == message.run) check_confirmations(*host, node.index, message.sent);
+    if (host->run_id() == message.run) check_confirmations(*host, server.index, message.sent);
   }
 }
 
-void Checks::on_key_deleted(Node& node, std::uint64_t by, std::uint32_t slot) {
-  const Key* const key = node.key(slot);
+void Checks::on_key_deleted(Server& server, std::uint64_t by, std::uint32_t slot) {
+  const Key* const key = server.key(slot);
   if (key == nullptr || key->run == by) return;
   violate(Check::foreign_key, "run " + std::to_string(by) + " deletes the key of run " +
                                   std::to_string(key->run) + " on node " +
-                                  std::to_string(node.index + 1));
+                                  std::to_string(server.index + 1));
 }
 
-/// Restoring the key on `node` requires that a quorum of other servers has confirmed it, in
+/// Restoring the key on `server` requires that a quorum of other servers has confirmed it, in
 /// requests sent at or after `since`.
-void Checks::check_confirmations(const Host& host, std::size_t node, TimePoint since) {
+void Checks::check_confirmations(const Host& host, std::size_t server, TimePoint since) {
   std::set<std::size_t> confirming;
   for (const auto& link : host.links) {
-    const bool confirmed = state_of(host).servers[link->node()].confirmed >= since;
-    if (link->node() != node && confirmed) confirming.insert(link->node());
+    const bool confirmed = state_of(host).servers[link->server()].confirmed >= since;
+    if (link->server() != server && confirmed) confirming.insert(link->server());
   }
   if (confirming.size() >= core::quorum_of(host.links.size())) return;
   violate(Check::heal, host_name(host.index) + " restores its key on node " +
-                           std::to_string(node + 1) + " with too few confirmations");
+                           std::to_string(server + 1) + " with too few confirmations");
 }
 
 // --- cleanup
@@ -176,11 +176,11 @@ void Checks::check_leaked_keys(const Host& host) {
   world_.schedule.in(Duration::milliseconds(950), [this, &host, since, run = host.run_id()] {
     for (const auto& link : host.links) {
       for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
-        const Key* const key = world_.nodes[link->node()]->key(slot);
+        const Key* const key = world_.servers[link->server()]->key(slot);
         if (key == nullptr || key->run != run || key->finished || link->unusable_until() >= since)
           continue;
         violate(Check::leaked_key, "run " + std::to_string(run) + " leaked its key on node " +
-                                       std::to_string(link->node() + 1));
+                                       std::to_string(link->server() + 1));
       }
     }
   });

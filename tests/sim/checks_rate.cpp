@@ -30,38 +30,38 @@ void slide(std::deque<TimePoint>& window, TimePoint now, Duration span) {
 }  // namespace
 
 void Checks::on_request(const Host& host, std::size_t entry, const Message& message) {
-  ServerState& server = state_of(host).servers[entry];
-  check_pending(host, server, message);
+  ServerState& known = state_of(host).servers[entry];
+  check_pending(host, known, message);
   const bool held = message.request.kind == core::RequestKind::renew ||
                     message.request.kind == core::RequestKind::heal;
-  if (held) check_request_rate(host, server);
-  if (!message.occurrence.empty() && !state_of(host).granted) check_waiting_rate(host, server);
-  const std::size_t node = host.links[entry]->node();
-  TimePoint& missing = state_of(host).servers[node].missing;
+  if (held) check_request_rate(host, known);
+  if (!message.occurrence.empty() && !state_of(host).granted) check_waiting_rate(host, known);
+  const std::size_t server = host.links[entry]->server();
+  TimePoint& missing = state_of(host).servers[server].missing;
   if (message.request.kind == core::RequestKind::acquire) missing = TimePoint::past();
   if (message.request.kind != core::RequestKind::heal) return;
   ++world_.counts.heals;
   // Confirmations are required only for a lost key, not on a server that never had it.
-  if (missing > TimePoint::past()) check_confirmations(host, node, missing);
+  if (missing > TimePoint::past()) check_confirmations(host, server, missing);
 }
 
-void Checks::check_pending(const Host& host, ServerState& server, const Message& message) {
+void Checks::check_pending(const Host& host, ServerState& known, const Message& message) {
   const bool release = message.request.kind == core::RequestKind::release;
-  const bool twice = std::any_of(server.pending.begin(), server.pending.end(),
+  const bool twice = std::any_of(known.pending.begin(), known.pending.end(),
                                  [release](const core::Request& pending) {
                                    return (pending.kind == core::RequestKind::release) == release;
                                  });
-  server.pending.push_back(message.request);
+  known.pending.push_back(message.request);
   if (twice)
     violate(Check::pending_requests,
             host_name(host.index) + " sends a request while one is pending");
 }
 
-void Checks::check_request_rate(const Host& host, ServerState& server) {
+void Checks::check_request_rate(const Host& host, ServerState& known) {
   const Duration ttl = world_.plan.timing.ttl;
   const TimePoint now = world_.schedule.now();
-  slide(server.request_times, now, ttl);
-  const std::size_t count = server.request_times.size();
+  slide(known.request_times, now, ttl);
+  const std::size_t count = known.request_times.size();
   world_.counts.peak_requests = std::max(world_.counts.peak_requests, count);
   const bool fault_free = world_.faults_ended_at() + ttl * 3 < now;
   if (fault_free)
@@ -72,9 +72,9 @@ void Checks::check_request_rate(const Host& host, ServerState& server) {
   }
 }
 
-void Checks::check_waiting_rate(const Host& host, ServerState& server) {
-  slide(server.waiting_times, world_.schedule.now(), Duration::seconds(1));
-  const std::size_t count = server.waiting_times.size();
+void Checks::check_waiting_rate(const Host& host, ServerState& known) {
+  slide(known.waiting_times, world_.schedule.now(), Duration::seconds(1));
+  const std::size_t count = known.waiting_times.size();
   world_.counts.peak_waiting_requests = std::max(world_.counts.peak_waiting_requests, count);
   if (count > kMaxWaitingRequests) {
     violate(Check::request_rate, host_name(host.index) + " exceeds the request rate of a waiter");

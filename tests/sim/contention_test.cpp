@@ -23,9 +23,9 @@ struct HandoffStats {
   int overtaken = 0;
 };
 
-Plan plan_of(std::size_t nodes, std::size_t hosts) {
+Plan plan_of(std::size_t servers, std::size_t hosts) {
   Plan plan;
-  plan.nodes = nodes;
+  plan.servers = servers;
   plan.hosts = hosts;
   plan.timing = core::Timing::for_ttl(Duration::seconds(30));
   plan.max_delay = Duration::milliseconds(1);
@@ -64,14 +64,14 @@ HandoffStats measure_handoff(const Plan& plan, Duration between_arrivals = kArri
 }
 
 TEST_CASE("handoff takes a few round trips and follows arrival order") {
-  for (const std::size_t nodes : {1U, 3U, 5U}) {
-    CAPTURE(nodes);
+  for (const std::size_t servers : {1U, 3U, 5U}) {
+    CAPTURE(servers);
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
       CAPTURE(seed);
-      Plan plan = plan_of(nodes, 20);
+      Plan plan = plan_of(servers, 20);
       plan.seed = seed;
       const HandoffStats result = measure_handoff(plan);
-      CHECK(result.slowest < Duration::milliseconds(nodes == 1 ? 15 : 60));
+      CHECK(result.slowest < Duration::milliseconds(servers == 1 ? 15 : 60));
       // A host that arrives during a handoff may bypass the queue.
       CHECK(result.overtaken <= 4);
     }
@@ -79,25 +79,25 @@ TEST_CASE("handoff takes a few round trips and follows arrival order") {
 }
 
 TEST_CASE("handoff stays fast when the servers' wait queues differ in order") {
-  for (const std::size_t nodes : {3U, 5U}) {
-    CAPTURE(nodes);
+  for (const std::size_t servers : {3U, 5U}) {
+    CAPTURE(servers);
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
       CAPTURE(seed);
-      Plan plan = plan_of(nodes, 20);
+      Plan plan = plan_of(servers, 20);
       plan.seed = seed;
       const HandoffStats result = measure_handoff(plan, Duration());
       CHECK(result.slowest < Duration::milliseconds(1000));
-      CHECK(result.requests < 8 * static_cast<double>(nodes));
+      CHECK(result.requests < 8 * static_cast<double>(servers));
     }
   }
 }
 
 TEST_CASE("the number of requests per run does not grow with the number of waiters") {
-  for (const std::size_t nodes : {1U, 3U}) {
-    CAPTURE(nodes);
-    const double few = measure_handoff(plan_of(nodes, 10)).requests;
-    const double many = measure_handoff(plan_of(nodes, 200)).requests;
-    CHECK(few <= 5 * static_cast<double>(nodes));
+  for (const std::size_t servers : {1U, 3U}) {
+    CAPTURE(servers);
+    const double few = measure_handoff(plan_of(servers, 10)).requests;
+    const double many = measure_handoff(plan_of(servers, 200)).requests;
+    CHECK(few <= 5 * static_cast<double>(servers));
     CHECK(many <= few * 1.5);
   }
 }

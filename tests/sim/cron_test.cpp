@@ -18,7 +18,7 @@ constexpr std::size_t kHosts = 20;
 constexpr Duration kTick = Duration::seconds(60);
 
 struct Crontab {
-  std::size_t nodes = 1;
+  std::size_t servers = 1;
   int hours = 3;
   /// Percentages of jobs that fail and of runners that are killed during the job.
   int failing = 0;
@@ -63,7 +63,7 @@ class Machines {
   static Plan plan(const Crontab& crontab, std::uint64_t seed) {
     Plan plan;
     plan.seed = seed;
-    plan.nodes = crontab.nodes;
+    plan.servers = crontab.servers;
     plan.hosts = kHosts;
     plan.timing = core::Timing::for_ttl(Duration::seconds(2));
     plan.once_per = kTick;
@@ -105,9 +105,9 @@ class Machines {
 };
 
 TEST_CASE("20 hosts with up to 20 s of clock skew run a short job once per minute") {
-  for (const std::size_t nodes : {1U, 3U, 5U}) {
-    CAPTURE(nodes);
-    const std::vector<Tick> ticks = Machines({.nodes = nodes}, 1000 + nodes).run();
+  for (const std::size_t servers : {1U, 3U, 5U}) {
+    CAPTURE(servers);
+    const std::vector<Tick> ticks = Machines({.servers = servers}, 1000 + servers).run();
     for (std::size_t i = 0; i < ticks.size(); ++i) {
       CAPTURE(i);
       CHECK(ticks[i].jobs == 1);
@@ -117,7 +117,7 @@ TEST_CASE("20 hosts with up to 20 s of clock skew run a short job once per minut
 }
 
 TEST_CASE("a job that fails, or whose host dies, is run by another host in the same minute") {
-  const std::vector<Tick> ticks = Machines({.nodes = 3, .failing = 30, .killed = 10}, 7).run();
+  const std::vector<Tick> ticks = Machines({.servers = 3, .failing = 30, .killed = 10}, 7).run();
   int repeated = 0;
   for (std::size_t i = 0; i < ticks.size(); ++i) {
     CAPTURE(i);

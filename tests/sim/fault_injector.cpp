@@ -9,7 +9,7 @@ namespace redlock::sim {
 
 void FaultInjector::begin() {
   world_.schedule.in(world_.plan.fault_period, [this] { world_.end_faults(); });
-  world_.on_record_written = [this](const Node& node) { inject_after_write(node.index); };
+  world_.on_record_written = [this](const Server& server) { inject_after_write(server.index); };
   schedule_next();
   if (world_.plan.job_pauses) schedule_job_pause();
 }
@@ -22,12 +22,12 @@ void FaultInjector::schedule_job_pause() {
     const bool partial = pause_rng_.one_in(2);
     const Duration duration =
         pause_rng_.one_in(2) ? Duration::infinite() : pause_rng_.up_to(ttl * 4);
-    for (const auto& node : world_.nodes) {
+    for (const auto& server : world_.servers) {
       if (partial && pause_rng_.one_in(2)) continue;
-      world_.schedule.in(pause_rng_.up_to(world_.plan.max_delay), [=, this, &node] {
+      world_.schedule.in(pause_rng_.up_to(world_.plan.max_delay), [=, this, &server] {
         const TimePoint now = world_.schedule.now();
-        if (node->last_fault() > now || world_.faults_ended_at() <= now) return;
-        resumes ? node->resume_job() : node->pause_job(duration);
+        if (server->last_fault() > now || world_.faults_ended_at() <= now) return;
+        resumes ? server->resume_job() : server->pause_job(duration);
       });
     }
     schedule_job_pause();
@@ -53,25 +53,25 @@ Host& FaultInjector::any_host() {
 }
 
 /// A random server that may have faults; the number of servers if there is none.
-std::size_t FaultInjector::any_node() {
-  const std::size_t all = world_.nodes.size();
+std::size_t FaultInjector::any_server() {
+  const std::size_t all = world_.servers.size();
   const std::size_t first =
-      world_.plan.fault_scope == FaultScope::minority ? core::quorum_of(world_.plan.nodes) : 0;
+      world_.plan.fault_scope == FaultScope::minority ? core::quorum_of(world_.plan.servers) : 0;
   return first == all ? all : first + world_.rng.draw() % (all - first);
 }
 
 void FaultInjector::inject_random_fault() {
   if (world_.rng.one_in(3)) return inject_process_fault(any_host());
-  const std::size_t node = any_node();
-  if (node < world_.nodes.size()) inject_node_fault(node, world_.plan.timing.ttl * 5 / 2);
+  const std::size_t server = any_server();
+  if (server < world_.servers.size()) inject_server_fault(server, world_.plan.timing.ttl * 5 / 2);
 }
 
-void FaultInjector::inject_after_write(std::size_t node) {
+void FaultInjector::inject_after_write(std::size_t server) {
   if (world_.plan.fault_scope != FaultScope::all || !world_.rng.one_in(3)) return;
-  world_.schedule.in(Duration(), [this, node] {
-    if (world_.is_fault_free(node)) return;
+  world_.schedule.in(Duration(), [this, server] {
+    if (world_.is_fault_free(server)) return;
     world_.rng.one_in(2) ? inject_random_fault()
-                         : inject_node_fault(node, world_.plan.timing.ttl * 2);
+                         : inject_server_fault(server, world_.plan.timing.ttl * 2);
   });
 }
 
@@ -105,32 +105,32 @@ void FaultInjector::inject_process_fault(Host& host) {
   }
 }
 
-void FaultInjector::inject_node_fault(std::size_t node, Duration max_duration) {
+void FaultInjector::inject_server_fault(std::size_t server, Duration max_duration) {
   const Plan& plan = world_.plan;
   switch (world_.rng.between(0, 3)) {
     case 0:
-      if (plan.crashes) crash(*world_.nodes[node], max_duration);
+      if (plan.crashes) crash(*world_.servers[server], max_duration);
       break;
     case 1:
       if (plan.hangs)
-        world_.nodes[node]->hang(world_.schedule.now() + random_duration(max_duration));
+        world_.servers[server]->hang(world_.schedule.now() + random_duration(max_duration));
       break;
     case 2: {
       // Make it unreachable from one host or from all.
       const bool all = world_.rng.one_in(3);
-      inject_link_faults(node, all, max_duration);
+      inject_link_faults(server, all, max_duration);
       break;
     }
     default:
-      if (plan.data_loss != DataLoss::none) world_.nodes[node]->save();
-      inject_link_faults(node, false, max_duration);
+      if (plan.data_loss != DataLoss::none) world_.servers[server]->save();
+      inject_link_faults(server, false, max_duration);
       break;
   }
 }
 
-void FaultInjector::inject_link_faults(std::size_t node, bool all, Duration max_duration) {
+void FaultInjector::inject_link_faults(std::size_t server, bool all, Duration max_duration) {
   std::vector<Link*> links;
-  world_.for_links_of(node, [&links](Link& link) { links.push_back(&link); });
+  world_.for_links_of(server, [&links](Link& link) { links.push_back(&link); });
   if (links.empty()) return;
   Link* const chosen = links[world_.rng.draw() % links.size()];
   for (Link* const link : links) {
@@ -147,48 +147,49 @@ void FaultInjector::inject_link_fault(Link& link, Duration max_duration) {
   }
 }
 
-void FaultInjector::crash(Node& node, Duration max_duration) {
-  if (!node.running()) return;
+void FaultInjector::crash(Server& server, Duration max_duration) {
+  if (!server.running()) return;
   const DataLoss data_loss = world_.plan.data_loss;
   const bool loses_data = data_loss != DataLoss::none && !world_.rng.one_in(4) &&
-                          (data_loss == DataLoss::any || may_lose_data(node));
+                          (data_loss == DataLoss::any || may_lose_data(server));
   const Memory memory = !loses_data            ? Memory::kept
                         : world_.rng.one_in(4) ? Memory::stale
                                                : Memory::lost;
-  node.crash(memory);
+  server.crash(memory);
   // Most servers restart quickly.
   const Duration down = world_.rng.one_in(2) ? random_duration(Duration::milliseconds(100))
                                              : random_duration(max_duration);
-  world_.schedule.in(down, [&node] { node.start(); });
+  world_.schedule.in(down, [&server] { server.start(); });
 }
 
-bool FaultInjector::may_lose_data(Node& node) {
+bool FaultInjector::may_lose_data(Server& server) {
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
-    if (!may_lose_data(node, slot)) return false;
+    if (!may_lose_data(server, slot)) return false;
   }
   return true;
 }
 
-bool FaultInjector::may_lose_data(Node& node, std::uint32_t slot) {
-  const Key* const key = node.key(slot);
+bool FaultInjector::may_lose_data(Server& server, std::uint32_t slot) {
+  const Key* const key = server.key(slot);
   if (key == nullptr) return true;
   const auto others =
-      std::count_if(world_.nodes.begin(), world_.nodes.end(), [&](const auto& other) {
+      std::count_if(world_.servers.begin(), world_.servers.end(), [&](const auto& other) {
         const Key* const same = other->key(slot);
-        return other->index != node.index && same != nullptr && same->run == key->run &&
+        return other->index != server.index && same != nullptr && same->run == key->run &&
                same->attempt == key->attempt && same->sent >= key->sent;
       });
-  const std::size_t quorum = core::quorum_of(world_.plan.nodes);
-  return static_cast<std::size_t>(others) >= world_.plan.nodes - quorum + 1;
+  const std::size_t quorum = core::quorum_of(world_.plan.servers);
+  return static_cast<std::size_t>(others) >= world_.plan.servers - quorum + 1;
 }
 
 void FaultInjector::roll() {
   const core::Timing& timing = world_.plan.timing;
-  const std::size_t nodes = world_.nodes.size();
-  const std::size_t minority = nodes - core::quorum_of(nodes);
-  const std::size_t first = world_.rng.draw() % nodes;
+  const std::size_t servers = world_.servers.size();
+  const std::size_t minority = servers - core::quorum_of(servers);
+  const std::size_t first = world_.rng.draw() % servers;
   const Duration max_duration = random_duration(timing.ttl);
-  for (std::size_t i = 0; i < minority; ++i) inject_node_fault((first + i) % nodes, max_duration);
+  for (std::size_t i = 0; i < minority; ++i)
+    inject_server_fault((first + i) % servers, max_duration);
   if (world_.rng.one_in(4)) inject_process_fault(any_host());
   // Worst-case time to heal: a pending connection attempt, a renewal round and a retry.
   const Duration to_heal =

@@ -20,19 +20,19 @@ class FaultInjector {
   void schedule_job_pause();
   void inject_random_fault();
   /// Randomly timed faults would rarely fall between a write to the record and its reply.
-  void inject_after_write(std::size_t node);
+  void inject_after_write(std::size_t server);
   /// FaultScope::rolling: injects faults into one minority at a time.
   void roll();
   void inject_process_fault(Host& host);
-  void inject_node_fault(std::size_t node, Duration max_duration);
-  /// Affects one or `all` of the links to `node`.
-  void inject_link_faults(std::size_t node, bool all, Duration max_duration);
+  void inject_server_fault(std::size_t server, Duration max_duration);
+  /// Affects one or `all` of the links to `server`.
+  void inject_link_faults(std::size_t server, bool all, Duration max_duration);
   void inject_link_fault(Link& link, Duration max_duration);
-  void crash(Node& node, Duration max_duration);
+  void crash(Server& server, Duration max_duration);
   /// Whether this server may lose its data under DataLoss::limited; see plan.h.
-  bool may_lose_data(Node& node);
-  bool may_lose_data(Node& node, std::uint32_t slot);
-  std::size_t any_node();
+  bool may_lose_data(Server& server);
+  bool may_lose_data(Server& server, std::uint32_t slot);
+  std::size_t any_server();
   Host& any_host();
   Duration random_duration(Duration max_duration) { return world_.rng.up_to(max_duration); }
 

@@ -18,12 +18,12 @@ namespace {
 constexpr Duration kFleetPeriod = Duration::seconds(30);
 
 Plan fleet_plan(std::uint64_t seed) {
-  static constexpr std::size_t kNodes[] = {1, 3, 5};
+  static constexpr std::size_t kServers[] = {1, 3, 5};
   static constexpr std::int64_t kTtls[] = {3, 10, 30};
   Rng rng(seed * 2 + 1);
   Plan plan;
   plan.seed = seed;
-  plan.nodes = kNodes[rng.draw() % 3];
+  plan.servers = kServers[rng.draw() % 3];
   plan.hosts = static_cast<std::size_t>(rng.between(3, 6));
   plan.timing = core::Timing::for_ttl(Duration::seconds(kTtls[rng.draw() % 3]));
   plan.max_delay = rng.ms_between(1, 20);
@@ -98,8 +98,8 @@ void check_healthy_fleet(World& world, Duration retry_wait) {
     command.max_starts = static_cast<std::uint32_t>(rng.between(1, 3));
     const bool paused = rng.one_in(6);
     world.schedule.at(due - Duration::seconds(1), [&world, paused] {
-      for (const auto& node : world.nodes)
-        paused ? node->pause_job(Duration::infinite()) : node->resume_job();
+      for (const auto& server : world.servers)
+        paused ? server->pause_job(Duration::infinite()) : server->resume_job();
     });
     // A host whose clock is slightly behind still polls for the previous occurrence.
     if (finished) start_if_idle(world, *world.hosts[0], due, *finished);

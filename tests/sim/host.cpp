@@ -35,7 +35,7 @@ std::uint64_t Host::wall_ms() const {
 
 bool Host::is_duplicate(std::size_t entry) const {
   return std::any_of(links.begin(), links.end(), [&](const auto& link) {
-    return link != links[entry] && link->up() && link->node() == links[entry]->node();
+    return link != links[entry] && link->up() && link->server() == links[entry]->server();
   });
 }
 
@@ -51,7 +51,7 @@ void Host::begin(const Command& command) {
   const core::Timing timing =
       command.ttl ? core::Timing::for_ttl(*command.ttl) : world_.plan.timing;
   core::RunConfig config;
-  config.lease = {.nodes = links.size(),
+  config.lease = {.servers = links.size(),
                   .slots = world_.plan.slots,
                   .timing = timing,
                   .wait = command.wait,
@@ -203,8 +203,8 @@ void Host::send(const core::Send& out) {
       "renews the key on node %n (attempt %v)", "releases the key on node %n (attempt %v)",
       "queues at node %n (attempt %v)"};
   const std::size_t number = out.request.attempt.get();
-  Link& link = *links.at(out.node.get());
-  world_.record(index, kMessages[static_cast<int>(out.request.kind)], link.node(), number);
+  Link& link = *links.at(out.server.get());
+  world_.record(index, kMessages[static_cast<int>(out.request.kind)], link.server(), number);
   if (floors_.size() < number) {
     floors_.resize(number, wall_ms());
     attempt_ = out.request.attempt;
@@ -217,7 +217,7 @@ void Host::send(const core::Send& out) {
   message.ttl = command_.ttl;
   if (world_.plan.broken.release_omits_result) message.request.end.reset();
   ++world_.counts.requests;
-  world_.checks.on_request(*this, out.node.get(), message);
+  world_.checks.on_request(*this, out.server.get(), message);
   link.send(message);
 }
 

@@ -8,16 +8,16 @@
 
 namespace redlock::sim {
 
-Link::Link(World& world, Host& host, std::size_t entry, Node& node)
-    : world_(world), host_(host), entry_(entry), node_(node) {}
+Link::Link(World& world, Host& host, std::size_t entry, Server& server)
+    : world_(world), host_(host), entry_(entry), server_(server) {}
 
 Duration Link::distance() const {
-  return host_.index == node_.index ? Duration() : world_.plan.site_round_trip;
+  return host_.index == server_.index ? Duration() : world_.plan.site_round_trip;
 }
 
 Duration Link::delay() const {
   const Plan& plan = world_.plan;
-  const bool slow = plan.slow_one_in > 0 && !world_.is_fault_free(node_.index) &&
+  const bool slow = plan.slow_one_in > 0 && !world_.is_fault_free(server_.index) &&
                     world_.rng.one_in(plan.slow_one_in);
   return distance() / 2 + world_.rng.up_to(slow ? plan.max_slow_delay : plan.max_delay);
 }
@@ -59,7 +59,7 @@ void Link::try_connect(std::uint64_t number) {
     world_.schedule.at(connect_resumes_at_, [this, number] { try_connect(number); });
     return;
   }
-  if (!node_.running()) return disconnect(true);
+  if (!server_.running()) return disconnect(true);
   connecting_ = false;
   up_ = true;
   connections_[number];
@@ -87,7 +87,7 @@ void Link::disconnect(bool refused) {
   core::Outcome outcome;
   outcome.transient = !refused;
   world_.record(host_.index, up_ ? "loses the connection to node %n" : "cannot reach node %n",
-                node_.index);
+                server_.index);
   last_fault_ = world_.schedule.now();
   abandon_connection(world_.rng.one_in(2));
   ++number_;
@@ -152,7 +152,7 @@ void Link::pump_requests(std::uint64_t number) {
   Connection& connection = it->second;
   const TimePoint now = world_.schedule.now();
   while (!connection.requests.empty() && connection.requests.front().at <= now) {
-    const TimePoint free = std::max(requests_blocked_until_, node_.hangs_until());
+    const TimePoint free = std::max(requests_blocked_until_, server_.hangs_until());
     if (free > now) {
       if (!free.is_never()) world_.schedule.at(free, [this, number] { pump_requests(number); });
       return;
@@ -160,14 +160,14 @@ void Link::pump_requests(std::uint64_t number) {
     const Message message = std::move(connection.requests.front().message);
     connection.requests.pop_front();
     // A subscribed connection unsubscribes before any other request.
-    node_.unsubscribe(message.run);
-    const core::Outcome outcome = node_.execute(message);
+    server_.unsubscribe(message.run);
+    const core::Outcome outcome = server_.execute(message);
     if (!connection.open) continue;
     if (message.request.kind == core::RequestKind::queue) {
-      const Node::Subscriber subscriber = std::bind_front(&Link::notify, this, number);
-      node_.subscribe(message.run, subscriber);
+      const Server::Subscriber subscriber = std::bind_front(&Link::notify, this, number);
+      server_.subscribe(message.run, subscriber);
       if (!message.occurrence.empty())
-        node_.subscribe_to_occurrence(message.run, message.occurrence, subscriber);
+        server_.subscribe_to_occurrence(message.run, message.occurrence, subscriber);
     }
     send_back(number, {.request = message.request.id, .outcome = outcome});
   }
@@ -177,7 +177,7 @@ void Link::pump_requests(std::uint64_t number) {
 void Link::send_back(std::uint64_t number, Reply what) {
   Connection& connection = connections_.at(number);
   connection.last_reply_at =
-      std::max(connection.last_reply_at, world_.schedule.now() + node_.reply_delay + delay());
+      std::max(connection.last_reply_at, world_.schedule.now() + server_.reply_delay + delay());
   what.at = connection.last_reply_at;
   connection.replies.push_back(std::move(what));
   world_.schedule.at(connection.last_reply_at, [this, number] { pump_replies(number); });
@@ -233,7 +233,7 @@ void Link::server_crashed() {
 void Link::block(Direction direction, TimePoint until) {
   static constexpr const char* kMessages[] = {
       "cannot send to node %n", "cannot receive from node %n", "is partitioned from node %n"};
-  world_.record(host_.index, kMessages[static_cast<int>(direction)], node_.index);
+  world_.record(host_.index, kMessages[static_cast<int>(direction)], server_.index);
   if (direction != Direction::inbound)
     requests_blocked_until_ = std::max(requests_blocked_until_, until);
   if (direction != Direction::outbound)
@@ -245,13 +245,13 @@ void Link::heal() {
       last_fault_,
       std::min(std::max(requests_blocked_until_, replies_blocked_until_), world_.schedule.now()));
   requests_blocked_until_ = replies_blocked_until_ = TimePoint::past();
-  world_.record(host_.index, "can reach node %n again", node_.index);
+  world_.record(host_.index, "can reach node %n again", server_.index);
   pump();
 }
 
 TimePoint Link::last_fault() const {
   return std::max(
-      {last_fault_, requests_blocked_until_, replies_blocked_until_, node_.last_fault()});
+      {last_fault_, requests_blocked_until_, replies_blocked_until_, server_.last_fault()});
 }
 
 }  // namespace redlock::sim

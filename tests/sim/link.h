@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "core/lease.h"
-#include "sim/node.h"
 #include "sim/schedule.h"
+#include "sim/server.h"
 
 namespace redlock::sim {
 
@@ -23,8 +23,8 @@ enum class Direction { outbound, inbound, both };
 
 class Link {
  public:
-  /// `entry` is the position of `node` in the host's server list.
-  Link(World& world, Host& host, std::size_t entry, Node& node);
+  /// `entry` is the position of `server` in the host's server list.
+  Link(World& world, Host& host, std::size_t entry, Server& server);
 
   void send(const Message& message);
   /// As client::LeaseClient::set_limits().
@@ -43,7 +43,7 @@ class Link {
   void pump();
 
   bool up() const { return up_; }
-  std::size_t node() const { return node_.index; }
+  std::size_t server() const { return server_.index; }
   /// The end of the last fault on this link or its server; in the future during a fault.
   TimePoint last_fault() const;
   /// Also covers a blocked connection attempt, which heal() does not resume early.
@@ -91,7 +91,7 @@ class Link {
   World& world_;
   Host& host_;
   const std::size_t entry_;
-  Node& node_;
+  Server& server_;
   std::uint64_t number_ = 0;  ///< identifies the current connection or connection attempt
   Duration timeout_;
   TimePoint connect_by_;

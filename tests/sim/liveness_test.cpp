@@ -37,7 +37,7 @@ std::string violation_of(const Report& report) {
 
 Plan sites(std::size_t count, int round_trip_ms, int ttl_seconds = 30) {
   Plan plan;
-  plan.nodes = plan.hosts = count;
+  plan.servers = plan.hosts = count;
   plan.timing = core::Timing::for_ttl(Duration::seconds(ttl_seconds));
   plan.site_round_trip = Duration::milliseconds(round_trip_ms);
   return plan;
@@ -58,16 +58,17 @@ Plan random_fleet(std::uint64_t seed) {
 Faults outages(Duration max) {
   return [max](World& world) {
     Rng& rng = world.rng;
-    for (const auto& node : world.nodes) {
-      const bool permanent = node->index >= core::quorum_of(world.nodes.size()) && rng.one_in(2);
+    for (const auto& server : world.servers) {
+      const bool permanent =
+          server->index >= core::quorum_of(world.servers.size()) && rng.one_in(2);
       const TimePoint until = permanent ? TimePoint::never() : TimePoint() + rng.up_to(max);
       if (rng.one_in(3)) {
-        node->hang(until);
+        server->hang(until);
       } else if (rng.one_in(2)) {
-        node->crash(Memory::kept);
-        if (!permanent) world.schedule.in(rng.ms_between(0, 900), [&node] { node->start(); });
+        server->crash(Memory::kept);
+        if (!permanent) world.schedule.in(rng.ms_between(0, 900), [&server] { server->start(); });
       } else {
-        world.for_links_of(node->index, [&](Link& link) {
+        world.for_links_of(server->index, [&](Link& link) {
           world.schedule.in(rng.ms_between(0, 50),
                             [&link, until] { link.block(Direction::inbound, until); });
         });
@@ -91,7 +92,7 @@ TEST_CASE("three distant sites run the job exactly once in each of 10,000 starts
 TEST_CASE("distant sites run the job with a short ttl, with a wait, and with five servers") {
   for (Plan plan : {sites(3, 400, 3), sites(5, 400), sites(5, 400, 5)}) {
     for (plan.seed = 1; plan.seed <= 500; ++plan.seed) {
-      INFO(plan.nodes, " sites, seed ", plan.seed);
+      INFO(plan.servers, " sites, seed ", plan.seed);
       const Report report =
           start_together(plan, {}, Duration::seconds(plan.seed % 2 == 0 ? 0 : 10));
       REQUIRE(violation_of(report) == "");

@@ -69,12 +69,12 @@ void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& ma
     const Duration delay = rng_.up_to(plan.max_connect_time + plan.max_delay);
     longest = std::max(longest, delay);
     world_.schedule.in(delay, [=, this, &link = *host.links[i]] {
-      Node& node = *world_.nodes[link.node()];
+      Server& server = *world_.servers[link.server()];
       const bool replies = link.last_fault() <= world_.schedule.now();
       // A request without a reply may have been executed.
-      if (!replies && (!node.running() || rng_.one_in(2))) return reporters->push_back({});
-      const std::string reporter = node.add_notice(notice, mail.occurrence);
-      node.history().record_unknown(unfinished_run);
+      if (!replies && (!server.running() || rng_.one_in(2))) return reporters->push_back({});
+      const std::string reporter = server.add_notice(notice, mail.occurrence);
+      server.history().record_unknown(unfinished_run);
       reporters->push_back(replies ? std::optional(reporter) : std::nullopt);
     });
   }

@@ -8,7 +8,7 @@
 namespace redlock::sim {
 
 std::size_t OccurrenceChecks::quorum() const {
-  return core::quorum_of(world_.nodes.size());
+  return core::quorum_of(world_.servers.size());
 }
 
 bool OccurrenceChecks::is_fault_free() const {
@@ -17,33 +17,33 @@ bool OccurrenceChecks::is_fault_free() const {
 
 // --- servers
 
-void OccurrenceChecks::on_key_set(const Node& node, const Message& message) {
+void OccurrenceChecks::on_key_set(const Server& server, const Message& message) {
   if (message.occurrence.empty()) return;
-  facts_[message.occurrence].runs[message.run].votes[message.request.attempt].insert(node.index);
+  facts_[message.occurrence].runs[message.run].votes[message.request.attempt].insert(server.index);
 }
 
-void OccurrenceChecks::on_stored(Node& node, const Message& message) {
+void OccurrenceChecks::on_stored(Server& server, const Message& message) {
   static constexpr const char* kEvents[] = {
       "node %n stores a start from run %v", "node %n stores a cancellation from run %v",
       "node %n stores a failure from run %v", "node %n stores a success from run %v"};
   const core::Start& start = *message.request.start;
-  world_.record(Trace::kNone, kEvents[static_cast<int>(start.state)], node.index, message.run);
+  world_.record(Trace::kNone, kEvents[static_cast<int>(start.state)], server.index, message.run);
   if (!start.counts() || start.run != run_name(message.run)) return;
   Facts& facts = facts_[message.occurrence];
   RunFacts& run = facts.runs[message.run];
   if (run.votes[start.attempt].size() < quorum()) {
     world_.checks.violate(Check::false_start, start.run + " records a start without a quorum");
   }
-  if (start.state != core::Start::State::running) run.stored_result.insert(node.index);
-  if (start.state == core::Start::State::succeeded && node.holds(message.run, start.attempt)) {
-    run.released_with_success.insert(node.index);
+  if (start.state != core::Start::State::running) run.stored_result.insert(server.index);
+  if (start.state == core::Start::State::succeeded && server.holds(message.run, start.attempt)) {
+    run.released_with_success.insert(server.index);
     if (run.released_with_success.size() >= quorum()) facts.success_recorded = true;
   }
 }
 
-void OccurrenceChecks::on_data_loss(const Node& node) {
+void OccurrenceChecks::on_data_loss(const Server& server) {
   for (auto& [id, facts] : facts_) facts.data_lost_at = world_.schedule.now();
-  for (auto& [host, view] : views_) view.stored.at(node.index).clear();
+  for (auto& [host, view] : views_) view.stored.at(server.index).clear();
 }
 
 // --- the guarantees
@@ -55,8 +55,8 @@ void OccurrenceChecks::on_attempt(const Host& host) {
       view.holders, [this](const auto& holder) { return holder.second >= quorum(); });
   view = {};
   view.follows_backoff = host.attempt().get() > 1 && !was_held;
-  for (const auto& node : world_.nodes) {
-    view.stored.push_back(node->record().starts_of(host.command().occurrence));
+  for (const auto& server : world_.servers) {
+    view.stored.push_back(server->record().starts_of(host.command().occurrence));
   }
 }
 
@@ -71,7 +71,7 @@ void OccurrenceChecks::on_reply(const Host& host, const core::Outcome& outcome) 
 }
 
 /// Whether the server was certain to reply to the current attempt within the node timeout.
-bool OccurrenceChecks::is_responsive(const Host& host, std::size_t node) const {
+bool OccurrenceChecks::is_responsive(const Host& host, std::size_t server) const {
   const Plan& plan = world_.plan;
   const Duration timeout = plan.timing.node_timeout;
   // The acquire may have to wait for a connection and for one earlier request.
@@ -81,16 +81,16 @@ bool OccurrenceChecks::is_responsive(const Host& host, std::size_t node) const {
       host.began() + (wait > Duration() ? wait : plan.timing.connect_timeout);
   return plan.slow_one_in == 0 && latency < timeout && !host.was_paused() &&
          host.attempt_began() + timeout * 2 < deadline &&
-         host.links[node]->unusable_until() < host.attempt_began() - timeout;
+         host.links[server]->unusable_until() < host.attempt_began() - timeout;
 }
 
 template <class Predicate>
 bool OccurrenceChecks::must_find(const Host& host, Predicate matches) const {
   std::size_t without = 0;
-  for (std::size_t node = 0; node < world_.nodes.size(); ++node) {
-    if (std::ranges::none_of(views_.at(host.index).stored[node], matches)) {
+  for (std::size_t server = 0; server < world_.servers.size(); ++server) {
+    if (std::ranges::none_of(views_.at(host.index).stored[server], matches)) {
       ++without;
-    } else if (is_responsive(host, node)) {
+    } else if (is_responsive(host, server)) {
       return true;
     }
   }
@@ -186,13 +186,13 @@ void OccurrenceChecks::check_cancelled(const Host& host) {
                       run = run_name(host.run_id())] {
     if (facts_[id].data_lost_at >= began) return;
     for (const auto& link : host.links) {
-      const core::Starts starts = world_.nodes[link->node()]->record().starts_of(id);
+      const core::Starts starts = world_.servers[link->server()]->record().starts_of(id);
       const auto own = std::ranges::find(starts, run, &core::Start::run);
       if (own == starts.end() || !own->counts() || link->unusable_until() >= since) continue;
       // A reader that has found a success stores that instead of its cancellation.
       if (core::find_success(starts) != nullptr) continue;
       world_.checks.violate(Check::false_start,
-                            run + " left its start on node " + std::to_string(link->node() + 1));
+                            run + " left its start on node " + std::to_string(link->server() + 1));
     }
   };
   world_.schedule.in(Duration::milliseconds(950), check);

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "core/lease_types.h"
-#include "sim/node.h"
+#include "sim/server.h"
 
 namespace redlock::sim {
 
@@ -29,10 +29,10 @@ class OccurrenceChecks {
   void on_job_success(const Host& host);
   void on_released(const Host& host, const core::Released& released);
   void on_run_end(const Host& host, const core::Verdict& verdict);
-  void on_key_set(const Node& node, const Message& message);
+  void on_key_set(const Server& server, const Message& message);
   /// The server has stored the request's start, and has not released the key yet.
-  void on_stored(Node& node, const Message& message);
-  void on_data_loss(const Node& node);
+  void on_stored(Server& server, const Message& message);
+  void on_data_loss(const Server& server);
 
  private:
   using Servers = std::set<std::size_t>;
@@ -66,7 +66,7 @@ class OccurrenceChecks {
   /// Whether the host's attempt had to find a start that satisfies `matches`.
   template <class Predicate>
   bool must_find(const Host& host, Predicate matches) const;
-  bool is_responsive(const Host& host, std::size_t node) const;
+  bool is_responsive(const Host& host, std::size_t server) const;
   void check_exhausted(const Host& host, const Facts& facts);
   void check_cancelled(const Host& host);
   void check_prompt_exit(const Host& host, const Facts& facts);

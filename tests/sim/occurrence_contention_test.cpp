@@ -14,11 +14,11 @@ enum class MinorityFault { none, down, hung, unreachable };
 
 void apply_minority_fault(World& world, MinorityFault fault) {
   if (fault == MinorityFault::none) return world.end_faults();
-  for (std::size_t i = 0; i < world.nodes.size() / 2; ++i) {
+  for (std::size_t i = 0; i < world.servers.size() / 2; ++i) {
     if (fault == MinorityFault::down) {
-      world.nodes[i]->crash(Memory::kept);
+      world.servers[i]->crash(Memory::kept);
     } else if (fault == MinorityFault::hung) {
-      world.nodes[i]->hang(TimePoint::never());
+      world.servers[i]->hang(TimePoint::never());
     } else {
       world.for_links_of(i, [](Link& link) { link.block(Direction::both, TimePoint::never()); });
     }
@@ -33,7 +33,7 @@ void contend_for_occurrence(const Command& command,
       Plan plan;
       plan.seed = seed;
       plan.hosts = 12;
-      plan.nodes = 1 + seed % 3 * 2;
+      plan.servers = 1 + seed % 3 * 2;
       plan.timing = core::Timing::for_ttl(Duration::milliseconds(seed % 2 == 0 ? 500 : 30'000));
       INFO("seed=", seed, " fault=", fault);
       World world(plan);
@@ -61,7 +61,7 @@ void check_waiters(const World& world) {
   }
   // An unresponsive server delays the last attempt by at most the node timeout.
   CHECK((ended - job_ended).ms() < world.plan.timing.node_timeout.ms() + 500);
-  const auto links = static_cast<std::int64_t>(world.plan.hosts * world.plan.nodes);
+  const auto links = static_cast<std::int64_t>(world.plan.hosts * world.plan.servers);
   const std::int64_t per_link = static_cast<std::int64_t>(world.counts.requests) / links;
   const std::int64_t ttls = (ended - TimePoint()).ms() / world.plan.timing.ttl.ms();
   CHECK(per_link <= 20 + ttls * 4);

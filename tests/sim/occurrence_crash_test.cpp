@@ -11,7 +11,7 @@ namespace redlock::sim {
 namespace {
 
 struct CrashCase {
-  std::size_t nodes = 1;
+  std::size_t servers = 1;
   std::uint32_t max_starts = 0;
   int status = 0;  ///< of the first host's job; the other jobs succeed
 };
@@ -37,7 +37,7 @@ void check_after_crash(const World& world, const CrashCase& test) {
 /// Returns false if the first host exits within `steps` events.
 bool crash_after(int steps, const CrashCase& test, const Crash& crash) {
   Plan plan;
-  plan.nodes = test.nodes;
+  plan.servers = test.servers;
   plan.min_uptime = plan.timing.ttl;
   World world(plan);
   Command command{.job = {}, .occurrence = "X", .max_starts = test.max_starts};
@@ -52,16 +52,16 @@ bool crash_after(int steps, const CrashCase& test, const Crash& crash) {
   for (int i = 0; i < steps; ++i) world.step(TimePoint::never());
   const bool running = world.hosts[0]->run() != nullptr;
   crash(world);
-  INFO("servers=", test.nodes, " attempts=", test.max_starts, " status=", test.status,
+  INFO("servers=", test.servers, " attempts=", test.max_starts, " status=", test.status,
        " steps=", steps);
   run_until(world, TimePoint() + Duration::seconds(30));
   check_after_crash(world, test);
   return running;
 }
 
-void crash_at_every_step(std::size_t nodes, const Crash& crash) {
+void crash_at_every_step(std::size_t servers, const Crash& crash) {
   for (const CrashCase& test :
-       {CrashCase{nodes, 0, 0}, {nodes, 1, 0}, {nodes, 1, 1}, {nodes, 2, 1}}) {
+       {CrashCase{servers, 0, 0}, {servers, 1, 0}, {servers, 1, 1}, {servers, 2, 1}}) {
     int steps = 0;
     while (crash_after(steps, test, crash)) ++steps;
     CHECK(steps > 15);
@@ -69,14 +69,14 @@ void crash_at_every_step(std::size_t nodes, const Crash& crash) {
 }
 
 TEST_CASE("the guarantees of an occurrence hold if the runner is killed at any step") {
-  for (const std::size_t nodes : {1U, 3U, 5U}) {
-    crash_at_every_step(nodes, [](World& world) { world.hosts[0]->kill_runner(); });
+  for (const std::size_t servers : {1U, 3U, 5U}) {
+    crash_at_every_step(servers, [](World& world) { world.hosts[0]->kill_runner(); });
   }
 }
 
 TEST_CASE("the guarantees of an occurrence hold if the host loses power at any step") {
-  for (const std::size_t nodes : {1U, 3U, 5U}) {
-    crash_at_every_step(nodes, [](World& world) {
+  for (const std::size_t servers : {1U, 3U, 5U}) {
+    crash_at_every_step(servers, [](World& world) {
       Host& host = *world.hosts[0];
       for (const auto& link : host.links) link->block(Direction::both, TimePoint::never());
       host.kill_runner();
@@ -86,14 +86,14 @@ TEST_CASE("the guarantees of an occurrence hold if the host loses power at any s
 }
 
 TEST_CASE("the guarantees of an occurrence hold if any server crashes at any step") {
-  for (std::size_t nodes = 1; nodes <= test::full_or_quick(5U, 3U); nodes += 2) {
-    for (std::size_t index = 0; index < nodes; ++index) {
+  for (std::size_t servers = 1; servers <= test::full_or_quick(5U, 3U); servers += 2) {
+    for (std::size_t index = 0; index < servers; ++index) {
       for (const Memory memory : {Memory::kept, Memory::lost}) {
         INFO("server=", index + 1, " memory=", memory);
-        crash_at_every_step(nodes, [index, memory](World& world) {
-          Node& node = *world.nodes[index];
-          node.crash(memory);
-          world.schedule.in(Duration::milliseconds(100), [&node] { node.start(); });
+        crash_at_every_step(servers, [index, memory](World& world) {
+          Server& server = *world.servers[index];
+          server.crash(memory);
+          world.schedule.in(Duration::milliseconds(100), [&server] { server.start(); });
         });
       }
     }

@@ -27,7 +27,7 @@ std::optional<std::int64_t> parse_number(const std::string& word) {
 
 class Matcher {
  public:
-  Matcher(const Words& words, std::size_t all_nodes) : words_(words), all_nodes_(all_nodes) {}
+  Matcher(const Words& words, std::size_t all_servers) : words_(words), all_servers_(all_servers) {}
 
   std::optional<Captured> run(std::string_view pattern) {
     for (const std::string& want : split_words(pattern)) {
@@ -44,7 +44,7 @@ class Matcher {
       return true;
     }
     if (next_ == words_.size()) return false;
-    if (want == "NODES") return take_nodes();
+    if (want == "NODES") return take_servers();
     std::string word = words_[next_++];
     if (word.back() == ',') word.pop_back();
     if (want == "HOST" || want == "HOST's") return take_host(want, word);
@@ -72,25 +72,25 @@ class Matcher {
     return true;
   }
 
-  bool take_nodes() {
+  bool take_servers() {
     if (next_ + 2 > words_.size()) return false;
     const std::string& first = words_[next_++];
     const std::string& second = words_[next_++];
     if (first == "every" && second == "node") {
-      for (std::size_t i = 0; i < all_nodes_; ++i) captured_.nodes.push_back(i);
+      for (std::size_t i = 0; i < all_servers_; ++i) captured_.servers.push_back(i);
       return true;
     }
     if (first != "node" && first != "nodes") return false;
     for (const std::string& part : split(second, ',')) {
       const auto number = parse_number(part);
-      if (!number || *number < 1 || *number > static_cast<std::int64_t>(all_nodes_)) return false;
-      captured_.nodes.push_back(static_cast<std::size_t>(*number - 1));
+      if (!number || *number < 1 || *number > static_cast<std::int64_t>(all_servers_)) return false;
+      captured_.servers.push_back(static_cast<std::size_t>(*number - 1));
     }
     return true;
   }
 
   const Words& words_;
-  const std::size_t all_nodes_;
+  const std::size_t all_servers_;
   std::size_t next_ = 0;
   Captured captured_;
 };
@@ -114,8 +114,9 @@ std::optional<Duration> parse_time(const std::string& word) {
   return std::nullopt;
 }
 
-std::optional<Captured> match(std::string_view pattern, const Words& words, std::size_t all_nodes) {
-  return Matcher(words, all_nodes).run(pattern);
+std::optional<Captured> match(std::string_view pattern, const Words& words,
+                              std::size_t all_servers) {
+  return Matcher(words, all_servers).run(pattern);
 }
 
 }  // namespace redlock::sim

@@ -16,7 +16,7 @@ using Words = std::vector<std::string>;
 /// The values of a pattern's placeholders, in order.
 struct Captured {
   std::vector<std::size_t> hosts;
-  std::vector<std::size_t> nodes;
+  std::vector<std::size_t> servers;
   std::vector<Duration> times;
   std::vector<std::int64_t> numbers;
   std::string rest;  ///< the text matched by "..."
@@ -28,10 +28,11 @@ std::optional<Duration> parse_time(const std::string& word);
 
 /// A pattern consists of literal words, alternatives such as crash|crashes, and placeholders:
 ///   HOST    a, b, ...; HOST's matches a's, b's, ...
-///   NODES   node 1; nodes 1,2; every node
+///   NODES   server 1; servers 1,2; every server
 ///   TIME    a duration
 ///   NUMBER  an integer, optionally followed by a percent sign
 ///   ...     the rest of the statement, if any
-std::optional<Captured> match(std::string_view pattern, const Words& words, std::size_t all_nodes);
+std::optional<Captured> match(std::string_view pattern, const Words& words,
+                              std::size_t all_servers);
 
 }  // namespace redlock::sim

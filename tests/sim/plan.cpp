@@ -45,12 +45,12 @@ void choose_data_loss(Plan& plan, Rng& rng) {
 }  // namespace
 
 Plan plan_from_seed(std::uint64_t seed) {
-  static constexpr std::size_t kNodes[] = {1, 1, 2, 3, 3, 3, 3, 3, 5, 5, 5, 4, 7};
+  static constexpr std::size_t kServers[] = {1, 1, 2, 3, 3, 3, 3, 3, 5, 5, 5, 4, 7};
   static constexpr std::int64_t kTtls[] = {500, 1000, 1000, 1000, 3000};
   Rng rng(seed * 2 + 1);
   Plan plan;
   plan.seed = seed;
-  plan.nodes = kNodes[rng.draw() % 13];
+  plan.servers = kServers[rng.draw() % 13];
   plan.hosts = static_cast<std::size_t>(rng.between(2, 4));
   plan.timing = core::Timing::for_ttl(Duration::milliseconds(kTtls[rng.draw() % 5]));
   plan.fault_period = plan.timing.ttl * rng.between(8, 20);

@@ -84,7 +84,7 @@ struct Defects {
 
 struct Plan {
   std::uint64_t seed = 1;
-  std::size_t nodes = 1;
+  std::size_t servers = 1;
   std::size_t hosts = 3;
   /// The number of concurrent holders, at most kMaxSlots.
   std::uint32_t slots = 1;

@@ -33,9 +33,10 @@ void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
 
 /// The servers need not have had the pause at the same time, because a run cannot know that.
 bool ReportChecks::was_paused_on_quorum(const Host& host) const {
-  const auto paused = std::ranges::count_if(
-      world_.nodes, [&host](const auto& node) { return node->paused_until() >= host.began(); });
-  return static_cast<std::size_t>(paused) >= core::quorum_of(world_.nodes.size());
+  const auto paused = std::ranges::count_if(world_.servers, [&host](const auto& server) {
+    return server->paused_until() >= host.began();
+  });
+  return static_cast<std::size_t>(paused) >= core::quorum_of(world_.servers.size());
 }
 
 void ReportChecks::on_runner_killed(const Host& host) {
@@ -53,8 +54,8 @@ void ReportChecks::on_runner_killed(const Host& host) {
 /// Exemption: other runs rely on a recorded start. If its runner is killed before COMMAND starts,
 /// it may have rolled back its keys and its history entries.
 bool ReportChecks::has_abandoned_start(const std::string& id, const Facts& facts) const {
-  return std::ranges::any_of(world_.nodes, [&](const auto& node) {
-    return std::ranges::any_of(node->record().starts_of(id), [&facts](const core::Start& start) {
+  return std::ranges::any_of(world_.servers, [&](const auto& server) {
+    return std::ranges::any_of(server->record().starts_of(id), [&facts](const core::Start& start) {
       return facts.killed_before_job.contains(start.run);
     });
   });
@@ -64,13 +65,13 @@ void ReportChecks::on_granted(const Host& host) {
   granted_at_[host.run_id()] = world_.schedule.now();
 }
 
-void ReportChecks::on_release(Node& node, const Message& message) {
+void ReportChecks::on_release(Server& server, const Message& message) {
   const auto granted = granted_at_.find(message.run);
   if (!message.request.end || granted == granted_at_.end()) return;
   const TimePoint now = world_.schedule.now();
   const TimePoint due =
       granted->second + message.request.end->took + world_.plan.timing.node_timeout / 2;
-  if (now > due || !node.holds(message.run, message.request.attempt))
+  if (now > due || !server.holds(message.run, message.request.attempt))
     late_ends_.emplace(now, granted->second);
 }
 

@@ -10,7 +10,7 @@
 
 #include "core/supervision.h"
 #include "sim/mail.h"
-#include "sim/node.h"
+#include "sim/server.h"
 
 namespace redlock::sim {
 
@@ -24,7 +24,7 @@ class ReportChecks {
   void on_run_end(const Host& host, const core::Verdict& verdict);
   void on_runner_killed(const Host& host);
   /// Before the server executes it.
-  void on_release(Node& node, const Message& message);
+  void on_release(Server& server, const Message& message);
   void on_data_loss();
   /// Call when all runs have ended. The last one must have begun after all faults and leases had
   /// ended, because it reports a dead holder.

@@ -22,13 +22,13 @@ struct Statement {
   std::function<Result(World&, const Captured&)> handler;
 };
 
-void for_nodes(World& world, const Captured& c, const std::function<void(Node&)>& what) {
-  for (const std::size_t node : c.nodes) what(*world.nodes.at(node));
+void for_servers(World& world, const Captured& c, const std::function<void(Server&)>& what) {
+  for (const std::size_t server : c.servers) what(*world.servers.at(server));
 }
 
 void for_links(World& world, const Captured& c, const std::function<void(Link&)>& what) {
   for (const auto& link : world.hosts.at(c.hosts.at(0))->links) {
-    if (std::count(c.nodes.begin(), c.nodes.end(), link->node()) > 0) what(*link);
+    if (std::count(c.servers.begin(), c.servers.end(), link->server()) > 0) what(*link);
   }
 }
 
@@ -37,9 +37,9 @@ Host& host(World& world, const Captured& c) {
 }
 
 void restart(World& world, const Captured& c, Memory memory) {
-  for_nodes(world, c, [&world, memory](Node& node) {
-    node.crash(memory);
-    world.schedule.in(Duration::milliseconds(20), [&node] { node.start(); });
+  for_servers(world, c, [&world, memory](Server& server) {
+    server.crash(memory);
+    world.schedule.in(Duration::milliseconds(20), [&server] { server.start(); });
   });
 }
 
@@ -80,45 +80,51 @@ const std::vector<Statement<void>> kActions = {
     {"NODES lose|loses HOST's key",
      [](World& w, const Captured& c) {
        const std::uint32_t slot = core::slot_of(host(w, c).attempt(), w.plan.slots);
-       for_nodes(w, c, [slot](Node& node) { node.evict_key(slot); });
+       for_servers(w, c, [slot](Server& server) { server.evict_key(slot); });
      }},
     {"NODES save|saves",
-     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.save(); }); }},
+     [](World& w, const Captured& c) { for_servers(w, c, [](Server& server) { server.save(); }); }},
     {"NODES restart|restarts from the snapshot",
      [](World& w, const Captured& c) { restart(w, c, Memory::stale); }},
     {"NODES go|goes down",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [](Node& node) { node.crash(Memory::kept); });
+       for_servers(w, c, [](Server& server) { server.crash(Memory::kept); });
      }},
     {"NODES come|comes up",
-     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.start(); }); }},
+     [](World& w, const Captured& c) {
+       for_servers(w, c, [](Server& server) { server.start(); });
+     }},
     {"NODES hang|hangs",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [](Node& node) { node.hang(TimePoint::never()); });
+       for_servers(w, c, [](Server& server) { server.hang(TimePoint::never()); });
      }},
     {"NODES reply|replies TIME late",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [&c](Node& node) { node.reply_delay = c.times[0]; });
+       for_servers(w, c, [&c](Server& server) { server.reply_delay = c.times[0]; });
      }},
     {"NODES resume|resumes",
-     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.resume(); }); }},
+     [](World& w, const Captured& c) {
+       for_servers(w, c, [](Server& server) { server.resume(); });
+     }},
     {"another client locks NODES for TIME",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [&c](Node& node) { node.set_foreign_key(c.times[0]); });
+       for_servers(w, c, [&c](Server& server) { server.set_foreign_key(c.times[0]); });
      }},
     {"the job is paused on NODES",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [](Node& node) { node.pause_job(Duration::infinite()); });
+       for_servers(w, c, [](Server& server) { server.pause_job(Duration::infinite()); });
      }},
     {"the job is paused on NODES for TIME",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [&c](Node& node) { node.pause_job(c.times[0]); });
+       for_servers(w, c, [&c](Server& server) { server.pause_job(c.times[0]); });
      }},
     {"the job is resumed on NODES",
-     [](World& w, const Captured& c) { for_nodes(w, c, [](Node& node) { node.resume_job(); }); }},
+     [](World& w, const Captured& c) {
+       for_servers(w, c, [](Server& server) { server.resume_job(); });
+     }},
     {"the clock of NODES is NUMBER ppm fast",
      [](World& w, const Captured& c) {
-       for_nodes(w, c, [&c](Node& node) { node.set_ppm(c.numbers[0]); });
+       for_servers(w, c, [&c](Server& server) { server.set_ppm(c.numbers[0]); });
      }},
     {"HOST is partitioned from NODES",
      [](World& w, const Captured& c) {
@@ -154,24 +160,25 @@ const std::vector<Statement<void>> kActions = {
     {"faults end", [](World& w, const Captured&) { w.end_faults(); }},
 };
 
-bool all_nodes(World& w, const Captured& c, const std::function<bool(const Key*)>& fits) {
-  return std::all_of(c.nodes.begin(), c.nodes.end(),
-                     [&](std::size_t node) { return fits(w.nodes.at(node)->key()); });
+bool all_servers(World& w, const Captured& c, const std::function<bool(const Key*)>& fits) {
+  return std::all_of(c.servers.begin(), c.servers.end(),
+                     [&](std::size_t server) { return fits(w.servers.at(server)->key()); });
 }
 
 const std::vector<Statement<bool>> kAssertions = {
     {"NODES hold|holds HOST's key",
      [](World& w, const Captured& c) {
        const std::uint64_t run = host(w, c).run_id();
-       return all_nodes(w, c, [run](const Key* key) { return key != nullptr && key->run == run; });
+       return all_servers(w, c,
+                          [run](const Key* key) { return key != nullptr && key->run == run; });
      }},
     {"NODES hold|holds no key",
      [](World& w, const Captured& c) {
-       return all_nodes(w, c, [](const Key* key) { return key == nullptr; });
+       return all_servers(w, c, [](const Key* key) { return key == nullptr; });
      }},
     {"NODES hold|holds a foreign key",
      [](World& w, const Captured& c) {
-       return all_nodes(
+       return all_servers(
            w, c, [](const Key* key) { return key != nullptr && key->run == kForeignClient; });
      }},
     {"HOST's job runs", [](World& w, const Captured& c) { return host(w, c).guard.job_alive(); }},
@@ -257,7 +264,7 @@ struct SettingStatement {
 
 const std::vector<SettingStatement> kSettings = {
     {"nodes NUMBER",
-     [](Plan& plan, const Captured& c) { plan.nodes = static_cast<std::size_t>(c.numbers[0]); }},
+     [](Plan& plan, const Captured& c) { plan.servers = static_cast<std::size_t>(c.numbers[0]); }},
     {"hosts NUMBER",
      [](Plan& plan, const Captured& c) { plan.hosts = static_cast<std::size_t>(c.numbers[0]); }},
     {"ttl TIME",
@@ -271,7 +278,7 @@ const std::vector<SettingStatement> kSettings = {
     {"wall clocks TIME apart",
      [](Plan& plan, const Captured& c) { plan.max_wall_skew = c.times[0]; }},
     {"every host lists NODES",
-     [](Plan& plan, const Captured& c) { plan.views.assign(plan.hosts, c.nodes); }},
+     [](Plan& plan, const Captured& c) { plan.views.assign(plan.hosts, c.servers); }},
 };
 
 class Interpreter {
@@ -281,7 +288,7 @@ class Interpreter {
     std::istringstream lines(scenario);
     for (std::string line; std::getline(lines, line);) read(line);
     // Matches the program's default.
-    if (plan_.nodes >= 3 && !min_uptime_given_) plan_.min_uptime = plan_.timing.ttl;
+    if (plan_.servers >= 3 && !min_uptime_given_) plan_.min_uptime = plan_.timing.ttl;
   }
 
   std::string run_scenario(std::uint64_t seed) {
@@ -337,7 +344,7 @@ class Interpreter {
   void set(const Words& words, const std::string& text) {
     min_uptime_given_ = min_uptime_given_ || words[0] == "min-uptime";
     for (const SettingStatement& setting : kSettings) {
-      if (const auto captured = match(setting.pattern, words, plan_.nodes)) {
+      if (const auto captured = match(setting.pattern, words, plan_.servers)) {
         setting.handler(plan_, *captured);
         return;
       }
@@ -347,7 +354,7 @@ class Interpreter {
 
   void execute(World& world, const Line& line) {
     for (const auto& statement : kActions) {
-      if (const auto captured = match(statement.pattern, line.words, plan_.nodes)) {
+      if (const auto captured = match(statement.pattern, line.words, plan_.servers)) {
         statement.handler(world, *captured);
         return;
       }
@@ -358,7 +365,7 @@ class Interpreter {
   void evaluate(World& world, const Line& line, const std::vector<Statement<bool>>& statements) {
     if (!failure_.empty()) return;
     for (const auto& statement : statements) {
-      if (const auto captured = match(statement.pattern, line.words, plan_.nodes)) {
+      if (const auto captured = match(statement.pattern, line.words, plan_.servers)) {
         if (!statement.handler(world, *captured)) failure_ = "assertion failed: " + line.text;
         return;
       }

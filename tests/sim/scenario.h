@@ -1,12 +1,12 @@
 // A small language for simulator scenarios.
 //
-//   nodes 3   ttl 3s   hosts 2          settings, separated by three spaces
+//   servers 3   ttl 3s   hosts 2          settings, separated by three spaces
 //   0s      a runs a job of 20s         an action or assertion at a given time
-//   2s      node 1 restarts empty
-//   6s      every node holds a's key
+//   2s      server 1 restarts empty
+//   6s      every server holds a's key
 //   expect  a ends with 0               an expectation, evaluated at the end
 //
-// The statements are defined in scenario.cpp. Hosts are named a, b, c...; nodes are numbered from
+// The statements are defined in scenario.cpp. Hosts are named a, b, c...; servers are numbered from
 // 1. All checks in sim/checks.h apply to every scenario.
 #pragma once
 

@@ -140,8 +140,8 @@ expect b ends by 8s
 }
 
 TEST_CASE("exactly one of twenty non-waiting contenders runs") {
-  for (const char* const nodes : {"nodes 2", "nodes 3", "nodes 4", "nodes 5"}) {
-    CHECK_SCENARIO(std::string(nodes) + R"(   ttl 3s   hosts 20
+  for (const char* const servers : {"nodes 2", "nodes 3", "nodes 4", "nodes 5"}) {
+    CHECK_SCENARIO(std::string(servers) + R"(   ttl 3s   hosts 20
 0s     all run a job of 10s, without waiting
 expect 1 job
 )");

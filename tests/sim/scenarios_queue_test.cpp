@@ -5,8 +5,8 @@ namespace redlock::sim {
 namespace {
 
 TEST_CASE("waiters start promptly after the holder, in arrival order") {
-  for (const char* const nodes : {"nodes 1", "nodes 3", "nodes 5"}) {
-    CHECK_SCENARIO(std::string(nodes) + R"(   ttl 30s   min-uptime 0s   hosts 4
+  for (const char* const servers : {"nodes 1", "nodes 3", "nodes 5"}) {
+    CHECK_SCENARIO(std::string(servers) + R"(   ttl 30s   min-uptime 0s   hosts 4
 0s     a runs a job of 5s
 1s     b runs a job of 5s
 2s     c runs a job of 5s
@@ -19,8 +19,8 @@ expect d's job begins within 40ms of c's end
 }
 
 TEST_CASE("a paused waiter at the head of the queue delays the next by 0.2 s") {
-  for (const char* const nodes : {"nodes 1", "nodes 3"}) {
-    CHECK_SCENARIO(std::string(nodes) + R"(   ttl 30s   min-uptime 0s   hosts 3
+  for (const char* const servers : {"nodes 1", "nodes 3"}) {
+    CHECK_SCENARIO(std::string(servers) + R"(   ttl 30s   min-uptime 0s   hosts 3
 0s     a runs a job of 5s
 1s     b runs a job of 1s
 2s     c runs a job of 1s

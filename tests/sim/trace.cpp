@@ -20,10 +20,10 @@ std::string host_name(std::size_t index) {
   return "h" + std::to_string(index);
 }
 
-void Trace::record(TimePoint now, std::size_t host, std::string_view what, std::size_t node,
+void Trace::record(TimePoint now, std::size_t host, std::string_view what, std::size_t server,
                    std::uint64_t value) {
   fold(static_cast<std::uint64_t>(now.ns()));
-  fold(host * 64 + node);
+  fold(host * 64 + server);
   fold(value);
   for (const char c : what) fold(static_cast<std::uint64_t>(c));
   if (!readable_) return;
@@ -31,7 +31,7 @@ void Trace::record(TimePoint now, std::size_t host, std::string_view what, std::
   for (std::size_t i = 0; i < what.size(); ++i) {
     const bool escape = what[i] == '%' && i + 1 < what.size();
     if (escape && what[i + 1] == 'n') {
-      line += std::to_string(node + 1);
+      line += std::to_string(server + 1);
       ++i;
     } else if (escape && what[i + 1] == 'v') {
       line += std::to_string(value);

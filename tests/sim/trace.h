@@ -20,8 +20,8 @@ class Trace {
 
   explicit Trace(bool readable) : readable_(readable) {}
 
-  /// `host` may be kNone. In `what`, %n expands to `node` + 1 and %v to `value`.
-  void record(TimePoint now, std::size_t host, std::string_view what, std::size_t node = kNone,
+  /// `host` may be kNone. In `what`, %n expands to `server` + 1 and %v to `value`.
+  void record(TimePoint now, std::size_t host, std::string_view what, std::size_t server = kNone,
               std::uint64_t value = 0);
 
   std::uint64_t hash() const { return hash_; }

@@ -11,18 +11,18 @@ World::World(const Plan& p, bool readable)
     return Clock{rng.ms_between(1'000'000, 100'000'000),
                  rng.between(-plan.max_drift_ppm, plan.max_drift_ppm)};
   };
-  for (std::size_t i = 0; i < plan.nodes; ++i) {
-    nodes.push_back(std::make_unique<Node>(*this, i, clock()));
+  for (std::size_t i = 0; i < plan.servers; ++i) {
+    servers.push_back(std::make_unique<Server>(*this, i, clock()));
   }
   for (std::size_t i = 0; i < plan.hosts; ++i) {
     const Duration skew = rng.up_to(plan.max_wall_skew);
     hosts.push_back(std::make_unique<Host>(*this, i, clock(), skew));
     Host& host = *hosts.back();
     if (plan.broken.fast_host_clocks) host.set_ppm(5'000'000);
-    const std::size_t entries = plan.views.empty() ? plan.nodes : plan.views.at(i).size();
+    const std::size_t entries = plan.views.empty() ? plan.servers : plan.views.at(i).size();
     for (std::size_t entry = 0; entry < entries; ++entry) {
-      const std::size_t node = plan.views.empty() ? entry : plan.views[i][entry];
-      host.links.push_back(std::make_unique<Link>(*this, host, entry, *nodes.at(node)));
+      const std::size_t server = plan.views.empty() ? entry : plan.views[i][entry];
+      host.links.push_back(std::make_unique<Link>(*this, host, entry, *servers.at(server)));
     }
   }
 }
@@ -39,30 +39,30 @@ bool World::step(TimePoint end) {
   return true;
 }
 
-bool World::is_fault_free(std::size_t node) const {
+bool World::is_fault_free(std::size_t server) const {
   if (faults_ended_at_ <= schedule.now()) return true;
-  return plan.fault_scope == FaultScope::minority && node < core::quorum_of(plan.nodes);
+  return plan.fault_scope == FaultScope::minority && server < core::quorum_of(plan.servers);
 }
 
 void World::end_faults() {
   record(Trace::kNone, "faults end");
   faults_ended_at_ = schedule.now();
-  for (const auto& node : nodes) {
-    node->start();
-    node->resume();
+  for (const auto& server : servers) {
+    server->start();
+    server->resume();
   }
   for (const auto& host : hosts) {
     for (const auto& link : host->links) link->heal();
     host->runner.resume();
     host->guard.process.resume();
   }
-  for (const auto& node : nodes) node->resume_job();
+  for (const auto& server : servers) server->resume_job();
 }
 
-void World::for_links_of(std::size_t node, const std::function<void(Link&)>& what) {
+void World::for_links_of(std::size_t server, const std::function<void(Link&)>& what) {
   for (const auto& host : hosts) {
     for (const auto& link : host->links) {
-      if (link->node() == node) what(*link);
+      if (link->server() == server) what(*link);
     }
   }
 }

@@ -10,9 +10,9 @@
 #include "sim/checks.h"
 #include "sim/host.h"
 #include "sim/mail.h"
-#include "sim/node.h"
 #include "sim/plan.h"
 #include "sim/schedule.h"
+#include "sim/server.h"
 #include "sim/trace.h"
 
 namespace redlock::sim {
@@ -53,16 +53,16 @@ class World {
   /// never() until end_faults() is called.
   TimePoint faults_ended_at() const { return faults_ended_at_; }
   /// Whether the server and its links are exempt from faults.
-  bool is_fault_free(std::size_t node) const;
+  bool is_fault_free(std::size_t server) const;
 
   // Used by the simulated components.
-  void record(std::size_t host, std::string_view what, std::size_t node = Trace::kNone,
+  void record(std::size_t host, std::string_view what, std::size_t server = Trace::kNone,
               std::uint64_t value = 0) {
-    trace.record(schedule.now(), host, what, node, value);
+    trace.record(schedule.now(), host, what, server, value);
   }
   std::uint64_t next_run() { return ++runs_; }
   Duration kill_time() { return rng.up_to(plan.max_kill_time); }
-  void for_links_of(std::size_t node, const std::function<void(Link&)>& what);
+  void for_links_of(std::size_t server, const std::function<void(Link&)>& what);
   void run_is_over(Host& host) {
     if (on_run_over) on_run_over(host);
   }
@@ -74,12 +74,12 @@ class World {
   Counts counts;
   Checks checks;
   Mailbox mail;
-  std::vector<std::unique_ptr<Node>> nodes;
+  std::vector<std::unique_ptr<Server>> servers;
   std::vector<std::unique_ptr<Host>> hosts;
   /// Called when a host is ready for its next command.
   std::function<void(Host&)> on_run_over;
   /// Called when a server has written its occurrence record.
-  std::function<void(Node&)> on_record_written;
+  std::function<void(Server&)> on_record_written;
 
  private:
   std::uint64_t runs_ = 0;

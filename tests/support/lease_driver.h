@@ -19,16 +19,16 @@ inline constexpr TimePoint kStart = TimePoint::from_ns(1'000'000'000'000);
 
 /// TTL 3 s: renewals every second, drift 32 ms, node timeout and margin 150 ms, kill_after 750 ms.
 /// Wait queues are disabled; core_queue_test.cpp covers them.
-inline core::LeaseConfig lease_config(std::size_t nodes = 1, Duration wait = Duration()) {
-  return {.nodes = nodes,
+inline core::LeaseConfig lease_config(std::size_t servers = 1, Duration wait = Duration()) {
+  return {.servers = servers,
           .timing = core::Timing::for_ttl(Duration::seconds(3)),
           .wait = wait,
           .use_queue = false};
 }
 
 /// The same with an explicit --node-timeout.
-inline core::LeaseConfig strict_config(std::size_t nodes = 1, Duration wait = Duration()) {
-  core::LeaseConfig config = lease_config(nodes, wait);
+inline core::LeaseConfig strict_config(std::size_t servers = 1, Duration wait = Duration()) {
+  core::LeaseConfig config = lease_config(servers, wait);
   config.timing.strict_node_timeout = true;
   return config;
 }
@@ -39,7 +39,7 @@ class LeaseDriver {
   explicit LeaseDriver(const core::LeaseConfig& config, bool connected = true)
       : lease(config, random_), config_(config) {
     if (!connected) return;
-    for (std::size_t i = 0; i < config.nodes; ++i) link(i, true);
+    for (std::size_t i = 0; i < config.servers; ++i) link(i, true);
   }
 
   core::LeaseEffects step(const core::LeaseInput& input) {
@@ -49,15 +49,15 @@ class LeaseDriver {
     for (const core::LeaseEffect& effect : effects) {
       if (const auto* send = std::get_if<core::Send>(&effect)) {
         sent.push_back(*send);
-        pending_[send->node.get()].push_back(send->request);
+        pending_[send->server.get()].push_back(send->request);
       }
     }
     return effects;
   }
   core::LeaseEffects begin() { return step(core::Begin{}); }
   core::LeaseEffects tick() { return step(core::Tick{}); }
-  core::LeaseEffects link(std::size_t node, bool up) {
-    return step(core::ServerLink{ServerIndex(node), up});
+  core::LeaseEffects link(std::size_t server, bool up) {
+    return step(core::ServerLink{ServerIndex(server), up});
   }
   core::LeaseEffects after(Duration span) {
     now = now + span;
@@ -72,45 +72,45 @@ class LeaseDriver {
     return tick();
   }
 
-  /// The oldest pending request to `node`.
-  std::optional<core::Request> pending(std::size_t node) const {
-    const auto it = pending_.find(node);
+  /// The oldest pending request to `server`.
+  std::optional<core::Request> pending(std::size_t server) const {
+    const auto it = pending_.find(server);
     if (it == pending_.end() || it->second.empty()) return std::nullopt;
     return it->second.front();
   }
-  std::size_t pending_count(std::size_t node) const {
-    const auto it = pending_.find(node);
+  std::size_t pending_count(std::size_t server) const {
+    const auto it = pending_.find(server);
     return it == pending_.end() ? 0 : it->second.size();
   }
-  /// Replies to the oldest pending request to `node`.
-  core::LeaseEffects reply(std::size_t node, core::Outcome outcome) {
-    REQUIRE(pending(node));
-    const core::Request request = pending_[node].front();
-    pending_[node].erase(pending_[node].begin());
-    return step(core::ServerReply{ServerIndex(node), request.id, std::move(outcome)});
+  /// Replies to the oldest pending request to `server`.
+  core::LeaseEffects reply(std::size_t server, core::Outcome outcome) {
+    REQUIRE(pending(server));
+    const core::Request request = pending_[server].front();
+    pending_[server].erase(pending_[server].begin());
+    return step(core::ServerReply{ServerIndex(server), request.id, std::move(outcome)});
   }
-  core::LeaseEffects grant(std::size_t node, std::uint64_t fence = 7, bool raised = true) {
+  core::LeaseEffects grant(std::size_t server, std::uint64_t fence = 7, bool raised = true) {
     core::Outcome outcome;
     outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(fence);
     outcome.raised = raised;
-    return reply(node, outcome);
+    return reply(server, outcome);
   }
-  core::LeaseEffects reply(std::size_t node, core::ReplyCode code) {
+  core::LeaseEffects reply(std::size_t server, core::ReplyCode code) {
     core::Outcome outcome;
     outcome.reply_code = code;
     outcome.reason = "test";
-    return reply(node, outcome);
+    return reply(server, outcome);
   }
-  core::LeaseEffects held(std::size_t node, Duration remaining) {
+  core::LeaseEffects held(std::size_t server, Duration remaining) {
     core::Outcome outcome;
     outcome.reply_code = core::ReplyCode::held;
     outcome.remaining = remaining;
     outcome.holder = "other";
-    return reply(node, outcome);
+    return reply(server, outcome);
   }
   /// Replies to a queue request: the holder sends notifications, and `ahead` waiters precede us.
-  core::LeaseEffects queue(std::size_t node, Duration remaining, std::uint64_t ahead = 0,
+  core::LeaseEffects queue(std::size_t server, Duration remaining, std::uint64_t ahead = 0,
                            bool subscribed = true) {
     core::Outcome outcome;
     outcome.reply_code = remaining > Duration() ? core::ReplyCode::held : core::ReplyCode::gone;
@@ -118,10 +118,10 @@ class LeaseDriver {
     outcome.holder = outcome.holder_id = "other";
     outcome.notifies_next = true;
     outcome.queue_entry = {.ticket = 100 + ahead, .ahead = ahead, .subscribed = subscribed};
-    return reply(node, outcome);
+    return reply(server, outcome);
   }
-  core::LeaseEffects notify(std::size_t node, std::uint32_t turns = 0) {
-    step(core::Notified{ServerIndex(node), turns});
+  core::LeaseEffects notify(std::size_t server, std::uint32_t turns = 0) {
+    step(core::Notified{ServerIndex(server), turns});
     return tick();
   }
 

@@ -194,12 +194,12 @@ TEST_CASE("successful replies are parsed as granted") {
           .outcome;
   CHECK(acquired.reply_code == ReplyCode::granted);
   CHECK(acquired.fence == FencingToken(1'700'000'000'123));
-  CHECK(acquired.server == "abc");
+  CHECK(acquired.server_id == "abc");
   CHECK(!acquired.uptime_hidden);
   const Outcome info_denied =
       exchange_with(RequestKind::heal, "*3\r\n:1\r\n$1\r\n7\r\n$1\r\n-\r\n").outcome;
   CHECK(info_denied.reply_code == ReplyCode::granted);
-  CHECK(info_denied.server.empty());
+  CHECK(info_denied.server_id.empty());
   CHECK(info_denied.uptime_hidden);
   const Outcome renewed = exchange_with(RequestKind::renew, "*2\r\n:1\r\n:1\r\n").outcome;
   CHECK(renewed.reply_code == ReplyCode::granted);
@@ -218,7 +218,7 @@ TEST_CASE("a held reply reports the holder and the remaining TTL") {
                                                             resp::bulk(holder), resp::bulk("abc")}))
         .outcome;
   };
-  CHECK(held(1500).server == "abc");
+  CHECK(held(1500).server_id == "abc");
   CHECK(held(1500).holder_id == holder);
   CHECK(held(1500).reply_code == ReplyCode::held);
   CHECK(held(1500).holder == holder);

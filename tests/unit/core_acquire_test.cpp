@@ -310,7 +310,7 @@ TEST_CASE("the fencing token is the largest counter, and the others are raised b
   d.grant(1, 9);
   const auto raise = only<core::Send>(d.after_stragglers());
   REQUIRE(raise);
-  CHECK(raise->node == ServerIndex(0));
+  CHECK(raise->server == ServerIndex(0));
   CHECK(raise->request.kind == RequestKind::renew);
   CHECK(raise->request.fence == FencingToken(9));
   const auto granted = only<Granted>(d.grant(0));

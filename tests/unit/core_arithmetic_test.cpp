@@ -74,9 +74,9 @@ TEST_CASE("each timing constraint is enforced at its boundary") {
 }
 
 TEST_CASE("two quorums always share a server, and a quorum is no larger than needed") {
-  for (std::size_t nodes = 1; nodes < 100; ++nodes) {
-    CHECK(2 * quorum_of(nodes) > nodes);
-    CHECK(2 * (quorum_of(nodes) - 1) <= nodes);
+  for (std::size_t servers = 1; servers < 100; ++servers) {
+    CHECK(2 * quorum_of(servers) > servers);
+    CHECK(2 * (quorum_of(servers) - 1) <= servers);
   }
 }
 

@@ -14,16 +14,16 @@ using core::Lost;
 using core::ReplyCode;
 using core::RequestKind;
 
-/// Held by all of `nodes` servers, with the first round of renewals just sent.
-void hold_and_wake(LeaseDriver& d, std::size_t nodes) {
+/// Held by all of `servers` servers, with the first round of renewals just sent.
+void hold_and_wake(LeaseDriver& d, std::size_t servers) {
   d.begin();
-  for (std::size_t i = 0; i < nodes; ++i) d.grant(i);
+  for (std::size_t i = 0; i < servers; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
   d.wake();
 }
 
-bool has_pending(const LeaseDriver& d, std::size_t node, RequestKind kind) {
-  return d.pending(node) && d.pending(node)->kind == kind;
+bool has_pending(const LeaseDriver& d, std::size_t server, RequestKind kind) {
+  return d.pending(server) && d.pending(server)->kind == kind;
 }
 
 TEST_CASE("a lost key is restored as soon as a quorum of other servers has confirmed the round") {
@@ -74,9 +74,9 @@ TEST_CASE("no key is restored without a quorum of confirmations") {
 }
 
 TEST_CASE("with one or two servers a lost key cannot be healed") {
-  for (const std::size_t nodes : {std::size_t{1}, std::size_t{2}}) {
-    LeaseDriver d(lease_config(nodes));
-    hold_and_wake(d, nodes);
+  for (const std::size_t servers : {std::size_t{1}, std::size_t{2}}) {
+    LeaseDriver d(lease_config(servers));
+    hold_and_wake(d, servers);
     const auto lost = only<Lost>(d.reply(0, ReplyCode::gone));
     REQUIRE(lost);
     CHECK(lost->why == Loss::gone);

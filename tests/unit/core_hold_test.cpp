@@ -11,24 +11,24 @@ using core::Released;
 using core::ReplyCode;
 using core::RequestKind;
 
-/// A lease over `nodes` servers, granted by all of them at kStart.
-LeaseDriver held_lease(std::size_t nodes = 1) {
-  LeaseDriver d(lease_config(nodes));
+/// A lease over `servers` servers, granted by all of them at kStart.
+LeaseDriver held_lease(std::size_t servers = 1) {
+  LeaseDriver d(lease_config(servers));
   d.begin();
-  for (std::size_t i = 0; i < nodes; ++i) d.grant(i);
+  for (std::size_t i = 0; i < servers; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
   return d;
 }
 
 TEST_CASE("renewals are sent to all servers every third of the TTL") {
-  for (const std::size_t nodes : {1U, 3U, 5U}) {
-    LeaseDriver d(lease_config(nodes));
+  for (const std::size_t servers : {1U, 3U, 5U}) {
+    LeaseDriver d(lease_config(servers));
     d.begin();
-    for (std::size_t i = 0; i < nodes; ++i) d.grant(i);
+    for (std::size_t i = 0; i < servers; ++i) d.grant(i);
     for (int round = 1; round <= 4; ++round) {
       d.wake();
       CHECK(d.now == kStart + ms(1000) * round);
-      for (std::size_t i = 0; i < nodes; ++i) {
+      for (std::size_t i = 0; i < servers; ++i) {
         REQUIRE(d.pending(i));
         CHECK(d.pending(i)->kind == RequestKind::renew);
         d.grant(i);

@@ -11,8 +11,8 @@ TEST_SUITE_BEGIN("core_occurrence");
 namespace redlock::test {
 namespace {
 
-core::LeaseConfig once_config(std::size_t nodes, std::uint32_t max_starts) {
-  core::LeaseConfig config = lease_config(nodes, Duration::infinite());
+core::LeaseConfig once_config(std::size_t servers, std::uint32_t max_starts) {
+  core::LeaseConfig config = lease_config(servers, Duration::infinite());
   config.use_queue = true;
   config.id = "own";
   config.once = true;

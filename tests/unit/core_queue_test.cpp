@@ -13,8 +13,8 @@ using test::only;
 
 constexpr Duration kLongTtl = Duration::seconds(1000);
 
-LeaseConfig waiting(std::size_t nodes = 1, Duration wait = Duration::infinite()) {
-  LeaseConfig config = test::lease_config(nodes, wait);
+LeaseConfig waiting(std::size_t servers = 1, Duration wait = Duration::infinite()) {
+  LeaseConfig config = test::lease_config(servers, wait);
   config.use_queue = true;
   return config;
 }
@@ -23,20 +23,20 @@ LeaseConfig waiting(std::size_t nodes = 1, Duration wait = Duration::infinite())
 LeaseDriver refused(const LeaseConfig& config) {
   LeaseDriver d(config);
   d.begin();
-  for (std::size_t i = 0; i < config.nodes; ++i) d.held(i, kLongTtl);
+  for (std::size_t i = 0; i < config.servers; ++i) d.held(i, kLongTtl);
   return d;
 }
 
 /// Queued on every server, behind `ahead` waiters.
 LeaseDriver queued(const LeaseConfig& config, std::uint64_t ahead = 0) {
   LeaseDriver d = refused(config);
-  for (std::size_t i = 0; i < config.nodes; ++i) d.queue(i, kLongTtl, ahead);
+  for (std::size_t i = 0; i < config.servers; ++i) d.queue(i, kLongTtl, ahead);
   return d;
 }
 
-RequestKind kind(const LeaseDriver& d, std::size_t node = 0) {
-  REQUIRE(d.pending(node));
-  return d.pending(node)->kind;
+RequestKind kind(const LeaseDriver& d, std::size_t server = 0) {
+  REQUIRE(d.pending(server));
+  return d.pending(server)->kind;
 }
 
 TEST_CASE("a run joins the queue of a held lock only with --wait") {

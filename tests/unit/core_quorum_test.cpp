@@ -19,7 +19,7 @@ Outcome granted_by(const std::string& server) {
   Outcome outcome;
   outcome.reply_code = ReplyCode::granted;
   outcome.fence = FencingToken(7);
-  outcome.server = server;
+  outcome.server_id = server;
   return outcome;
 }
 

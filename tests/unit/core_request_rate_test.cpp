@@ -42,11 +42,11 @@ std::int64_t requests(const LeaseConfig& config, const ReplyPolicy& policy) {
   TimePoint now = TimePoint::from_ns(1'000'000'000);
   const TimePoint end = now + kSpan;
   const std::int64_t max_requests =
-      kMaxRequestRate * kSpan.ms() / 1000 * static_cast<std::int64_t>(config.nodes) * 4;
+      kMaxRequestRate * kSpan.ms() / 1000 * static_cast<std::int64_t>(config.servers) * 4;
   std::int64_t count = 0;
   std::vector<LeaseInput> inputs;
-  for (std::size_t i = 0; i < config.nodes; ++i) {
-    inputs.emplace_back(ServerLink{.node = ServerIndex(i), .up = true});
+  for (std::size_t i = 0; i < config.servers; ++i) {
+    inputs.emplace_back(ServerLink{.server = ServerIndex(i), .up = true});
   }
   inputs.emplace_back(Begin{});
   while (now < end && lease.state() != Lease::State::ended && count < max_requests) {
@@ -59,24 +59,24 @@ std::int64_t requests(const LeaseConfig& config, const ReplyPolicy& policy) {
         if (send == nullptr) continue;
         ++count;
         const ReplyCode reply_code = policy(send->request.kind);
-        inputs.emplace_back(ServerReply{send->node, send->request.id, outcome_of(reply_code)});
+        inputs.emplace_back(ServerReply{send->server, send->request.id, outcome_of(reply_code)});
       }
     }
     inputs = {Tick{}};
     now = std::max(now + Duration::microseconds(1), std::min(lease.wakeup(), end));
   }
-  return count / static_cast<std::int64_t>(config.nodes);
+  return count / static_cast<std::int64_t>(config.servers);
 }
 
 TEST_CASE("the request rate is bounded for every combination of fixed replies") {
-  for (const std::size_t nodes : {std::size_t{1}, std::size_t{3}}) {
+  for (const std::size_t servers : {std::size_t{1}, std::size_t{3}}) {
     for (const std::uint32_t slots : {1U, 3U}) {
       for (const Duration wait : {Duration(), Duration::infinite()}) {
         for (const ReplyCode acquire : kReplyCodes) {
           for (const ReplyCode release : kReplyCodes) {
             for (const ReplyCode other : kReplyCodes) {
               LeaseConfig config;
-              config.nodes = nodes;
+              config.servers = servers;
               config.slots = slots;
               config.timing = Timing::for_ttl(Duration::seconds(30));
               config.wait = wait;
@@ -85,7 +85,7 @@ TEST_CASE("the request rate is bounded for every combination of fixed replies") 
                 return takes ? acquire : kind == RequestKind::release ? release : other;
               });
               if (sent <= kMaxRequestRate * kSpan.ms() / 1000) continue;
-              FAIL_CHECK(sent << " requests; nodes " << nodes << ", slots " << slots << ", waits "
+              FAIL_CHECK(sent << " requests; nodes " << servers << ", slots " << slots << ", waits "
                               << (wait > Duration()) << ", replies " << static_cast<int>(acquire)
                               << " " << static_cast<int>(release) << " "
                               << static_cast<int>(other));
@@ -101,7 +101,7 @@ TEST_CASE("the request rate is bounded for random replies") {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     std::mt19937_64 rng(seed);
     LeaseConfig config;
-    config.nodes = 1 + 2 * (rng() % 3);
+    config.servers = 1 + 2 * (rng() % 3);
     config.slots = 1 + static_cast<std::uint32_t>(rng() % 3);
     config.timing = Timing::for_ttl(Duration::seconds(30));
     config.wait = rng() % 4 == 0 ? Duration() : Duration::infinite();

@@ -15,27 +15,28 @@ using core::RequestKind;
 using core::Retaken;
 
 /// Held by all, and the first round of renewals finds the key gone on a majority.
-void lose_key(LeaseDriver& d, std::size_t nodes) {
+void lose_key(LeaseDriver& d, std::size_t servers) {
   d.begin();
-  for (std::size_t i = 0; i < nodes; ++i) d.grant(i);
+  for (std::size_t i = 0; i < servers; ++i) d.grant(i);
   REQUIRE(d.lease.state() == Lease::State::held);
   d.wake();
-  for (std::size_t i = 0; i <= nodes / 2; ++i) CHECK_FALSE(only<Lost>(d.reply(i, ReplyCode::gone)));
+  for (std::size_t i = 0; i <= servers / 2; ++i)
+    CHECK_FALSE(only<Lost>(d.reply(i, ReplyCode::gone)));
 }
 
-core::LeaseConfig retaking(std::size_t nodes) {
-  core::LeaseConfig config = lease_config(nodes);
+core::LeaseConfig retaking(std::size_t servers) {
+  core::LeaseConfig config = lease_config(servers);
   config.retakes = true;
   return config;
 }
 
 TEST_CASE("a lost key is reacquired with a larger fencing token") {
-  for (const std::size_t nodes : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
-    CAPTURE(nodes);
-    LeaseDriver d(retaking(nodes));
-    lose_key(d, nodes);
+  for (const std::size_t servers : {std::size_t{1}, std::size_t{3}, std::size_t{5}}) {
+    CAPTURE(servers);
+    LeaseDriver d(retaking(servers));
+    lose_key(d, servers);
     std::size_t retaken = 0;
-    for (std::size_t i = 0; i <= nodes / 2; ++i) {
+    for (std::size_t i = 0; i <= servers / 2; ++i) {
       REQUIRE(d.pending(i));
       CHECK(d.pending(i)->kind == RequestKind::heal);
       CHECK(d.pending(i)->fence == FencingToken(8));

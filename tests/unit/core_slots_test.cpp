@@ -17,26 +17,26 @@ using core::RequestKind;
 
 constexpr std::uint32_t kSlots = 3;
 
-core::LeaseConfig slots_config(std::size_t nodes = 1, Duration wait = Duration()) {
-  core::LeaseConfig config = lease_config(nodes, wait);
+core::LeaseConfig slots_config(std::size_t servers = 1, Duration wait = Duration()) {
+  core::LeaseConfig config = lease_config(servers, wait);
   config.slots = kSlots;
   return config;
 }
 
-std::uint32_t requested_slot(const LeaseDriver& d, std::size_t node = 0) {
-  REQUIRE(d.pending(node));
-  return core::slot_of(d.pending(node)->attempt, kSlots);
+std::uint32_t requested_slot(const LeaseDriver& d, std::size_t server = 0) {
+  REQUIRE(d.pending(server));
+  return core::slot_of(d.pending(server)->attempt, kSlots);
 }
 
-/// `node` replies held and lists the holder of each slot; an empty string is a free slot.
-core::LeaseEffects taken_by(LeaseDriver& d, std::size_t node,
+/// `server` replies held and lists the holder of each slot; an empty string is a free slot.
+core::LeaseEffects taken_by(LeaseDriver& d, std::size_t server,
                             const std::vector<std::string>& holders) {
   Outcome outcome;
   outcome.reply_code = ReplyCode::held;
   outcome.remaining = ms(5000);
   outcome.slots = holders;
-  outcome.holder_id = holders[requested_slot(d, node)];
-  return d.reply(node, outcome);
+  outcome.holder_id = holders[requested_slot(d, server)];
+  return d.reply(server, outcome);
 }
 
 TEST_CASE("the attempt number determines the slot, and next_attempt picks the nearest number") {

@@ -137,13 +137,13 @@ TEST_CASE("a duplicate server that is detected late and unknown uptimes are repo
   d.begin();
   core::Outcome outcome;
   outcome.reply_code = ReplyCode::granted;
-  outcome.server = "one";
+  outcome.server_id = "one";
   d.reply(0, outcome);
-  outcome.server.clear();
+  outcome.server_id.clear();
   outcome.uptime_hidden = true;
   d.reply(1, outcome);
   d.after_stragglers();
-  outcome.server = "one";
+  outcome.server_id = "one";
   outcome.uptime_hidden = false;
   d.reply(2, outcome);
   const Lines lines = warnings.due(d.now, false);

@@ -1,4 +1,4 @@
-#include "sim/node.h"
+#include "sim/server.h"
 
 #include <algorithm>
 #include <string>
@@ -15,46 +15,46 @@ constexpr Duration kWaitQueueTtl = Duration::seconds(180);
 
 }  // namespace
 
-Node::Node(World& world, std::size_t i, Clock clock) : index(i), world_(world), clock_(clock) {
+Server::Server(World& world, std::size_t i, Clock clock) : index(i), world_(world), clock_(clock) {
   // The initial uptime exceeds any minimum.
   started_at_ = local().ns() / kSecond - 1'000'000;
 }
 
-TimePoint Node::local() const {
+TimePoint Server::local() const {
   return clock_.read(world_.schedule.now());
 }
 
-std::uint32_t Node::slot_of(const Message& message) const {
+std::uint32_t Server::slot_of(const Message& message) const {
   return core::slot_of(message.request.attempt, world_.plan.slots);
 }
 
-const Key* Node::key(std::uint32_t slot) {
+const Key* Server::key(std::uint32_t slot) {
   std::optional<Key>& key = data_.slots[slot].key;
   if (key && key->expires <= local() && !world_.plan.broken.keys_never_expire) key.reset();
   return key ? &*key : nullptr;
 }
 
-const Key* Node::blocking_key(std::uint64_t run, std::uint32_t slot) {
+const Key* Server::blocking_key(std::uint64_t run, std::uint32_t slot) {
   const Key* const held = key(slot);
   const bool reserved = held != nullptr && held->run == run && held->attempt == core::Attempt();
   return reserved ? nullptr : held;
 }
 
-bool Node::holds(std::uint64_t run, core::Attempt attempt) {
+bool Server::holds(std::uint64_t run, core::Attempt attempt) {
   const Key* const held = key(core::slot_of(attempt, world_.plan.slots));
   return held != nullptr && held->run == run && held->attempt == attempt;
 }
 
-bool Node::matches_token(const Message& message) {
+bool Server::matches_token(const Message& message) {
   return holds(message.run, message.request.attempt) && !key(slot_of(message))->finished;
 }
 
 /// Redis truncates both the start time and the current time to seconds.
-std::int64_t Node::uptime_seconds() const {
+std::int64_t Server::uptime_seconds() const {
   return local().ns() / kSecond - started_at_;
 }
 
-core::Outcome Node::execute(const Message& message) {
+core::Outcome Server::execute(const Message& message) {
   world_.checks.on_execute(*this, message);
   switch (message.request.kind) {
     case core::RequestKind::acquire:
@@ -74,7 +74,7 @@ core::Outcome Node::execute(const Message& message) {
   return {};
 }
 
-core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
+core::Outcome Server::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.remaining = key.expires.is_never() ? Duration::infinite() : key.expires - local();
@@ -93,7 +93,7 @@ core::Outcome Node::held_by(const Key& key, core::ReplyCode reply_code) const {
 }
 
 /// With several slots, lists all holders and reports the slot that expires first.
-core::Outcome Node::held_with_slots(std::uint32_t slot) {
+core::Outcome Server::held_with_slots(std::uint32_t slot) {
   core::Outcome outcome = held_by(*key(slot));
   if (world_.plan.slots > 1 && !world_.plan.broken.slot_ttls_are_mixed)
     outcome.slot_remaining = outcome.remaining;
@@ -115,7 +115,7 @@ core::Outcome Node::held_with_slots(std::uint32_t slot) {
 }
 
 /// A pause counts as the holder of every slot.
-core::Outcome Node::held_by_pause() {
+core::Outcome Server::held_by_pause() {
   core::Outcome outcome = held_by(*pause_key());
   if (world_.plan.slots == 1) return outcome;
   outcome.slots.assign(world_.plan.slots, outcome.holder_id);
@@ -123,7 +123,7 @@ core::Outcome Node::held_by_pause() {
   return outcome;
 }
 
-core::Outcome Node::acquire(const Message& message, bool finished) {
+core::Outcome Server::acquire(const Message& message, bool finished) {
   const bool heals = message.request.kind == core::RequestKind::heal;
   const Plan& plan = world_.plan;
   const bool checks_uptime = plan.min_uptime > Duration() && !heals;
@@ -163,18 +163,18 @@ core::Outcome Node::acquire(const Message& message, bool finished) {
     outcome.reply_code = core::ReplyCode::granted;
     outcome.fence = FencingToken(counter);
   }
-  if (plan.nodes > 1 || checks_uptime) {
-    outcome.server = "s" + std::to_string(index) + "." + std::to_string(starts_);
+  if (plan.servers > 1 || checks_uptime) {
+    outcome.server_id = "s" + std::to_string(index) + "." + std::to_string(starts_);
   }
   return outcome;
 }
 
-std::optional<core::PastRun> Node::previous_run(const Message& message) const {
+std::optional<core::PastRun> Server::previous_run(const Message& message) const {
   if (!message.keeps_history || world_.plan.broken.history_is_hidden) return std::nullopt;
   return data_.history.previous_run(run_name(message.run), slot_of(message), local());
 }
 
-void Node::record_release(const Message& message) {
+void Server::record_release(const Message& message) {
   if (!message.keeps_history) return;
   // A release does not name its slot.
   const auto slot = world_.plan.slots == 1 ? std::optional(0U) : std::nullopt;
@@ -182,18 +182,18 @@ void Node::record_release(const Message& message) {
                            slot, local());
 }
 
-OccurrenceRecord& Node::record() {
+OccurrenceRecord& Server::record() {
   if (data_.record.expires <= local()) data_.record = {};
   return data_.record;
 }
 
-std::string Node::add_notice(const Notice& notice, const std::string& id) {
+std::string Server::add_notice(const Notice& notice, const std::string& id) {
   if (world_.plan.broken.notices_are_lost) return notice.reporter;
   if (world_.plan.broken.notices_name_nobody) return "-";
   return record().add_notice(notice, id, local());
 }
 
-core::Outcome Node::acquire_once(const Message& message) {
+core::Outcome Server::acquire_once(const Message& message) {
   const std::string& id = message.occurrence;
   const std::uint32_t limit =
       world_.plan.broken.start_limit_is_ignored ? 0 : message.request.max_starts;
@@ -211,7 +211,7 @@ core::Outcome Node::acquire_once(const Message& message) {
   return outcome;
 }
 
-void Node::record_start(const Message& message) {
+void Server::record_start(const Message& message) {
   if (!message.request.start) return;
   core::Start start = *message.request.start;
   const Defects& broken = world_.plan.broken;
@@ -224,13 +224,13 @@ void Node::record_start(const Message& message) {
   if (world_.on_record_written) world_.on_record_written(*this);
 }
 
-void Node::notify_occurrence(const std::string& id) {
+void Server::notify_occurrence(const std::string& id) {
   for (const auto& [run, subscription] : occurrence_subscribers_) {
     if (subscription.first == id) subscription.second(0, 0);
   }
 }
 
-core::Outcome Node::renew(const Message& message) {
+core::Outcome Server::renew(const Message& message) {
   core::Outcome outcome;
   const std::uint32_t slot = slot_of(message);
   const Key* const held = key(slot);
@@ -252,7 +252,7 @@ core::Outcome Node::renew(const Message& message) {
   return outcome;
 }
 
-core::Outcome Node::release(const Message& message) {
+core::Outcome Server::release(const Message& message) {
   const core::Request& request = message.request;
   const std::uint32_t slot = slot_of(message);
   // Only a release that also leaves the queue cancels the run's own reservation.
@@ -277,16 +277,16 @@ core::Outcome Node::release(const Message& message) {
   return outcome;
 }
 
-Node::WaitQueue& Node::waiters() {
+Server::WaitQueue& Server::waiters() {
   if (data_.waiters_expire <= local()) data_.waiters.clear();
   return data_.waiters;
 }
 
-void Node::dequeue(std::uint64_t run) {
+void Server::dequeue(std::uint64_t run) {
   std::erase_if(waiters(), [run](const auto& waiter) { return waiter.second == run; });
 }
 
-core::Outcome Node::queue(const Message& message) {
+core::Outcome Server::queue(const Message& message) {
   core::Outcome outcome;
   for (std::uint32_t slot = 0; slot < world_.plan.slots; ++slot) {
     const Key* const held =
@@ -314,14 +314,14 @@ core::Outcome Node::queue(const Message& message) {
 }
 
 /// Returns whether PUBLISH would report a receiver.
-bool Node::notify(std::uint64_t run, std::uint32_t turns, std::uint32_t slot) {
+bool Server::notify(std::uint64_t run, std::uint32_t turns, std::uint32_t slot) {
   const auto subscriber = subscribers_.find(run);
   return subscriber != subscribers_.end() && subscriber->second(turns, slot);
 }
 
 /// Notifies the second, third and eighth (or last) waiter as standbys, then dequeues waiters until
 /// one receives its notification. With `reserve`, the lock is reserved for that waiter.
-void Node::notify_waiters(bool reserve, std::uint32_t slot) {
+void Server::notify_waiters(bool reserve, std::uint32_t slot) {
   std::uint32_t rank = 0;
   for (const auto& [ticket, run] : waiters()) {
     const bool last = rank == 7 || rank + 1 == waiters().size();
@@ -340,7 +340,7 @@ void Node::notify_waiters(bool reserve, std::uint32_t slot) {
   }
 }
 
-void Node::set_key(const Message& message) {
+void Server::set_key(const Message& message) {
   world_.checks.on_key_set(*this, message);
   data_.slots[slot_of(message)].key =
       Key{message.run, message.request.attempt,
@@ -348,42 +348,42 @@ void Node::set_key(const Message& message) {
           message.sent};
 }
 
-void Node::drop_key(std::uint64_t by, std::uint32_t slot) {
+void Server::drop_key(std::uint64_t by, std::uint32_t slot) {
   world_.checks.on_key_deleted(*this, by, slot);
   data_.slots[slot].key.reset();
 }
 
-void Node::set_foreign_key(Duration ttl) {
+void Server::set_foreign_key(Duration ttl) {
   data_.slots[0].key = Key{kForeignClient, {}, local() + ttl, world_.schedule.now()};
 }
 
-void Node::evict_key(std::uint32_t slot) {
+void Server::evict_key(std::uint32_t slot) {
   world_.record(Trace::kNone, "node %n loses a key", index);
   world_.checks.on_data_loss(*this);
   data_.slots[slot].key.reset();
 }
 
-const Key* Node::pause_key() {
+const Key* Server::pause_key() {
   return data_.pause && data_.pause->expires > local() ? &*data_.pause : nullptr;
 }
 
-TimePoint Node::paused_until() const {
+TimePoint Server::paused_until() const {
   return data_.pause ? std::max(pause_ended_, clock_.when(data_.pause->expires)) : pause_ended_;
 }
 
-void Node::end_pause() {
+void Server::end_pause() {
   pause_ended_ = std::min(paused_until(), world_.schedule.now());
   data_.pause.reset();
 }
 
-void Node::pause_job(Duration duration) {
+void Server::pause_job(Duration duration) {
   world_.record(Trace::kNone, "the job is paused on node %n", index);
   const TimePoint expires = duration.is_infinite() ? TimePoint::never() : local() + duration;
   data_.pause = Key{kPause, {}, expires, world_.schedule.now()};
   if (key() == nullptr || key()->run == kPause) data_.slots[0].key = data_.pause;
 }
 
-void Node::resume_job() {
+void Server::resume_job() {
   const bool has_copy = key() != nullptr && key()->run == kPause;
   if (pause_key() == nullptr && !has_copy) return;
   world_.record(Trace::kNone, "the job is resumed on node %n", index);
@@ -392,7 +392,7 @@ void Node::resume_job() {
   if (key() == nullptr) notify_waiters(false, 0);
 }
 
-void Node::crash(Memory memory) {
+void Server::crash(Memory memory) {
   static constexpr const char* kEvents[] = {"node %n crashes and keeps its data",
                                             "node %n crashes and loses its data",
                                             "node %n crashes and reverts to its last snapshot"};
@@ -410,7 +410,7 @@ void Node::crash(Memory memory) {
   world_.for_links_of(index, [](Link& link) { link.server_crashed(); });
 }
 
-void Node::start() {
+void Server::start() {
   if (running_) return;
   running_ = true;
   ++starts_;
@@ -419,19 +419,19 @@ void Node::start() {
   world_.record(Trace::kNone, "node %n is up again", index);
 }
 
-void Node::hang(TimePoint until) {
+void Server::hang(TimePoint until) {
   world_.record(Trace::kNone, "node %n hangs", index);
   hangs_until_ = std::max(hangs_until_, until);
 }
 
-void Node::resume() {
+void Server::resume() {
   world_.record(Trace::kNone, "node %n resumes", index);
   last_fault_ = std::max(last_fault_, std::min(hangs_until_, world_.schedule.now()));
   hangs_until_ = TimePoint::past();
   world_.for_links_of(index, [](Link& link) { link.pump(); });
 }
 
-TimePoint Node::last_fault() const {
+TimePoint Server::last_fault() const {
   return running_ ? std::max(last_fault_, hangs_until_) : TimePoint::never();
 }
 

@@ -57,14 +57,14 @@ enum class Memory {
   stale,  ///< the last snapshot
 };
 
-class Node {
+class Server {
  public:
   /// Receives a notification. Returns false if the server knows that the subscriber is gone.
   using Subscriber = std::function<bool(std::uint32_t turns, std::uint32_t slot)>;
   /// Pairs of score and run.
   using WaitQueue = std::set<std::pair<std::uint64_t, std::uint64_t>>;
 
-  Node(World& world, std::size_t index, Clock clock);
+  Server(World& world, std::size_t index, Clock clock);
 
   core::Outcome execute(const Message& message);
 
