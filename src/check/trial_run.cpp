@@ -172,10 +172,10 @@ class Trial : public KeyRemoval {
       request.start->state = core::Start::State::succeeded;
     } else if (request.start) {
       request.start->state = core::Start::State::failed;
-      request.start->outcome = core::outcome_of(verdict);
+      request.start->result = core::result_name(verdict);
       request.start->value = exit_status;
     }
-    results_.emplace_back(run.run_id.substr(0, store::kIdDigits), core::outcome_of(verdict));
+    results_.emplace_back(run.run_id.substr(0, store::kIdDigits), core::result_name(verdict));
     return request;
   }
 

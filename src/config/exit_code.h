@@ -1,4 +1,4 @@
-// Maps the outcome of a run to an exit status. The statuses are a stable interface, documented in
+// Maps the result of a run to an exit status. The statuses are a stable interface, documented in
 // --help and the man page.
 #pragma once
 

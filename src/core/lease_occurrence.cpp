@@ -137,7 +137,7 @@ void Lease::set_own_result(const Verdict& verdict) {
   result_ = {.run = config_.id,
              .attempt = attempt_,
              .state = verdict.is_success() ? Start::State::succeeded : Start::State::failed,
-             .outcome = outcome_of(verdict),
+             .result = result_name(verdict),
              .value = verdict.value};
 }
 

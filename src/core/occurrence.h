@@ -31,8 +31,8 @@ struct Start {
   std::string run = {};  ///< as Outcome::holder_id
   Attempt attempt = {};
   State state = State::running;
-  /// failed: outcome_of() the verdict, and its value.
-  std::string outcome = {};
+  /// failed: result_name() the verdict, and its value.
+  std::string result = {};
   int value = 0;
   /// The run's token, not sanitized. Empty in a request for this run's own start.
   std::string token = {};

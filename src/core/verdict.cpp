@@ -11,7 +11,7 @@ bool is_routine(const Verdict& verdict) {
          ending == Ending::exhausted;
 }
 
-const char* outcome_of(const Verdict& verdict) {
+const char* result_name(const Verdict& verdict) {
   switch (verdict.ending) {
     case Ending::command_exited:
       return verdict.value == 0 ? "success" : "failure";

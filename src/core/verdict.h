@@ -45,9 +45,9 @@ struct Verdict {
 /// core/incident.h for what such a run may have to report nevertheless.
 bool is_routine(const Verdict& verdict);
 
-/// Returns one of kOutcomes.
-const char* outcome_of(const Verdict& verdict);
-inline constexpr const char* kOutcomes[] = {
+/// Returns one of kResultNames.
+const char* result_name(const Verdict& verdict);
+inline constexpr const char* kResultNames[] = {
     "success", "failure",       "killed",       "held",        "unavailable",
     "denied",  "misconfigured", "interrupted",  "not_started", "max_run",
     "lost",    "survivors",     "already_done", "exhausted",   "paused"};

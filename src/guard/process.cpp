@@ -160,20 +160,20 @@ pid_t Process::start_command(const ExecArguments& command) {
                  .cgroup = spec_.cgroup != nullptr ? spec_.cgroup->procs_fd() : -1,
                  .latest_start = &page_.latest_start,
                  .kill_at = &page_.kill_at});
-  switch (result.outcome) {
-    case os::SpawnOutcome::started:
+  switch (result.status) {
+    case os::SpawnStatus::started:
       send({.type = MessageType::started, .pids = {result.pid}});
       return result.pid;
-    case os::SpawnOutcome::too_late:
+    case os::SpawnStatus::too_late:
       send({.type = MessageType::declined});
       return 0;
-    case os::SpawnOutcome::exec_failed:
+    case os::SpawnStatus::exec_failed:
       send({.type = MessageType::exec_failed, .number = result.error});
       return 0;
-    case os::SpawnOutcome::cgroup_refused:
+    case os::SpawnStatus::cgroup_refused:
       send({.type = MessageType::cgroup_refused, .number = result.error});
       return 0;
-    case os::SpawnOutcome::fork_failed:
+    case os::SpawnStatus::fork_failed:
       send({.type = MessageType::start_failed, .number = result.error});
       return 0;
   }

@@ -58,18 +58,18 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
     *std::to_chars(spec.listen_pid, spec.listen_pid + 11, ::getpid()).ptr = '\0';
   if (spec.cgroup >= 0 && ::write(spec.cgroup, "0", 1) != 1) {
     result->error = errno;
-    result->outcome = SpawnOutcome::cgroup_refused;
+    result->status = SpawnStatus::cgroup_refused;
     ::_exit(71);
   }
   restore_signals(spec.signals);
   if (boot_now().ns() > spec.latest_start->load()) {
-    result->outcome = SpawnOutcome::too_late;
+    result->status = SpawnStatus::too_late;
     ::_exit(71);
   }
   if (spec.kill_at != nullptr) arm_exec_timeout(spec.kill_at->load());
   ::execvpe(spec.argv[0], spec.argv, spec.envp);
   result->error = errno;
-  result->outcome = SpawnOutcome::exec_failed;
+  result->status = SpawnStatus::exec_failed;
   ::_exit(127);
 }
 
@@ -87,16 +87,16 @@ pid_t create_leaderless_group() {
 /// hangs on an unresponsive file system, so does the caller; killing the caller kills the child.
 SpawnResult spawn(const SpawnSpec& spec) {
   volatile SpawnResult result;
-  result.outcome = SpawnOutcome::started;
+  result.status = SpawnStatus::started;
   const pid_t parent = ::getpid();
   const pid_t pid = ::vfork();
   if (pid == 0) exec_child(spec, parent, &result);
-  if (pid < 0) return {.outcome = SpawnOutcome::fork_failed, .error = errno};
-  if (result.outcome == SpawnOutcome::started) {
-    return {.outcome = SpawnOutcome::started, .pid = pid};
+  if (pid < 0) return {.status = SpawnStatus::fork_failed, .error = errno};
+  if (result.status == SpawnStatus::started) {
+    return {.status = SpawnStatus::started, .pid = pid};
   }
   ::waitpid(pid, nullptr, 0);
-  return {.outcome = result.outcome, .error = result.error};
+  return {.status = result.status, .error = result.error};
 }
 
 }  // namespace redlock::os

@@ -30,7 +30,7 @@ struct SpawnSpec {
   const std::atomic<std::int64_t>* kill_at = nullptr;
 };
 
-enum class SpawnOutcome {
+enum class SpawnStatus {
   started,         ///< exec succeeded
   too_late,        ///< latest_start had passed; nothing was run
   exec_failed,     ///< error: errno
@@ -39,7 +39,7 @@ enum class SpawnOutcome {
 };
 
 struct SpawnResult {
-  SpawnOutcome outcome = SpawnOutcome::fork_failed;
+  SpawnStatus status = SpawnStatus::fork_failed;
   pid_t pid = 0;
   int error = 0;
 };

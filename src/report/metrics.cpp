@@ -91,15 +91,15 @@ std::string metrics_text(const LockName& name, const RunRecord& record,
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, lock)] = std::move(value);
   };
-  const auto runs_with = [&](const char* outcome) -> std::string& {
-    return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", lock, outcome)];
+  const auto runs_with = [&](const char* result) -> std::string& {
+    return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", lock, result)];
   };
   // Initialize all counters, because Prometheus detects no increase in a series that starts at 1.
-  for (const char* const outcome : core::kOutcomes) {
-    std::string& runs = runs_with(outcome);
+  for (const char* const result : core::kResultNames) {
+    std::string& runs = runs_with(result);
     if (runs.empty()) runs = "0";
   }
-  std::string& runs = runs_with(core::outcome_of(verdict));
+  std::string& runs = runs_with(core::result_name(verdict));
   std::uint64_t count = 0;
   std::from_chars(runs.data(), runs.data() + runs.size(), count);
   runs = std::to_string(count + 1);
@@ -111,7 +111,7 @@ std::string metrics_text(const LockName& name, const RunRecord& record,
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
     values[fmt::format(R"({}occurrence="{}",outcome="{}"}})", series,
                        escaped_label(printable_occurrence(record.occurrence)),
-                       core::outcome_of(verdict))] = "1";
+                       core::result_name(verdict))] = "1";
   }
   if (record.command) {
     set("redlock_run_last_duration_seconds", seconds(record.ran));

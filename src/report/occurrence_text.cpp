@@ -45,11 +45,11 @@ std::string ending_text(const core::Start& start) {
   if (start.state == core::Start::State::running) {
     return "recorded no result (it died or lost the lock)";
   }
-  if (start.outcome == "failure") return fmt::format("exited with status {}", start.value);
-  if (start.outcome == "killed") return "was terminated by " + os::signal_name(start.value);
-  if (start.outcome == "max_run") return "exceeded --max-run";
-  if (start.outcome == "lost") return "lost its lease";
-  return "ended with the outcome " + start.outcome;
+  if (start.result == "failure") return fmt::format("exited with status {}", start.value);
+  if (start.result == "killed") return "was terminated by " + os::signal_name(start.value);
+  if (start.result == "max_run") return "exceeded --max-run";
+  if (start.result == "lost") return "lost its lease";
+  return "ended with the outcome " + start.result;
 }
 
 std::int64_t start_time(const core::Start& start) {
@@ -84,15 +84,15 @@ std::string unfinished_text(std::string_view origin) {
 std::string start_json(const core::Start& start) {
   const std::optional<store::Holder> origin = store::parse_holder(start.token);
   const std::optional<std::int64_t> value = start.value;
-  const bool exited = start.outcome == "success" || start.outcome == "failure";
+  const bool exited = start.result == "success" || start.result == "failure";
   const store::StartDetails details = store::details_of(start);
   JsonObject object;
   object.json("host", origin ? json_string(origin->host) : "null")
       .number("pid", origin ? std::optional(origin->pid) : std::nullopt)
       .json("began", origin ? json_string(utc_time(origin->since)) : "null")
-      .text("outcome", start.state == core::Start::State::running ? "unfinished" : start.outcome)
+      .text("outcome", start.state == core::Start::State::running ? "unfinished" : start.result)
       .number("exit_status", exited ? value : std::nullopt)
-      .number("signal", start.outcome == "killed" ? value : std::nullopt);
+      .number("signal", start.result == "killed" ? value : std::nullopt);
   if (details.forwarded_signal != 0) object.number("forwarded_signal", details.forwarded_signal);
   if (!details.schedule.empty()) object.text("schedule", details.schedule);
   if (!details.zone.empty()) object.text("time_zone", details.zone);

@@ -129,7 +129,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
   JsonObject object;
   object.text("name", lock.name.get())
       .text("key", lock.key.get())
-      .text("outcome", core::outcome_of(verdict))
+      .text("outcome", core::result_name(verdict))
       .number("exit_status", end.code)
       .text("began", utc_time(record.began_ms / 1000))
       .text("ended", utc_time(record.ended_ms / 1000))

@@ -29,12 +29,12 @@ Duration RunLogger::expires_within(TimePoint now) const {
 void RunLogger::log_lost(core::Loss why, TimePoint now) {
   if (std::exchange(loss_logged_, true)) return;
   const bool in_time = why == core::Loss::expired;
-  const char* const outcome =
+  const char* const consequence =
       config_.lock.on_lost == config::OnLost::warn
           ? "COMMAND keeps running, and other hosts may start it (--on-lost warn)"
       : in_time ? "stopping COMMAND before another client can acquire the lock"
                 : "stopping COMMAND";
-  log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), outcome));
+  log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), consequence));
 }
 
 std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {

@@ -67,7 +67,7 @@ void History::merge(const History& other) {
 }
 
 std::string format_run_end(const core::RunEnd& end) {
-  std::string text = std::to_string(end.took.ms()) + " " + core::outcome_of(end.verdict);
+  std::string text = std::to_string(end.took.ms()) + " " + core::result_name(end.verdict);
   if (end.verdict.value != 0) text += ":" + std::to_string(end.verdict.value);
   if (end.verdict.is_success() && end.verdict.forwarded_signal != 0)
     text.append(":").append(kSignalMark).append(std::to_string(end.verdict.forwarded_signal));

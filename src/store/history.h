@@ -32,7 +32,7 @@ struct HistoryEntry {
   Duration age;
   /// nullopt if no end is recorded.
   std::optional<Duration> took;
-  /// A value of core::outcome_of(), or if no end is recorded, `running`, `broken` (by --break) or
+  /// A value of core::result_name(), or if no end is recorded, `running`, `broken` (by --break) or
   /// `unknown` (reported by another run). Later versions may add more.
   std::string outcome;
   /// failure: the exit status; killed: the signal; not_started: the errno.

@@ -34,7 +34,7 @@ std::optional<core::Start> parse_start(std::string_view text) {
   for (const auto& [value, name] : kStartStates) {
     if (state == name) start.state = value;
   }
-  start.outcome = printable(take_field(state, ":"));
+  start.result = printable(take_field(state, ":"));
   start.value = parse_integer<int>(state).value_or(0);
   start.run = take_field(text, ".");
   const auto attempt = parse_integer<std::uint32_t>(take_field(text, "@"));
@@ -129,7 +129,7 @@ StartDetails details_of(const core::Start& start) {
 }
 
 std::string format_start(const core::Start& start) {
-  std::string text = start.outcome;
+  std::string text = start.result;
   if (start.value != 0) text += fmt::format(":{}", start.value);
   for (const auto& [value, name] : kStartStates) {
     if (start.state == value) text = name;

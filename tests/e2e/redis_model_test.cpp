@@ -110,7 +110,7 @@ core::Start make_start(std::uint64_t run, core::Attempt attempt, core::Start::St
   return {.run = sim::run_name(run),
           .attempt = attempt,
           .state = state,
-          .outcome = failed ? "failure" : "",
+          .result = failed ? "failure" : "",
           .value = failed ? 3 : 0,
           .token = stored_value({run, attempt, {}, {}})};
 }

@@ -77,7 +77,7 @@ int exit_status_of(pid_t pid) {
 /// Runs `command`, which must start successfully, and waits for it.
 int exit_status_of(const Args& command, const Conditions& conditions = {}) {
   const SpawnResult result = start(command, conditions);
-  REQUIRE(result.outcome == SpawnOutcome::started);
+  REQUIRE(result.status == SpawnStatus::started);
   REQUIRE(result.pid > 1);
   return exit_status_of(result.pid);
 }
@@ -132,7 +132,7 @@ TEST_CASE("a failed exec reports errno and leaves no child") {
     const std::string command = path;
     CAPTURE(command);
     const SpawnResult result = start({command});
-    CHECK(result.outcome == SpawnOutcome::exec_failed);
+    CHECK(result.status == SpawnStatus::exec_failed);
     CHECK(result.error == error);
     errno = 0;
     CHECK(::waitpid(-1, nullptr, WNOHANG) == -1);
@@ -152,7 +152,7 @@ TEST_CASE("nothing is run after the start deadline") {
   for (const TimePoint latest : {boot_now() - Duration::nanoseconds(1), TimePoint::past()}) {
     const std::atomic<std::int64_t> over{latest.ns()};
     const SpawnResult result = start(command, {.latest_start = &over});
-    CHECK(result.outcome == SpawnOutcome::too_late);
+    CHECK(result.status == SpawnStatus::too_late);
     CHECK(::waitpid(-1, nullptr, WNOHANG) == -1);
     CHECK(!test::exists(marker));
   }
@@ -201,7 +201,7 @@ TEST_CASE("the child gets the inherited signal state while the parent's is uncha
                                         .envp = envp.get(),
                                         .signals = inherited,
                                         .latest_start = &kAnyTime});
-      EXPECT_IN_CHILD(result.outcome == SpawnOutcome::started);
+      EXPECT_IN_CHILD(result.status == SpawnStatus::started);
       EXPECT_IN_CHILD(exit_status_of(result.pid) == 0);
 
       sigset_t ours;
@@ -224,7 +224,7 @@ TEST_CASE("the child gets the inherited signal state while the parent's is uncha
 
 TEST_CASE("the child leads neither group nor session, so that setsid() works for it") {
   const SpawnResult result = start({"sleep", "60"});
-  REQUIRE(result.outcome == SpawnOutcome::started);
+  REQUIRE(result.status == SpawnStatus::started);
   const auto stat = test::process_stat(result.pid);
   REQUIRE(stat);
   CHECK(stat->name == "sleep");  // exec has completed when spawn() returns
@@ -277,7 +277,7 @@ TEST_CASE("the child's PID is written to listen_pid if requested") {
                                       .listen_pid = wanted ? envp.arg(1) + 11 : nullptr,
                                       .signals = current_signals(),
                                       .latest_start = &kAnyTime});
-    REQUIRE(result.outcome == SpawnOutcome::started);
+    REQUIRE(result.status == SpawnStatus::started);
     CHECK((exit_status_of(result.pid) == 0) == wanted);
     CHECK((std::string(envp.arg(1)) == "LISTEN_PID=" + std::to_string(result.pid)) == wanted);
   }
@@ -304,7 +304,7 @@ TEST_CASE("a failed fork reports errno") {
     ::setrlimit(RLIMIT_NPROC, &none);
     EXPECT_IN_CHILD(::setresuid(65534, 65534, 65534) == 0);  // root has no such limit
     const SpawnResult result = start({"true"});
-    EXPECT_IN_CHILD(result.outcome == SpawnOutcome::fork_failed);
+    EXPECT_IN_CHILD(result.status == SpawnStatus::fork_failed);
     EXPECT_IN_CHILD(result.error == EAGAIN);
   });
 }
