@@ -257,7 +257,7 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
                   .keep = ends ? kept_for() : life,
                   .end = ends ? end_ : std::nullopt};
   if (kind == RequestKind::acquire) request.checks_pause = state_ == State::acquiring;
-  if (kind == RequestKind::queue) request.checks_pause = server.report.paused;
+  if (kind == RequestKind::queue) request.checks_pause = server.report.holder.is_pause;
   if (config_.once) add_occurrence(request, server);
   std::optional<PendingRequest>& pending = releases ? server.pending_release : server.pending;
   RR_ASSERT(!pending);  // invariant (2)
@@ -291,15 +291,7 @@ Duration Lease::min_key_life() const {
 void Lease::record_reply(ServerState& server, const Outcome& outcome) const {
   ServerReport& report = server.report;
   report.reply_code = outcome.reply_code;
-  report.remaining = outcome.remaining;
   report.holder = outcome.holder;
-  report.holder_id = outcome.holder_id;
-  report.slots = outcome.slots;
-  report.slot_remaining = outcome.slot_remaining;
-  report.notifies_next = outcome.notifies_next;
-  report.runs = outcome.runs;
-  report.finished = outcome.finished;
-  report.paused = outcome.paused;
   report.transient = outcome.transient;
   report.reason = outcome.reason;
   report.uptime_hidden = report.uptime_hidden || outcome.uptime_hidden;

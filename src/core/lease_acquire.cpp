@@ -78,8 +78,8 @@ std::uint32_t Lease::choose_slot() const {
 std::size_t Lease::free_count(std::uint32_t slot) const {
   return static_cast<std::size_t>(
       std::count_if(servers_.begin(), servers_.end(), [slot](const ServerState& server) {
-        const bool reported = server.replied && slot < server.report.slots.size();
-        return reported && server.report.slots[slot].empty();
+        const bool reported = server.replied && slot < server.report.holder.slots.size();
+        return reported && server.report.holder.slots[slot].empty();
       }));
 }
 
@@ -103,7 +103,7 @@ void Lease::send_acquire(std::size_t index) {
   server.report.round_trip = previous.round_trip;
   server.report.latency = previous.latency;
   server.report.previous_reason = std::move(previous.reason);
-  server.report.previous_holder = std::move(previous.holder);
+  server.report.previous_holder = std::move(previous.holder.token);
   send(index, RequestKind::acquire, attempt_);
 }
 
@@ -225,9 +225,10 @@ bool Lease::detect_invalid_list() {
 /// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
   return std::any_of(servers_.begin(), servers_.end(), [this](const ServerState& server) {
-    const bool held =
-        server.replied && server.report.reply_code == ReplyCode::held && server.report.runs;
-    const Duration remaining = server.report.slot_remaining.value_or(server.report.remaining);
+    const bool held = server.replied && server.report.reply_code == ReplyCode::held &&
+                      server.report.holder.is_running;
+    const Duration remaining =
+        server.report.holder.slot_remaining.value_or(server.report.holder.remaining);
     return held && !remaining.is_infinite() && remaining > config_.timing.ttl;
   });
 }
@@ -237,7 +238,7 @@ std::size_t Lease::held_count(const std::string& holder_id) const {
   return static_cast<std::size_t>(
       std::ranges::count_if(servers_, [&holder_id](const ServerState& server) {
         return server.replied && server.report.reply_code == ReplyCode::held &&
-               server.report.holder_id == holder_id;
+               server.report.holder.id == holder_id;
       }));
 }
 
@@ -246,7 +247,7 @@ std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
   for (const ServerState& one : servers_) {
     if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
-    max_count = std::max(max_count, held_count(one.report.holder_id));
+    max_count = std::max(max_count, held_count(one.report.holder.id));
   }
   return max_count;
 }
@@ -258,9 +259,9 @@ bool Lease::is_held() const {
     std::map<std::string, std::size_t> votes;
     std::size_t max_count = 0;
     for (const ServerState& server : servers_) {
-      const bool reported = server.replied && slot < server.report.slots.size();
-      if (!reported || server.report.slots[slot].empty()) continue;
-      max_count = std::max(max_count, ++votes[server.report.slots[slot]]);
+      const bool reported = server.replied && slot < server.report.holder.slots.size();
+      if (!reported || server.report.holder.slots[slot].empty()) continue;
+      max_count = std::max(max_count, ++votes[server.report.holder.slots[slot]]);
     }
     if (max_count < quorum()) return false;
   }
@@ -283,21 +284,21 @@ Refusal Lease::refusal_of_votes() const {
 
 std::size_t Lease::paused_count() const {
   return static_cast<std::size_t>(std::ranges::count_if(
-      servers_, [](const ServerState& server) { return server.report.paused; }));
+      servers_, [](const ServerState& server) { return server.report.holder.is_pause; }));
 }
 
 /// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
 void Lease::set_last_held(const ServerReport& report) {
   // The key of a contender must not hide the holder.
   const bool in_minority =
-      report.reply_code == ReplyCode::held && held_count(report.holder_id) < quorum();
+      report.reply_code == ReplyCode::held && held_count(report.holder.id) < quorum();
   if (in_minority && max_held_by_other() >= quorum()) return;
   const auto held =
       static_cast<std::size_t>(std::ranges::count_if(servers_, [](const ServerState& server) {
         return server.report.reply_code == ReplyCode::held;
       }));
   const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
-  if (report.paused == paused) last_held_ = report;
+  if (report.holder.is_pause == paused) last_held_ = report;
 }
 
 /// Whether all blocking keys are pauses or were kept after a run. Unlike the key of a contender,
@@ -305,7 +306,7 @@ void Lease::set_last_held(const ServerReport& report) {
 bool Lease::is_blocked_on_purpose() const {
   return std::ranges::all_of(servers_, [](const ServerState& server) {
     return !server.replied || server.report.reply_code != ReplyCode::held ||
-           server.report.finished || server.report.paused;
+           server.report.holder.is_retained || server.report.holder.is_pause;
   });
 }
 
@@ -316,7 +317,8 @@ bool Lease::may_be_held_on_unreachable() const {
   for (const ServerState& server : servers_) {
     const ServerReport& report = server.report;
     if (server.replied && report.reply_code == ReplyCode::held) {
-      if (report.holder.empty() || report.holder != report.previous_holder) return false;
+      if (report.holder.token.empty() || report.holder.token != report.previous_holder)
+        return false;
     } else if (!server.holds) {
       ++unknown;
     }

@@ -102,24 +102,25 @@ bool Lease::is_exhausted() const {
     // A pause hides the holder.
     if (records_read() < quorum() || paused_count() > 0) return false;
     for (const ServerState& server : servers_) {
-      if (server.replied) holders.push_back(server.report.holder_id);
+      if (server.replied) holders.push_back(server.report.holder.id);
     }
   }
   return core::is_exhausted(other_starts(), config_.max_starts, holders);
 }
 
 bool Lease::is_held_for_occurrence() const {
-  return last_held_ && std::ranges::count(other_starts(), last_held_->holder_id, &Start::run) > 0;
+  return last_held_ && std::ranges::count(other_starts(), last_held_->holder.id, &Start::run) > 0;
 }
 
 /// Whether the holder may be about to record a start of our occurrence, or to release the lock
 /// without one. Until then it is unknown whether giving up would drop the occurrence.
 bool Lease::awaits_start_of_holder() const {
   if (!config_.once || !last_held_ || is_held_for_occurrence()) return false;
-  const ServerReport& holder = *last_held_;
-  const bool reserved = holder.notifies_next && !holder.runs && !holder.finished && !holder.paused;
+  const KeyHolder& holder = last_held_->holder;
+  const bool reserved =
+      holder.notifies_next && !holder.is_running && !holder.is_retained && !holder.is_pause;
   // A single server records the start together with the key.
-  if (!reserved && !(holder.runs && servers_.size() > 1)) return false;
+  if (!reserved && !(holder.is_running && servers_.size() > 1)) return false;
   // The holder may wait for the records of slow servers, and then sends one more request.
   const Duration limit = config_.timing.node_timeout * 2;
   return now_ < first_held_at_ + limit &&
@@ -127,7 +128,7 @@ bool Lease::awaits_start_of_holder() const {
              servers_,
              [&holder, limit](const ServerState& server) {
                const std::optional<PastRun>& run = server.previous_run;
-               return run && holder.holder_id.starts_with(run->id) && run->age >= limit;
+               return run && holder.id.starts_with(run->id) && run->age >= limit;
              });
 }
 

@@ -87,9 +87,9 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
 
 /// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
 void Lease::record_last_holder(ServerState& server, const Outcome& outcome) {
-  if (state_ != State::rolling_back || outcome.holder.empty()) return;
+  if (state_ != State::rolling_back || outcome.holder.token.empty()) return;
   server.report.received_at = now_;
-  server.report.remaining = outcome.remaining;
+  server.report.holder.remaining = outcome.holder.remaining;
   // This reply has no starts, so a new holder would appear to be blocking the occurrence.
   if (config_.once) return;
   ServerState scratch;

@@ -115,7 +115,7 @@ bool Lease::breaks_tie() const {
 bool Lease::wins_tie() const {
   return grant_count() > 0 && std::ranges::none_of(servers_, [this](const ServerState& server) {
            return server.replied && server.report.reply_code == ReplyCode::held &&
-                  server.report.holder_id < config_.id;
+                  server.report.holder.id < config_.id;
          });
 }
 

@@ -28,7 +28,7 @@ struct LeaseConfig {
   bool retakes = false;
   /// The key outlives its holder until this long after the grant. The validity is not affected.
   Duration min_hold = {};
-  /// This run's Outcome::holder_id, which breaks the tie after a split vote. If empty, random
+  /// This run's KeyHolder::id, which breaks the tie after a split vote. If empty, random
   /// backoff does.
   std::string id = {};
   /// The run is for an occurrence (core/occurrence.h). Requires `id` and a single slot.
@@ -157,18 +157,10 @@ using LeaseEffects = std::vector<LeaseEffect>;
 /// The latest reply of one server (see Outcome), for counting votes and for diagnostics.
 struct ServerReport {
   ReplyCode reply_code = ReplyCode::unknown;
-  Duration remaining;
-  std::string holder;
-  std::string holder_id;
-  std::vector<std::string> slots;
-  std::optional<Duration> slot_remaining;
-  bool notifies_next = false;
-  bool runs = false;
-  bool finished = false;
-  bool paused = false;
+  KeyHolder holder;
   bool transient = false;
   std::string reason;
-  /// `reason` and `holder` of the previous attempt.
+  /// `reason` and `holder.token` of the previous attempt.
   std::string previous_reason;
   std::string previous_holder;
   /// Response time of the last acquire, without and with the time to connect.
@@ -184,7 +176,7 @@ struct ServerReport {
   std::optional<ServerIndex> duplicate_of;
 
   /// Whether the holder's lease may still be valid, according to the reported TTL.
-  bool may_be_held(TimePoint now) const { return received_at + remaining > now; }
+  bool may_be_held(TimePoint now) const { return received_at + holder.remaining > now; }
 };
 
 }  // namespace redlock::core

@@ -67,11 +67,11 @@ void Lease::finish_rollback() {
   // A dropped occurrence is reported with its holder, so that must be known even if the replies
   // were late, and a minority must not turn it into a pause.
   const bool held = (why == Refusal::held || why == Refusal::contended) && confirmed_holder_;
-  if (held && (!last_held_ || (last_held_->paused && !confirmed_holder_->paused)))
+  if (held && (!last_held_ || (last_held_->holder.is_pause && !confirmed_holder_->holder.is_pause)))
     last_held_ = confirmed_holder_;
   effects_.emplace_back(GaveUp{.why = why,
                                .seen_held = last_held_ && last_held_->may_be_held(now_),
-                               .paused = last_held_ && last_held_->paused});
+                               .paused = last_held_ && last_held_->holder.is_pause});
 }
 
 /// Notes when a quorum has reported another holder, if the current replies show one.
@@ -81,7 +81,7 @@ void Lease::confirm_holder() {
   for (const ServerState& server : servers_) {
     if (!server.replied || server.report.reply_code != ReplyCode::held) continue;
     times.push_back(server.report.received_at);
-    if (held_count(server.report.holder_id) >= quorum()) confirmed_holder_ = server.report;
+    if (held_count(server.report.holder.id) >= quorum()) confirmed_holder_ = server.report;
   }
   std::ranges::sort(times, std::greater());
   last_held_at_ = std::max(last_held_at_, times[quorum() - 1]);
@@ -101,8 +101,9 @@ Duration Lease::max_evidence_age() const {
 Refusal Lease::conclude() const {
   const TimePoint end = std::min(now_, give_up_at_);
   // Unlike a lease, a pause or a cooldown is not extended.
-  const bool expired =
-      last_held_ && (last_held_->paused || last_held_->finished) && !last_held_->may_be_held(end);
+  const bool expired = last_held_ &&
+                       (last_held_->holder.is_pause || last_held_->holder.is_retained) &&
+                       !last_held_->may_be_held(end);
   const bool recent = last_held_at_ + max_evidence_age() >= end && (!expired || is_held());
   if (recent && is_held()) return Refusal::held;
   if (last_refusal_ == Refusal::unavailable) return Refusal::unavailable;
@@ -162,7 +163,7 @@ void Lease::send_queue(std::size_t index) {
 void Lease::handle_queue_reply(ServerState& server, const Outcome& outcome) {
   // The previous holder may have completed the occurrence before we subscribed.
   const bool replaced =
-      outcome.reply_code == ReplyCode::held && outcome.holder != server.report.holder;
+      outcome.reply_code == ReplyCode::held && outcome.holder.token != server.report.holder.token;
   if (config_.once && replaced && last_refusal_ == Refusal::held) notified_attempt_at_ = now_;
   record_reply(server, outcome);
   const bool valid = outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::gone;
@@ -208,7 +209,7 @@ void Lease::plan_next_attempt() {
   std::size_t notifiers = 0;
   std::size_t awaited = 0;
   for (const ServerState& server : servers_) {
-    if (server.queue_entry.subscribed && server.report.notifies_next) ++notifiers;
+    if (server.queue_entry.subscribed && server.report.holder.notifies_next) ++notifiers;
     if (server.up && server.pending && server.pending->kind == RequestKind::queue) ++awaited;
   }
   const bool held = last_refusal_ == Refusal::held;
@@ -256,7 +257,7 @@ TimePoint Lease::quorum_free_at() const {
   for (const ServerState& server : servers_) {
     const ServerReport& report = server.report;
     const bool blocking = server.replied && report.reply_code == ReplyCode::held;
-    free.push_back(blocking ? report.received_at + report.remaining + kExpiryMargin
+    free.push_back(blocking ? report.received_at + report.holder.remaining + kExpiryMargin
                             : report.received_at);
   }
   const auto nth = free.begin() + static_cast<std::ptrdiff_t>(quorum() - 1);

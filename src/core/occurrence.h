@@ -28,7 +28,7 @@ struct Start {
     succeeded,
   };
 
-  std::string run = {};  ///< as Outcome::holder_id
+  std::string run = {};  ///< as KeyHolder::id
   Attempt attempt = {};
   State state = State::running;
   /// failed: result_name() the verdict, and its value.

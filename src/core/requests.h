@@ -93,13 +93,37 @@ struct QueueEntry {
 
 /// The latest entry of another run in a server's history.
 struct PastRun {
-  std::string id;  ///< a prefix of its Outcome::holder_id
+  std::string id;  ///< a prefix of its KeyHolder::id
   /// Time since it acquired the lock, by the server's clock.
   Duration age;
   /// It has recorded no result, and nobody has reported that.
   bool unfinished = false;
   /// Where and when it started, as in its token; empty if that is unknown.
   std::string origin = {};
+};
+
+/// What occupies the lock on one server: a run, a reservation, a pause or another program.
+struct KeyHolder {
+  /// The value of the key. Empty when that is not a plain string.
+  std::string token;
+  /// Identifies the holder across all of its attempts.
+  std::string id;
+  /// Time until the key expires; infinite if it has no TTL.
+  Duration remaining;
+  /// acquire, heal: for a lock with several slots, the `id` of each slot's holder, empty for a free
+  /// one. `token` and `remaining` are then those of the slot that expires first.
+  std::vector<std::string> slots;
+  /// With `slots`: the `remaining` of the requested slot, to which `is_running` and `is_retained`
+  /// refer.
+  std::optional<Duration> slot_remaining;
+  /// The holder notifies the next waiter when it releases.
+  bool notifies_next = false;
+  /// The holder is a redlock-run whose COMMAND may be running.
+  bool is_running = false;
+  /// The holder's COMMAND has ended, and the lock is kept on purpose.
+  bool is_retained = false;
+  /// The job is paused. `token` and `remaining` describe the pause, which hides any other holder.
+  bool is_pause = false;
 };
 
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.
@@ -109,25 +133,8 @@ struct Outcome {
   /// renew, granted: `raised` is set if the counter has reached the requested value.
   FencingToken fence;
   bool raised = false;
-  /// held: time until the key expires; infinite if it has no TTL.
-  Duration remaining;
-  /// held, foreign: the holder's token text. Empty when the key is not a plain string.
-  std::string holder;
-  /// held: identifies the holder across all of its attempts.
-  std::string holder_id;
-  /// acquire, heal, held: for a lock with several slots, the holder_id of each, empty for a free
-  /// one. `remaining` and `holder` are then those of the slot that expires first.
-  std::vector<std::string> slots;
-  /// With `slots`: the `remaining` of the requested slot, to which `runs` and `finished` refer.
-  std::optional<Duration> slot_remaining;
-  /// held: the holder notifies the next waiter when it releases.
-  bool notifies_next = false;
-  /// held: the holder is a redlock-run whose COMMAND may be running.
-  bool runs = false;
-  /// held: the holder's COMMAND has ended, and the lock is kept on purpose.
-  bool finished = false;
-  /// held: the job is paused. `holder` and `remaining` describe the pause, which hides any holder.
-  bool paused = false;
+  /// held, foreign: what occupies the key.
+  KeyHolder holder;
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
   /// queue: set if the reply is held or gone.

@@ -21,8 +21,8 @@ using Row = std::vector<std::string>;
 std::string describe(const store::LockStatus& status, const LockKey& key, TimePoint now) {
   if (!status.exists) return status.pause ? "paused" : "free";
   core::ServerReport report;
-  report.holder = status.holder;
-  report.remaining = status.remaining;
+  report.holder.token = status.holder;
+  report.holder.remaining = status.remaining;
   report.received_at = now;
   return report::holder_text(report, key, now);
 }

@@ -32,7 +32,7 @@ std::string FailureReasons::of_server(std::size_t server, bool include_held, Tim
   }
   if (report.reply_code == core::ReplyCode::granted) return {};
   if (report.reply_code == core::ReplyCode::held)
-    return !include_held ? "" : report.paused ? "paused" : "held by another client";
+    return !include_held ? "" : report.holder.is_pause ? "paused" : "held by another client";
   if (!report.reason.empty()) return strip_trailing_period(report.reason);
   // If this attempt has only just started, the error of the previous one is more informative.
   const Duration waited = now - report.awaiting_since;

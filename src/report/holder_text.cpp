@@ -54,17 +54,19 @@ std::string pause_json(const store::Holder& origin, Duration remaining) {
 }
 
 std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now) {
-  if (store::is_reservation(report.holder)) return "just released and reserved for the next waiter";
-  const Duration left = std::max(report.received_at + report.remaining - now, Duration());
-  if (const auto origin = store::parse_pause(report.holder))
-    return pause_text(*origin, report.remaining.is_infinite() ? report.remaining : left);
+  if (store::is_reservation(report.holder.token))
+    return "just released and reserved for the next waiter";
+  const Duration left = std::max(report.received_at + report.holder.remaining - now, Duration());
+  if (const auto origin = store::parse_pause(report.holder.token))
+    return pause_text(*origin,
+                      report.holder.remaining.is_infinite() ? report.holder.remaining : left);
   std::string note;
   std::string text = "held by another program";
-  if (report.holder.empty()) {
+  if (report.holder.token.empty()) {
     text = "held by another program (unknown format)";
-  } else if (const std::optional<store::Holder> holder = store::parse_holder(report.holder)) {
+  } else if (const std::optional<store::Holder> holder = store::parse_holder(report.holder.token)) {
     note = note_suffix(*holder);
-    if (holder->finished && !report.remaining.is_infinite()) {
+    if (holder->finished && !report.holder.remaining.is_infinite()) {
       return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host,
                          holder->user.empty() ? "" : " (user " + holder->user + ")",
                          local_time(holder->since), format_duration(left), note);
@@ -74,7 +76,7 @@ std::string holder_text(const core::ServerReport& report, const LockKey& key, Ti
     text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }
-  if (report.remaining.is_infinite()) {
+  if (report.holder.remaining.is_infinite()) {
     return text +
            fmt::format(
                "; it never expires: the key '{}' has no TTL; delete it manually if its "
@@ -90,7 +92,7 @@ std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint 
   if (!report) return "held elsewhere";
   const std::uint32_t slots = lease.config().slots;
   const std::string text = holder_text(*report, key, now);
-  return slots == 1 || report->paused
+  return slots == 1 || report->holder.is_pause
              ? text
              : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }

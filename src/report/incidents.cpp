@@ -71,7 +71,7 @@ bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
                       const core::Verdict& verdict) {
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
   // While a fleet moves from --once-per to --schedule, some hosts run it without the occurrence.
-  const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder);
+  const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder.token);
   const std::int64_t due = lock.occurrence.details.due;
   return lock.once_per == Duration() || due == 0 || !holder ||
          holder->since < due - schedule::kLookAheadSeconds;
@@ -121,15 +121,15 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
-  const core::ServerReport& holder = *lease_.last_held();
+  const core::KeyHolder& holder = lease_.last_held()->holder;
   // The value of another program's lock may be long, or a secret.
-  const bool is_run = holder.runs || holder.finished;
-  return dropped(Kind::held, is_run ? holder.holder_id : hash_of(holder.holder),
-                 is_run ? store::without_note(holder.holder) : "",
+  const bool is_run = holder.is_running || holder.is_retained;
+  return dropped(Kind::held, is_run ? holder.id : hash_of(holder.token),
+                 is_run ? store::without_note(holder.token) : "",
                  fmt::format("{} (use {}; --history lists further skips): {}",
-                             holder.finished ? "the lock is retained after an earlier start"
-                                             : "the lock is taken by other work",
-                             holder.finished ? "-w or a shorter cooldown" : "-w or --max-run",
+                             holder.is_retained ? "the lock is retained after an earlier start"
+                                                : "the lock is taken by other work",
+                             holder.is_retained ? "-w or a shorter cooldown" : "-w or --max-run",
                              holder_text(lease_, config_.lock.key, now)));
 }
 

@@ -28,8 +28,8 @@ constexpr Duration kStatusInterval = Duration::seconds(1);
 std::string RunLogger::describe_holder(TimePoint now) const {
   if (slots() == 1) {
     // "ran on HOST" alone would suggest that this occurrence is done.
-    const std::optional<core::ServerReport>& holder = run_.lease().last_held();
-    const bool retained = config_.lock.occurrence.exists() && holder && holder->finished;
+    const std::optional<core::ServerReport>& report = run_.lease().last_held();
+    const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
     return (retained ? "the lock is retained after an earlier start, which " : "") +
            holder_text(run_.lease(), config_.lock.key, now);
   }
@@ -103,8 +103,8 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       }
       const std::string text = timeout_prefix(now) + describe_holder(now);
       // A key without a TTL blocks the job indefinitely.
-      const std::optional<core::ServerReport>& holder = run_.lease().last_held();
-      if (holder && !holder->paused && holder->remaining.is_infinite()) {
+      const std::optional<core::ServerReport>& report = run_.lease().last_held();
+      if (report && !report->holder.is_pause && report->holder.remaining.is_infinite()) {
         log_.error(text);
       } else {
         log_.warning(text);
@@ -222,8 +222,8 @@ void RunLogger::log_progress(TimePoint now) {
   const Duration timeout =
       config_.lock.wait > Duration() ? config_.lock.wait : config_.lock.timing.connect_timeout;
   const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
-  const std::optional<core::ServerReport>& holder = run_.lease().last_held();
-  const bool held = holder && holder->may_be_held(now) && run_.lease().is_last_seen_held();
+  const std::optional<core::ServerReport>& report = run_.lease().last_held();
+  const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
   const std::string text =

@@ -128,9 +128,9 @@ void ServiceManager::tick(TimePoint now) {
       fields = fmt::format("STATUS=waiting for the lock {}", name_);
       const std::optional<core::ServerReport>& held = run_.lease().last_held();
       const auto holder =
-          held && held->may_be_held(now) ? store::parse_holder(held->holder) : std::nullopt;
+          held && held->may_be_held(now) ? store::parse_holder(held->holder.token) : std::nullopt;
       if (holder) fields += fmt::format(", held by {} (pid {})", holder->host, holder->pid);
-      if (held && held->paused && held->may_be_held(now)) fields += ", which is paused";
+      if (held && held->holder.is_pause && held->may_be_held(now)) fields += ", which is paused";
       fields += '\n';
     }
     extend_timeout(fields, now);

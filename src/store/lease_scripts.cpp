@@ -100,23 +100,24 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
 Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   Outcome outcome;
   outcome.reply_code = reply_code;
-  outcome.remaining = remaining_from(pttl);
-  outcome.holder = holder.text.substr(0, kMaxHolderLength);
-  if (parse_pause(outcome.holder)) {
-    outcome.paused = true;
-    outcome.notifies_next = true;
+  outcome.holder.remaining = remaining_from(pttl);
+  outcome.holder.token = holder.text.substr(0, kMaxHolderLength);
+  if (parse_pause(outcome.holder.token)) {
+    outcome.holder.is_pause = true;
+    outcome.holder.notifies_next = true;
     // Servers that have different pauses still agree that the job is paused.
-    outcome.holder_id = "pause";
+    outcome.holder.id = "pause";
     return outcome;
   }
   // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
   // servers.
-  const std::optional<Holder> parsed = parse_holder(outcome.holder);
-  outcome.runs = parsed && !parsed->finished;
-  outcome.finished = parsed && parsed->finished;
-  outcome.notifies_next = parsed.has_value() || is_reservation(outcome.holder);
-  outcome.holder_id =
-      outcome.notifies_next ? outcome.holder.substr(0, outcome.holder.find('.')) : outcome.holder;
+  const std::optional<Holder> parsed = parse_holder(outcome.holder.token);
+  outcome.holder.is_running = parsed && !parsed->finished;
+  outcome.holder.is_retained = parsed && parsed->finished;
+  outcome.holder.notifies_next = parsed.has_value() || is_reservation(outcome.holder.token);
+  outcome.holder.id = outcome.holder.notifies_next
+                          ? outcome.holder.token.substr(0, outcome.holder.token.find('.'))
+                          : outcome.holder.token;
   return outcome;
 }
 
@@ -140,19 +141,19 @@ std::optional<Outcome> parse_held(const Reply& reply) {
   if (!has_types(reply, types)) return std::nullopt;
   Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
   set_server_id(reply.elements[3].text, outcome);
-  if (types.size() > slots) outcome.slot_remaining = outcome.remaining;
+  if (types.size() > slots) outcome.holder.slot_remaining = outcome.holder.remaining;
   for (std::size_t i = slots; i < types.size(); i += 2) {
     const Outcome slot = held_by(ReplyCode::held, reply.elements[i], reply.elements[i + 1]);
-    outcome.paused = outcome.paused && slot.paused;
+    outcome.holder.is_pause = outcome.holder.is_pause && slot.holder.is_pause;
     if (reply.elements[i].integer == scripts::kPttlNoKey) {
-      outcome.slots.emplace_back();
+      outcome.holder.slots.emplace_back();
       continue;
     }
-    outcome.slots.push_back(slot.holder_id.empty() ? "?" : slot.holder_id);
-    if (slot.remaining >= outcome.remaining) continue;
-    outcome.remaining = slot.remaining;
-    outcome.holder = slot.holder;
-    outcome.notifies_next = slot.notifies_next;
+    outcome.holder.slots.push_back(slot.holder.id.empty() ? "?" : slot.holder.id);
+    if (slot.holder.remaining >= outcome.holder.remaining) continue;
+    outcome.holder.remaining = slot.holder.remaining;
+    outcome.holder.token = slot.holder.token;
+    outcome.holder.notifies_next = slot.holder.notifies_next;
   }
   return outcome;
 }

@@ -152,12 +152,13 @@ std::string format_outcome(const core::Outcome& o) {
   std::string text = fmt::format(
       "result={} fence={} raised={} ttl={} holder={} id={} notifies={} running={} finished={} "
       "score={} ahead={} subscribed={} identified={} slots=",
-      static_cast<int>(o.reply_code), o.fence.get(), o.raised, o.remaining.ms(),
-      normalize(o.holder), normalize(o.holder_id), o.notifies_next, o.runs, o.finished,
-      o.queue_entry.ticket, o.queue_entry.ahead, o.queue_entry.subscribed, !o.server_id.empty());
-  for (const std::string& holder : o.slots) text += normalize(holder) + ",";
-  text += fmt::format(" paused={}", o.paused);
-  if (o.slot_remaining) text += fmt::format(" slot_ttl={}", o.slot_remaining->ms());
+      static_cast<int>(o.reply_code), o.fence.get(), o.raised, o.holder.remaining.ms(),
+      normalize(o.holder.token), normalize(o.holder.id), o.holder.notifies_next,
+      o.holder.is_running, o.holder.is_retained, o.queue_entry.ticket, o.queue_entry.ahead,
+      o.queue_entry.subscribed, !o.server_id.empty());
+  for (const std::string& holder : o.holder.slots) text += normalize(holder) + ",";
+  text += fmt::format(" paused={}", o.holder.is_pause);
+  if (o.holder.slot_remaining) text += fmt::format(" slot_ttl={}", o.holder.slot_remaining->ms());
   if (const std::optional<core::PastRun>& run = o.previous_run) {
     text += fmt::format(" previous={} age={} unfinished={}", normalize(run->id).substr(0, 8),
                         run->age.ms(), run->unfinished);
@@ -401,7 +402,8 @@ class Sequence {
     REQUIRE(static_cast<ReplyCode>(modeled.reply_code) == real.reply_code);
     REQUIRE(modeled.number == real.fence.get());
     if (modeled.fence != 0) REQUIRE((modeled.raised != 0) == real.raised);
-    if (real.reply_code == ReplyCode::held) REQUIRE(modeled.remaining == real.remaining.ns());
+    if (real.reply_code == ReplyCode::held)
+      REQUIRE(modeled.remaining == real.holder.remaining.ns());
     // compare_state() then checks the simulator's state against the real server.
     const sim::Key* const key = node_.key();
     REQUIRE(checker_.record ==

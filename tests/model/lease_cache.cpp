@@ -54,8 +54,8 @@ core::Outcome outcome_of(const Input& input) {
   outcome.reply_code = static_cast<core::ReplyCode>(input.reply_code);
   outcome.fence = FencingToken(input.number);
   outcome.raised = input.raised != 0;
-  outcome.remaining = Duration::nanoseconds(input.remaining);
-  if (input.holder != 0) outcome.holder_id = std::to_string(input.holder);
+  outcome.holder.remaining = Duration::nanoseconds(input.remaining);
+  if (input.holder != 0) outcome.holder.id = std::to_string(input.holder);
   if (input.has_starts != 0) outcome.starts = starts_of(input.starts);
   return outcome;
 }

@@ -35,7 +35,7 @@ void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
     run.first_refused = std::min(run.first_refused, run.last_refused);
   }
   if (outcome.reply_code != core::ReplyCode::held) return;
-  const std::string& holder = outcome.holder_id;
+  const std::string& holder = outcome.holder.id;
   if (!holder.starts_with("run(") || std::stoull(holder.substr(4)) < contest_.first_run) {
     contest_.lock_was_free = false;
   }

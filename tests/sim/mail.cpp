@@ -12,8 +12,8 @@
 namespace redlock::sim {
 
 std::string cause_of_drop(const core::Lease& lease) {
-  const core::ServerReport& holder = lease.last_held().value();
-  return holder.runs || holder.finished ? holder.holder_id : holder.holder;
+  const core::KeyHolder& holder = lease.last_held().value().holder;
+  return holder.is_running || holder.is_retained ? holder.id : holder.token;
 }
 
 Mailbox::Mailbox(World& world)

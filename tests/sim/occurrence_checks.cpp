@@ -67,7 +67,7 @@ void OccurrenceChecks::on_reply(const Host& host, const core::Outcome& outcome) 
     if (start.counts() && start.run != run_name(host.run_id())) view.counted.insert(start.run);
   }
   const bool voting = host.run()->lease().state() == core::Lease::State::acquiring;
-  if (voting && outcome.reply_code == core::ReplyCode::held) ++view.holders[outcome.holder_id];
+  if (voting && outcome.reply_code == core::ReplyCode::held) ++view.holders[outcome.holder.id];
 }
 
 /// Whether the server was certain to reply to the current attempt within the node timeout.

@@ -77,18 +77,18 @@ core::Outcome Server::execute(const Message& message) {
 core::Outcome Server::held_by(const Key& key, core::ReplyCode reply_code) const {
   core::Outcome outcome;
   outcome.reply_code = reply_code;
-  outcome.remaining = key.expires.is_never() ? Duration::infinite() : key.expires - local();
+  outcome.holder.remaining = key.expires.is_never() ? Duration::infinite() : key.expires - local();
   if (key.run == kPause) {
-    outcome.holder = outcome.holder_id = "pause";
-    outcome.paused = outcome.notifies_next = true;
+    outcome.holder.token = outcome.holder.id = "pause";
+    outcome.holder.is_pause = outcome.holder.notifies_next = true;
     return outcome;
   }
-  outcome.holder_id = key.run == kForeignClient ? "another client" : run_name(key.run);
-  outcome.holder =
-      outcome.holder_id + "." + std::to_string(key.attempt.get()) + (key.finished ? "+" : "");
-  outcome.notifies_next = key.run != kForeignClient;
-  outcome.runs = key.attempt != core::Attempt() && !key.finished;
-  outcome.finished = key.finished;
+  outcome.holder.id = key.run == kForeignClient ? "another client" : run_name(key.run);
+  outcome.holder.token =
+      outcome.holder.id + "." + std::to_string(key.attempt.get()) + (key.finished ? "+" : "");
+  outcome.holder.notifies_next = key.run != kForeignClient;
+  outcome.holder.is_running = key.attempt != core::Attempt() && !key.finished;
+  outcome.holder.is_retained = key.finished;
   return outcome;
 }
 
@@ -96,20 +96,20 @@ core::Outcome Server::held_by(const Key& key, core::ReplyCode reply_code) const 
 core::Outcome Server::held_with_slots(std::uint32_t slot) {
   core::Outcome outcome = held_by(*key(slot));
   if (world_.plan.slots > 1 && !world_.plan.broken.slot_ttls_are_mixed)
-    outcome.slot_remaining = outcome.remaining;
+    outcome.holder.slot_remaining = outcome.holder.remaining;
   for (std::uint32_t i = 0; world_.plan.slots > 1 && i < world_.plan.slots; ++i) {
     if (key(i) == nullptr) {
-      outcome.slots.emplace_back();
-      outcome.paused = false;
+      outcome.holder.slots.emplace_back();
+      outcome.holder.is_pause = false;
       continue;
     }
     const core::Outcome other = held_by(*key(i));
-    outcome.slots.push_back(other.holder_id);
-    outcome.paused = outcome.paused && other.paused;
-    if (other.remaining >= outcome.remaining) continue;
-    outcome.remaining = other.remaining;
-    outcome.holder = other.holder;
-    outcome.notifies_next = other.notifies_next;
+    outcome.holder.slots.push_back(other.holder.id);
+    outcome.holder.is_pause = outcome.holder.is_pause && other.holder.is_pause;
+    if (other.holder.remaining >= outcome.holder.remaining) continue;
+    outcome.holder.remaining = other.holder.remaining;
+    outcome.holder.token = other.holder.token;
+    outcome.holder.notifies_next = other.holder.notifies_next;
   }
   return outcome;
 }
@@ -118,8 +118,8 @@ core::Outcome Server::held_with_slots(std::uint32_t slot) {
 core::Outcome Server::held_by_pause() {
   core::Outcome outcome = held_by(*pause_key());
   if (world_.plan.slots == 1) return outcome;
-  outcome.slots.assign(world_.plan.slots, outcome.holder_id);
-  outcome.slot_remaining = outcome.remaining;
+  outcome.holder.slots.assign(world_.plan.slots, outcome.holder.id);
+  outcome.holder.slot_remaining = outcome.holder.remaining;
   return outcome;
 }
 
@@ -296,7 +296,8 @@ core::Outcome Server::queue(const Message& message) {
       outcome.reply_code = core::ReplyCode::gone;
       break;
     }
-    if (slot == 0 || held_by(*held).remaining < outcome.remaining) outcome = held_by(*held);
+    if (slot == 0 || held_by(*held).holder.remaining < outcome.holder.remaining)
+      outcome = held_by(*held);
   }
   std::uint64_t ticket = message.request.ticket;
   if (ticket == 0) {

@@ -32,7 +32,7 @@ struct Message {
   bool keeps_history = true;
 };
 
-/// The run's core::Outcome::holder_id and core::Start::run. No name is a prefix of another.
+/// The run's core::KeyHolder::id and core::Start::run. No name is a prefix of another.
 inline std::string run_name(std::uint64_t run) {
   return "run(" + std::to_string(run) + ")";
 }

@@ -105,8 +105,8 @@ class LeaseDriver {
   core::LeaseEffects held(std::size_t server, Duration remaining) {
     core::Outcome outcome;
     outcome.reply_code = core::ReplyCode::held;
-    outcome.remaining = remaining;
-    outcome.holder = "other";
+    outcome.holder.remaining = remaining;
+    outcome.holder.token = "other";
     return reply(server, outcome);
   }
   /// Replies to a queue request: the holder sends notifications, and `ahead` waiters precede us.
@@ -114,9 +114,9 @@ class LeaseDriver {
                            bool subscribed = true) {
     core::Outcome outcome;
     outcome.reply_code = remaining > Duration() ? core::ReplyCode::held : core::ReplyCode::gone;
-    outcome.remaining = remaining;
-    outcome.holder = outcome.holder_id = "other";
-    outcome.notifies_next = true;
+    outcome.holder.remaining = remaining;
+    outcome.holder.token = outcome.holder.id = "other";
+    outcome.holder.notifies_next = true;
     outcome.queue_entry = {.ticket = 100 + ahead, .ahead = ahead, .subscribed = subscribed};
     return reply(server, outcome);
   }

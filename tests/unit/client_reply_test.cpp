@@ -219,13 +219,13 @@ TEST_CASE("a held reply reports the holder and the remaining TTL") {
         .outcome;
   };
   CHECK(held(1500).server_id == "abc");
-  CHECK(held(1500).holder_id == holder);
+  CHECK(held(1500).holder.id == holder);
   CHECK(held(1500).reply_code == ReplyCode::held);
-  CHECK(held(1500).holder == holder);
-  CHECK(held(1500).remaining == Duration::milliseconds(1500));
-  CHECK(held(0).remaining == Duration());
-  CHECK(held(-1).remaining.is_infinite());
-  CHECK(held(-2).remaining == Duration());
+  CHECK(held(1500).holder.token == holder);
+  CHECK(held(1500).holder.remaining == Duration::milliseconds(1500));
+  CHECK(held(0).holder.remaining == Duration());
+  CHECK(held(-1).holder.remaining.is_infinite());
+  CHECK(held(-2).holder.remaining == Duration());
 }
 
 TEST_CASE("with slots, the outcome lists every holder and describes the first slot to expire") {
@@ -238,13 +238,13 @@ TEST_CASE("with slots, the outcome lists every holder and describes the first sl
   const Outcome taken = slots({resp::integer(-1), resp::bulk("a"), resp::integer(900),
                                resp::bulk("b"), resp::integer(300), resp::bulk("")});
   CHECK(taken.reply_code == ReplyCode::held);
-  CHECK(taken.slots == std::vector<std::string>{"a", "b", "?"});
-  CHECK(taken.holder_id == "b");
-  CHECK(taken.holder.empty());
-  CHECK(taken.remaining == Duration::milliseconds(300));
+  CHECK(taken.holder.slots == std::vector<std::string>{"a", "b", "?"});
+  CHECK(taken.holder.id == "b");
+  CHECK(taken.holder.token.empty());
+  CHECK(taken.holder.remaining == Duration::milliseconds(300));
   const Outcome free =
       slots({resp::integer(-2), resp::bulk(""), resp::integer(900), resp::bulk("b")});
-  CHECK(free.slots == std::vector<std::string>{"", "b"});
+  CHECK(free.holder.slots == std::vector<std::string>{"", "b"});
   CHECK(slots({resp::integer(1)}).reply_code == ReplyCode::misconfigured);
   CHECK(slots({resp::bulk("a"), resp::integer(1)}).reply_code == ReplyCode::misconfigured);
 }
@@ -253,7 +253,7 @@ TEST_CASE("all attempts of a run have the same holder ID") {
   const auto holder_id = [](const std::string& token) {
     return exchange_with(RequestKind::acquire, resp::array({resp::integer(0), resp::integer(5),
                                                             resp::bulk(token), resp::bulk("")}))
-        .outcome.holder_id;
+        .outcome.holder.id;
   };
   const std::string other_run(32, 'f');
   CHECK(holder_id(token_text(1)) == holder_id(token_text(2)));
@@ -304,7 +304,7 @@ TEST_CASE("a foreign or missing key is reported if the server is a master or its
       CHECK(result.connection_kept);
     }
   }
-  CHECK(exchange_with(RequestKind::renew, kAbsences[0].bytes).outcome.holder == "their");
+  CHECK(exchange_with(RequestKind::renew, kAbsences[0].bytes).outcome.holder.token == "their");
 }
 
 TEST_CASE("a foreign or missing key on a replica or Sentinel is a server failure") {

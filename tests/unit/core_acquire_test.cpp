@@ -18,9 +18,9 @@ TEST_CASE("a running holder with a longer TTL blocks the grant even from a minor
       d.begin();
       Outcome held;
       held.reply_code = ReplyCode::held;
-      held.holder = held.holder_id = "contender";
-      held.remaining = longer ? ms(5000) : ms(2900);
-      held.runs = runs;
+      held.holder.token = held.holder.id = "contender";
+      held.holder.remaining = longer ? ms(5000) : ms(2900);
+      held.holder.is_running = runs;
       d.reply(0, held);
       d.grant(1);
       d.grant(2);
@@ -76,8 +76,8 @@ TEST_CASE("without --wait, a held lock is reported after one request and needs n
   CHECK(gave_up->why == Refusal::held);
   CHECK(d.sent.size() == 1);
   REQUIRE(d.lease.last_held());
-  CHECK(d.lease.last_held()->holder == "other");
-  CHECK(d.lease.last_held()->remaining == ms(500));
+  CHECK(d.lease.last_held()->holder.token == "other");
+  CHECK(d.lease.last_held()->holder.remaining == ms(500));
 }
 
 TEST_CASE("permission and configuration errors end a wait immediately") {

@@ -163,7 +163,7 @@ TEST_CASE("a waiter that cannot be notified falls back to polling") {
     LeaseDriver d = refused(waiting());
     Outcome outcome;
     outcome.reply_code = ReplyCode::held;
-    outcome.remaining = kLongTtl;
+    outcome.holder.remaining = kLongTtl;
     outcome.queue_entry = {.ticket = 1, .ahead = 0, .subscribed = true};
     d.reply(0, outcome);
     CHECK(d.lease.wakeup() - d.now <= ms(450));
@@ -265,11 +265,11 @@ TEST_CASE("a waiter that gives up reports the current holder") {
   d.tick();
   Outcome outcome;
   outcome.reply_code = ReplyCode::foreign;
-  outcome.holder = "new holder";
-  outcome.remaining = ms(7);
+  outcome.holder.token = "new holder";
+  outcome.holder.remaining = ms(7);
   CHECK(only<GaveUp>(d.reply(0, outcome)));
-  CHECK(d.lease.last_held()->holder == "new holder");
-  CHECK(d.lease.last_held()->remaining == ms(7));
+  CHECK(d.lease.last_held()->holder.token == "new holder");
+  CHECK(d.lease.last_held()->holder.remaining == ms(7));
 }
 
 TEST_CASE("releasing a lease notifies the next waiter; rolling back a lost vote does not") {

@@ -26,9 +26,9 @@ Outcome granted_by(const std::string& server) {
 Outcome held_by(const std::string& holder) {
   Outcome outcome;
   outcome.reply_code = ReplyCode::held;
-  outcome.remaining = ms(5000);
-  outcome.holder = holder;
-  outcome.holder_id = holder;
+  outcome.holder.remaining = ms(5000);
+  outcome.holder.token = holder;
+  outcome.holder.id = holder;
   return outcome;
 }
 
@@ -385,7 +385,7 @@ TEST_CASE("a retained key on a minority is neither a split vote nor proof of a h
   LeaseDriver d(lease_config(2));
   d.begin();
   core::Outcome kept = held_by("other");
-  kept.finished = true;
+  kept.holder.is_retained = true;
   const auto gave_up =
       until_given_up(d, 2, [&](std::size_t i) { return i == 0 ? granted_by("s") : kept; });
   REQUIRE(gave_up);

@@ -29,8 +29,8 @@ Outcome outcome_of(ReplyCode reply_code) {
   Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.reason = "test";
-  outcome.holder = outcome.holder_id = reply_code == ReplyCode::held ? "other" : "";
-  outcome.slots.assign(3, "");
+  outcome.holder.token = outcome.holder.id = reply_code == ReplyCode::held ? "other" : "";
+  outcome.holder.slots.assign(3, "");
   return outcome;
 }
 

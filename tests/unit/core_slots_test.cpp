@@ -33,9 +33,9 @@ core::LeaseEffects taken_by(LeaseDriver& d, std::size_t server,
                             const std::vector<std::string>& holders) {
   Outcome outcome;
   outcome.reply_code = ReplyCode::held;
-  outcome.remaining = ms(5000);
-  outcome.slots = holders;
-  outcome.holder_id = holders[requested_slot(d, server)];
+  outcome.holder.remaining = ms(5000);
+  outcome.holder.slots = holders;
+  outcome.holder.id = holders[requested_slot(d, server)];
   return d.reply(server, outcome);
 }
 
