@@ -29,6 +29,7 @@
 //     before the end of the wait, and no attempt has failed for lack of servers since.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -163,6 +164,8 @@ class Lease {
     // Releasing.
     bool release_refused = false;  ///< permanent error: do not retry
     bool release_failed = false;   ///< retryable error
+
+    bool replied_with(ReplyCode code) const { return replied && report.reply_code == code; }
   };
 
   void on(const Begin&);
@@ -204,6 +207,7 @@ class Lease {
   void set_last_held(const ServerReport& report);
   bool may_be_held_on_unreachable() const;
   std::size_t grant_count() const;
+  std::size_t count_replies(ReplyCode code) const;
   TimePoint acquiring_wakeup() const;
 
   // The occurrence (lease_occurrence.cpp).
@@ -260,6 +264,7 @@ class Lease {
   RequestKind restore_request_kind(const ServerState& server) const;
   void request_confirmations(const PendingRequest& found_missing);
   void evaluate_lease(TimePoint before);
+  bool is_key_replaced() const;
   bool is_retaking() const { return retake_until_ > TimePoint::past(); }
   void begin_retaking(TimePoint until);
   void finish_retaking();
@@ -288,6 +293,10 @@ class Lease {
   /// Another list entry that is known to be the same server as `index`.
   std::optional<std::size_t> find_duplicate(std::size_t index) const;
   Duration error_backoff() const;
+  template <class Predicate>
+  std::size_t count_servers(const Predicate& predicate) const {
+    return static_cast<std::size_t>(std::ranges::count_if(servers_, predicate));
+  }
   std::size_t quorum() const { return quorum_of(servers_.size()); }
 
   // All phases.

@@ -76,11 +76,10 @@ std::uint32_t Lease::choose_slot() const {
 
 /// Counts the servers that reported this slot free in the current or just finished attempt.
 std::size_t Lease::free_count(std::uint32_t slot) const {
-  return static_cast<std::size_t>(
-      std::count_if(servers_.begin(), servers_.end(), [slot](const ServerState& server) {
-        const bool reported = server.replied && slot < server.report.holder.slots.size();
-        return reported && server.report.holder.slots[slot].empty();
-      }));
+  return count_servers([slot](const ServerState& server) {
+    const bool reported = server.replied && slot < server.report.holder.slots.size();
+    return reported && server.report.holder.slots[slot].empty();
+  });
 }
 
 bool Lease::sees_free_slot() const {
@@ -160,7 +159,11 @@ void Lease::record_grant(ServerState& server, const PendingRequest& request,
 
 /// How many servers have granted this attempt.
 std::size_t Lease::grant_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::holds));
+  return count_servers(&ServerState::holds);
+}
+
+std::size_t Lease::count_replies(ReplyCode code) const {
+  return count_servers([code](const ServerState& server) { return server.replied_with(code); });
 }
 
 /// An attempt ends as soon as no pending reply can change its result.
@@ -172,14 +175,10 @@ void Lease::evaluate_attempt() {
   if (waits_for_records()) return;
   if (result_) return fail_attempt(Refusal::already_done, Retry::never);
   if (is_exhausted()) return fail_attempt(Refusal::exhausted, Retry::never);
-  std::size_t held = 0;
-  std::size_t finished = 0;
-  std::size_t outstanding = 0;
-  for (const ServerState& server : servers_) {
-    if (server.replied && server.report.reply_code == ReplyCode::held) ++held;
-    if (server.replied && server.report.reply_code == ReplyCode::finished) ++finished;
-    if (!server.replied && !server.report.overdue) ++outstanding;
-  }
+  const std::size_t held = count_replies(ReplyCode::held);
+  const std::size_t finished = count_replies(ReplyCode::finished);
+  const std::size_t outstanding = count_servers(
+      [](const ServerState& server) { return !server.replied && !server.report.overdue; });
   if (grant_count() >= quorum() && other_holder_outlasts_ttl()) {
     fail_attempt(Refusal::unconfirmed, Retry::until_timeout);
     return;
@@ -224,9 +223,8 @@ bool Lease::detect_invalid_list() {
 /// Whether another running holder's remaining TTL exceeds our TTL. A restarted server may have lost
 /// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
-  return std::any_of(servers_.begin(), servers_.end(), [this](const ServerState& server) {
-    const bool held = server.replied && server.report.reply_code == ReplyCode::held &&
-                      server.report.holder.is_running;
+  return std::ranges::any_of(servers_, [this](const ServerState& server) {
+    const bool held = server.replied_with(ReplyCode::held) && server.report.holder.is_running;
     const Duration remaining =
         server.report.holder.slot_remaining.value_or(server.report.holder.remaining);
     return held && !remaining.is_infinite() && remaining > config_.timing.ttl;
@@ -235,18 +233,16 @@ bool Lease::other_holder_outlasts_ttl() const {
 
 /// How many servers have reported this holder in the current attempt.
 std::size_t Lease::held_count(const std::string& holder_id) const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(servers_, [&holder_id](const ServerState& server) {
-        return server.replied && server.report.reply_code == ReplyCode::held &&
-               server.report.holder.id == holder_id;
-      }));
+  return count_servers([&holder_id](const ServerState& server) {
+    return server.replied_with(ReplyCode::held) && server.report.holder.id == holder_id;
+  });
 }
 
 /// The largest number of servers held by any single other holder.
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
   for (const ServerState& one : servers_) {
-    if (!one.replied || one.report.reply_code != ReplyCode::held) continue;
+    if (!one.replied_with(ReplyCode::held)) continue;
     max_count = std::max(max_count, held_count(one.report.holder.id));
   }
   return max_count;
@@ -269,12 +265,6 @@ bool Lease::is_held() const {
 }
 
 Refusal Lease::refusal_of_votes() const {
-  const auto count_replies = [this](ReplyCode reply_code) {
-    return static_cast<std::size_t>(
-        std::count_if(servers_.begin(), servers_.end(), [reply_code](const ServerState& server) {
-          return server.replied && server.report.reply_code == reply_code;
-        }));
-  };
   const std::size_t blocking = servers_.size() - quorum() + 1;
   if (max_held_by_other() >= quorum()) return is_held() ? Refusal::held : Refusal::contended;
   if (count_replies(ReplyCode::misconfigured) >= blocking) return Refusal::misconfigured;
@@ -283,8 +273,7 @@ Refusal Lease::refusal_of_votes() const {
 }
 
 std::size_t Lease::paused_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      servers_, [](const ServerState& server) { return server.report.holder.is_pause; }));
+  return count_servers([](const ServerState& server) { return server.report.holder.is_pause; });
 }
 
 /// Servers may have missed a --pause or --resume, so the more common kind of report is kept.
@@ -293,10 +282,8 @@ void Lease::set_last_held(const ServerReport& report) {
   const bool in_minority =
       report.reply_code == ReplyCode::held && held_count(report.holder.id) < quorum();
   if (in_minority && max_held_by_other() >= quorum()) return;
-  const auto held =
-      static_cast<std::size_t>(std::ranges::count_if(servers_, [](const ServerState& server) {
-        return server.report.reply_code == ReplyCode::held;
-      }));
+  const auto held = count_servers(
+      [](const ServerState& server) { return server.report.reply_code == ReplyCode::held; });
   const bool paused = paused_count() > 0 && paused_count() * 2 >= held;
   if (report.holder.is_pause == paused) last_held_ = report;
 }
@@ -305,8 +292,8 @@ void Lease::set_last_held(const ServerReport& report) {
 /// even one such key is a reason not to run.
 bool Lease::is_blocked_on_purpose() const {
   return std::ranges::all_of(servers_, [](const ServerState& server) {
-    return !server.replied || server.report.reply_code != ReplyCode::held ||
-           server.report.holder.is_retained || server.report.holder.is_pause;
+    return !server.replied_with(ReplyCode::held) || server.report.holder.is_retained ||
+           server.report.holder.is_pause;
   });
 }
 
@@ -316,7 +303,7 @@ bool Lease::may_be_held_on_unreachable() const {
   std::size_t unknown = 0;
   for (const ServerState& server : servers_) {
     const ServerReport& report = server.report;
-    if (server.replied && report.reply_code == ReplyCode::held) {
+    if (server.replied_with(ReplyCode::held)) {
       if (report.holder.token.empty() || report.holder.token != report.previous_holder)
         return false;
     } else if (!server.holds) {
@@ -371,7 +358,7 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
   }
   const bool within_timeout = now_ < stragglers_until_;
   // No reply is imminent from a server that is disconnected or has a release pending.
-  return std::any_of(servers_.begin(), servers_.end(), [within_timeout](const ServerState& server) {
+  return std::ranges::any_of(servers_, [within_timeout](const ServerState& server) {
     return server.up && !server.pending_release && !server.replied && !server.report.overdue &&
            (within_timeout || server.suspect);
   });
@@ -380,8 +367,7 @@ bool Lease::waits_for_stragglers(std::int64_t fraction) {
 /// A run's entry and its key are written and removed together, so an unfinished entry on a server
 /// without that key belongs to a run that has died, or whose release has missed this server.
 std::optional<PastRun> Lease::unfinished_run() const {
-  if (static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::was_free)) < quorum())
-    return std::nullopt;
+  if (count_servers(&ServerState::was_free) < quorum()) return std::nullopt;
   for (const ServerState& candidate : servers_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;

@@ -62,9 +62,8 @@ void Lease::begin_round() {
 /// one that found it absent on the server `missing`. That server is not counted.
 std::size_t Lease::confirmations(const ServerState& missing) const {
   const TimePoint since = std::max(round_began_, missing.missing);
-  return static_cast<std::size_t>(std::count_if(
-      servers_.begin(), servers_.end(),
-      [since](const ServerState& server) { return server.holds && server.confirmed >= since; }));
+  return count_servers(
+      [since](const ServerState& server) { return server.holds && server.confirmed >= since; });
 }
 
 void Lease::handle_renew_reply(ServerState& server, const PendingRequest& request,
@@ -188,9 +187,7 @@ void Lease::evaluate_lease(TimePoint before) {
   }
   // If the lease was valid until this reply, it ended through a lost key rather than by expiry.
   const bool key_lost = before > now_ || is_retaking();
-  const bool foreign = std::any_of(servers_.begin(), servers_.end(), [](const ServerState& server) {
-    return server.lost_key && server.foreign;
-  });
+  const bool foreign = is_key_replaced();
   if (key_lost && !foreign && config_.retakes) {
     if (!is_retaking()) begin_retaking(before);
     if (now_ < retake_until_) return;
@@ -198,6 +195,11 @@ void Lease::evaluate_lease(TimePoint before) {
   state_ = State::lost;
   const Loss denied = foreign ? Loss::foreign : Loss::gone;
   effects_.emplace_back(Lost{key_lost ? denied : Loss::expired});
+}
+
+bool Lease::is_key_replaced() const {
+  return std::ranges::any_of(
+      servers_, [](const ServerState& server) { return server.lost_key && server.foreign; });
 }
 
 /// COMMAND keeps running within the previous validity. Reacquiring increments the fencing counter

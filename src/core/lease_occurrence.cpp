@@ -71,8 +71,7 @@ Starts Lease::other_starts() const {
 }
 
 std::size_t Lease::records_read() const {
-  return static_cast<std::size_t>(std::ranges::count_if(
-      servers_, [](const ServerState& server) { return server.starts.has_value(); }));
+  return count_servers([](const ServerState& server) { return server.starts.has_value(); });
 }
 
 /// Servers that have lost their data can form a quorum, so the others get the node timeout to
@@ -159,9 +158,7 @@ void Lease::confirm_record(ServerState& server, const PendingRequest& request) {
 }
 
 bool Lease::is_result_recorded() const {
-  const auto count =
-      static_cast<std::size_t>(std::ranges::count_if(servers_, &ServerState::has_result));
-  return !end_ || !result_ || count >= quorum();
+  return !end_ || !result_ || count_servers(&ServerState::has_result) >= quorum();
 }
 
 }  // namespace redlock::core

@@ -128,9 +128,7 @@ bool Lease::releases_settled() const {
 
 void Lease::finish_releasing() {
   state_ = State::ended;
-  const auto free = static_cast<std::size_t>(
-      std::count_if(servers_.begin(), servers_.end(),
-                    [](const ServerState& server) { return !server.may_have_key; }));
+  const auto free = count_servers([](const ServerState& server) { return !server.may_have_key; });
   effects_.emplace_back(Released{.everywhere = free == servers_.size(),
                                  .free = free >= quorum(),
                                  .untouched = untouched_,
@@ -140,14 +138,8 @@ void Lease::finish_releasing() {
 
 /// Why a granted lease was already lost when it was released; nullopt if it was not.
 std::optional<Loss> Lease::loss_found_on_release() const {
-  const auto count = [this](const auto& predicate) {
-    return static_cast<std::size_t>(std::count_if(servers_.begin(), servers_.end(), predicate));
-  };
-  const std::size_t holding = count([](const ServerState& server) { return server.holds; });
-  if (untouched_ || fence_ == FencingToken() || holding >= quorum()) return std::nullopt;
-  const bool foreign =
-      count([](const ServerState& server) { return server.lost_key && server.foreign; }) > 0;
-  return foreign ? Loss::foreign : Loss::gone;
+  if (untouched_ || fence_ == FencingToken() || grant_count() >= quorum()) return std::nullopt;
+  return is_key_replaced() ? Loss::foreign : Loss::gone;
 }
 
 TimePoint Lease::release_wakeup() const {

@@ -114,8 +114,7 @@ bool Lease::breaks_tie() const {
 /// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
   return grant_count() > 0 && std::ranges::none_of(servers_, [this](const ServerState& server) {
-           return server.replied && server.report.reply_code == ReplyCode::held &&
-                  server.report.holder.id < config_.id;
+           return server.replied_with(ReplyCode::held) && server.report.holder.id < config_.id;
          });
 }
 

@@ -59,8 +59,7 @@ void Lease::finish_rollback() {
   const bool definite = retry_by_.is_never() || (is_held() && !awaits_start_of_holder());
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_backoff();
-  const bool in_queue = std::any_of(servers_.begin(), servers_.end(),
-                                    [](const ServerState& server) { return server.in_queue; });
+  const bool in_queue = std::ranges::any_of(servers_, &ServerState::in_queue);
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   const Refusal why = final ? last_refusal_ : conclude();
@@ -79,7 +78,7 @@ void Lease::confirm_holder() {
   if (max_held_by_other() < quorum()) return;
   std::vector<TimePoint> times;
   for (const ServerState& server : servers_) {
-    if (!server.replied || server.report.reply_code != ReplyCode::held) continue;
+    if (!server.replied_with(ReplyCode::held)) continue;
     times.push_back(server.report.received_at);
     if (held_count(server.report.holder.id) >= quorum()) confirmed_holder_ = server.report;
   }
@@ -154,7 +153,7 @@ void Lease::begin_backoff() {
 /// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
   const ServerState& server = servers_[index];
-  const bool held = server.replied && server.report.reply_code == ReplyCode::held;
+  const bool held = server.replied_with(ReplyCode::held);
   if (!config_.use_queue || config_.wait == Duration() || !held || server.queue_requested) return;
   if (server.up && !server.pending && !server.pending_release)
     send(index, RequestKind::queue, attempt_);
@@ -196,8 +195,7 @@ void Lease::on(const Notified& notification) {
     standby_until_ = now_ + kTurnDuration * notification.turns;
   } else {
     server.notified = true;
-    const auto notifications = static_cast<std::size_t>(std::count_if(
-        servers_.begin(), servers_.end(), [](const ServerState& one) { return one.notified; }));
+    const auto notifications = count_servers(&ServerState::notified);
     const Duration others = std::clamp(vote_duration_, kMinNotificationWait, kMaxNotificationWait);
     notified_attempt_at_ =
         std::min(notified_attempt_at_, notifications >= quorum() ? now_ : now_ + others);
@@ -256,7 +254,7 @@ TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
   for (const ServerState& server : servers_) {
     const ServerReport& report = server.report;
-    const bool blocking = server.replied && report.reply_code == ReplyCode::held;
+    const bool blocking = server.replied_with(ReplyCode::held);
     free.push_back(blocking ? report.received_at + report.holder.remaining + kExpiryMargin
                             : report.received_at);
   }
