@@ -18,8 +18,9 @@ std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& 
   return starts.front();
 }
 
-/// The run that a quorum has named reports or, if there is none, the smallest of those named. A
-/// failed request may have registered this run, so it counts in its favor.
+/// The reporter is the run that a quorum of the servers has named or, without such a run, the one
+/// with the smallest ID among those named. A failed request may have registered `run`, so it counts
+/// as a vote for `run`.
 bool is_reporter(const std::string& run, const std::vector<std::optional<std::string>>& reporters,
                  std::size_t servers) {
   std::map<std::string, std::size_t> votes;

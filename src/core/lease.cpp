@@ -59,7 +59,6 @@ void Lease::on(const ServerLink& link) {
   }
 }
 
-/// From now on the server may execute the request, even if no reply arrives.
 void Lease::record_written(ServerState& server, const PendingRequest& request) {
   if (request.records == Start::State::running) server.may_have_start = true;
   if (!sets_key(request.kind)) return;
@@ -275,7 +274,6 @@ void Lease::send(std::size_t index, RequestKind kind, Attempt attempt) {
   effects_.emplace_back(Send{ServerIndex(index), std::move(request)});
 }
 
-/// How much longer the lock stays taken after the release.
 Duration Lease::kept_for() const {
   if (keep_until_.is_never()) return Duration::infinite();
   return std::max(keep_until_ - now_, Duration());
@@ -324,8 +322,6 @@ std::optional<std::size_t> Lease::find_duplicate(std::size_t index) const {
   return std::nullopt;
 }
 
-/// The delay after an error or a timeout: randomized to desynchronize contenders, and just long
-/// enough to avoid a busy loop during a short outage.
 Duration Lease::error_backoff() const {
   const Duration ttl = config_.timing.ttl;
   return random_between(random_, std::min(Duration::milliseconds(100), ttl / 50),

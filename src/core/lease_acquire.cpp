@@ -74,7 +74,6 @@ std::uint32_t Lease::choose_slot() const {
   return best;
 }
 
-/// Counts the servers that reported this slot free in the current or just finished attempt.
 std::size_t Lease::free_count(std::uint32_t slot) const {
   return count_servers([slot](const ServerState& server) {
     const bool reported = server.replied && slot < server.report.holder.slots.size();
@@ -86,8 +85,6 @@ bool Lease::sees_free_slot() const {
   return config_.slots > 1 && free_count(choose_slot()) >= quorum();
 }
 
-/// Whether the server may still hold our key for another slot, which has to be released before the
-/// next acquire.
 bool Lease::has_other_slot(const ServerState& server) const {
   return server.may_have_key &&
          slot_of(server.key_attempt, config_.slots) != slot_of(attempt_, config_.slots);
@@ -157,7 +154,6 @@ void Lease::record_grant(ServerState& server, const PendingRequest& request,
   server.retry_at = TimePoint::never();
 }
 
-/// How many servers have granted this attempt.
 std::size_t Lease::grant_count() const {
   return count_servers(&ServerState::holds);
 }
@@ -166,7 +162,6 @@ std::size_t Lease::count_replies(ReplyCode code) const {
   return count_servers([code](const ServerState& server) { return server.replied_with(code); });
 }
 
-/// An attempt ends as soon as no pending reply can change its result.
 void Lease::evaluate_attempt() {
   if (detect_invalid_list()) {
     fail_attempt(Refusal::misconfigured, Retry::never);
@@ -193,7 +188,8 @@ void Lease::evaluate_attempt() {
   const bool exhausted_possible =
       finished > 0 && records_read() < quorum() && records_read() + outstanding >= quorum();
   if (outstanding > 0 && (grant_possible || held_possible || exhausted_possible)) return;
-  // A waiter has to join each server's queue, so slow servers get the elapsed time once more.
+  // The vote is lost. A waiter joins only the queues of servers that have replied, so it waits for
+  // the slow ones for as long again as the attempt has taken.
   if (config_.use_queue && config_.wait > Duration() && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
   if (why == Refusal::unavailable && grant_count() + held + finished >= quorum()) {
@@ -207,7 +203,6 @@ void Lease::evaluate_attempt() {
   fail_attempt(why, retry_for(why));
 }
 
-/// Detects definite errors: a server listed twice would vote twice, and a Sentinel never votes.
 bool Lease::detect_invalid_list() {
   bool invalid = false;
   for (std::size_t i = 0; i < servers_.size(); ++i) {
@@ -220,8 +215,6 @@ bool Lease::detect_invalid_list() {
   return invalid;
 }
 
-/// Whether another running holder's remaining TTL exceeds our TTL. A restarted server may have lost
-/// that holder's key and yet satisfy the minimum uptime derived from our TTL.
 bool Lease::other_holder_outlasts_ttl() const {
   return std::ranges::any_of(servers_, [this](const ServerState& server) {
     const bool held = server.replied_with(ReplyCode::held) && server.report.holder.is_running;
@@ -231,14 +224,12 @@ bool Lease::other_holder_outlasts_ttl() const {
   });
 }
 
-/// How many servers have reported this holder in the current attempt.
 std::size_t Lease::held_count(const std::string& holder_id) const {
   return count_servers([&holder_id](const ServerState& server) {
     return server.replied_with(ReplyCode::held) && server.report.holder.id == holder_id;
   });
 }
 
-/// The largest number of servers held by any single other holder.
 std::size_t Lease::max_held_by_other() const {
   std::size_t max_count = 0;
   for (const ServerState& one : servers_) {
@@ -248,7 +239,6 @@ std::size_t Lease::max_held_by_other() const {
   return max_count;
 }
 
-/// Whether a quorum reports the same holder; with several slots, for every slot.
 bool Lease::is_held() const {
   if (max_held_by_other() < quorum()) return false;
   for (std::uint32_t slot = 0; config_.slots > 1 && slot < config_.slots; ++slot) {
@@ -288,8 +278,6 @@ void Lease::set_last_held(const ServerReport& report) {
   if (report.holder.is_pause == paused) last_held_ = report;
 }
 
-/// Whether all blocking keys are pauses or were kept after a run. Unlike the key of a contender,
-/// even one such key is a reason not to run.
 bool Lease::is_blocked_on_purpose() const {
   return std::ranges::all_of(servers_, [](const ServerState& server) {
     return !server.replied_with(ReplyCode::held) || server.report.holder.is_retained ||
@@ -297,8 +285,6 @@ bool Lease::is_blocked_on_purpose() const {
   });
 }
 
-/// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
-/// stays the same, whereas that of a contender changes with each attempt.
 bool Lease::may_be_held_on_unreachable() const {
   std::size_t unknown = 0;
   for (const ServerState& server : servers_) {
@@ -341,7 +327,6 @@ void Lease::grant_or_raise() {
   }
 }
 
-/// The same request records our start of the occurrence.
 void Lease::send_raise(std::size_t index) {
   ServerState& server = servers_[index];
   if (!server.holds || server.pending || server.raise_target >= fence_) return;
@@ -350,7 +335,6 @@ void Lease::send_raise(std::size_t index) {
   send(index, RequestKind::renew, attempt_);
 }
 
-/// Whether a decided vote still waits for slow servers, for 1/`fraction` of the time it took.
 bool Lease::waits_for_stragglers(std::int64_t fraction) {
   if (stragglers_until_.is_never()) {
     const Duration share = (now_ - attempt_began_) / fraction;

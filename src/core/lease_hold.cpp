@@ -11,7 +11,6 @@
 
 namespace redlock::core {
 
-/// Rate limit for rounds that begin early, for example to collect confirmations for a heal.
 Duration Lease::min_round_interval() const {
   return std::min(Duration::milliseconds(100), config_.timing.ttl / 50);
 }
@@ -34,7 +33,6 @@ void Lease::renew_and_heal() {
   }
 }
 
-/// Once per round. A server that lost the key or is below minimum uptime needs confirmations first.
 bool Lease::is_due_for_healing(const ServerState& server) const {
   if (server.healed_in >= round_) return false;
   return server.missing == TimePoint::past() || is_retaking() || confirmations(server) >= quorum();
@@ -58,8 +56,6 @@ void Lease::begin_round() {
   next_round_at_ = now_ + config_.timing.renew_interval;
 }
 
-/// Counts the servers that renewed the key in this round through requests sent no earlier than the
-/// one that found it absent on the server `missing`. That server is not counted.
 std::size_t Lease::confirmations(const ServerState& missing) const {
   const TimePoint since = std::max(round_began_, missing.missing);
   return count_servers(
@@ -113,7 +109,6 @@ void Lease::handle_renew_reply(ServerState& server, const PendingRequest& reques
   evaluate_lease(before);
 }
 
-/// Begins the next round early, unless the current round can still confirm the heal.
 void Lease::request_confirmations(const PendingRequest& found_missing) {
   // The acquisition, round 0, confirms nothing.
   if (round_ > 0 && round_began_ >= found_missing.sent) return;

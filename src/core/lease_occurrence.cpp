@@ -30,8 +30,6 @@ void Lease::add_occurrence(Request& request, const ServerState& server) const {
   }
 }
 
-/// Whether all waiters on this server have to be notified. Any other failure concerns only the
-/// next.
 bool Lease::ends_occurrence(const ServerState& server) const {
   // The last attempt may have died without notifying them.
   if (!result_) return last_refusal_ == Refusal::exhausted;
@@ -111,8 +109,6 @@ bool Lease::is_held_for_occurrence() const {
   return last_held_ && std::ranges::count(other_starts(), last_held_->holder.id, &Start::run) > 0;
 }
 
-/// Whether the holder may be about to record a start of our occurrence, or to release the lock
-/// without one. Until then it is unknown whether giving up would drop the occurrence.
 bool Lease::awaits_start_of_holder() const {
   if (!config_.once || !last_held_ || is_held_for_occurrence()) return false;
   const KeyHolder& holder = last_held_->holder;
@@ -146,7 +142,6 @@ bool Lease::needs_record(const ServerState& server) const {
   return result_ ? !server.has_result : server.may_have_start;
 }
 
-/// The server has executed a request, and stored its start if it had one.
 void Lease::confirm_record(ServerState& server, const PendingRequest& request) {
   if (request.records == Start::State::running) {
     server.has_start = true;

@@ -18,8 +18,6 @@ void Lease::begin_releases(TimePoint end, Duration linger) {
   send_due_releases();
 }
 
-/// Whether the server may have our key, has a pending request that sets it, still needs the run's
-/// result, or has a wait queue entry to remove.
 bool Lease::needs_release(const ServerState& server) const {
   return server.may_have_key || (server.pending && sets_key(server.pending->kind)) ||
          (end_ && server.in_history) || needs_record(server) || (handing_over_ && server.in_queue);
@@ -85,7 +83,6 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
   }
 }
 
-/// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
 void Lease::record_last_holder(ServerState& server, const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.token.empty()) return;
   server.report.received_at = now_;
@@ -97,13 +94,10 @@ void Lease::record_last_holder(ServerState& server, const Outcome& outcome) {
   set_last_held(scratch.report);
 }
 
-/// Once the lock is free on a quorum, the other servers get this long to reply.
 Duration Lease::max_linger() const {
   return std::min(Duration::milliseconds(200), config_.timing.node_timeout);
 }
 
-/// Whether the server can be ignored once the lock is free: its release failed or timed out, or
-/// follows a pending request and will execute after we exit, or it never received a request.
 bool Lease::is_lagging(const ServerState& server) const {
   if (!server.pending_release) return server.release_failed;
   if (server.pending_release->sent + max_linger() <= now_) return true;
@@ -136,7 +130,6 @@ void Lease::finish_releasing() {
                                  .recorded = is_result_recorded()});
 }
 
-/// Why a granted lease was already lost when it was released; nullopt if it was not.
 std::optional<Loss> Lease::loss_found_on_release() const {
   if (untouched_ || fence_ == FencingToken() || grant_count() >= quorum()) return std::nullopt;
   return is_key_replaced() ? Loss::foreign : Loss::gone;

@@ -7,19 +7,21 @@
 namespace redlock::core {
 namespace {
 
-/// Covers a quick restart of a server.
+/// How long a run without --wait retries after an error that a quick restart would explain.
 constexpr Duration kBriefRetry = Duration::seconds(1);
-/// Lets the last attempt of the budget complete, so that it reports its own cause.
+/// Without --wait, the last attempt begins within --connect-timeout and gets this much extra time
+/// to finish. The run then reports that attempt's error instead of a mere timeout.
 constexpr Duration kBudgetGrace = Duration::milliseconds(250);
-/// How long some servers are kept locked while the connections to others are being made.
+/// How long an attempt waits at least for a connection. Meanwhile it keeps its keys on the servers
+/// that have replied, which blocks other runs.
 constexpr Duration kConnectWait = Duration::seconds(1);
-/// The longest backoff of a run that waits for servers and not for a holder.
+/// The longest backoff of a run without --wait, which retries only until the servers reply.
 constexpr Duration kMaxOutageBackoff = Duration::milliseconds(500);
 /// The winner of a tie skips its backoff at most this often, because the blocking keys may be
 /// stale.
 constexpr int kMaxQuickTies = 3;
-/// Bounds for the round trip on which the backoff after a lost tie is based. Below the minimum,
-/// scheduling delays dominate; above the maximum, it was a stall.
+/// The loser of a tie backs off for a time that depends on the measured round trip, within these
+/// bounds. A shorter round trip is outweighed by scheduling delays, and a longer one was a stall.
 constexpr Duration kMinTieRoundTrip = Duration::milliseconds(20);
 constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
 
@@ -43,16 +45,15 @@ void Lease::mark_overdue() {
   }
 }
 
-/// When the server's reply becomes overdue; never() if none is expected. The default timeout adapts
-/// to the observed latency, up to the renewal interval.
 TimePoint Lease::overdue_at(const ServerState& server) const {
   const std::optional<PendingRequest>& awaited =
       server.pending ? server.pending : server.pending_release;
   if (!awaited || server.report.overdue) return TimePoint::never();
   const Timing& timing = config_.timing;
   if (!timing.strict_node_timeout && std::ranges::none_of(servers_, &ServerState::replied)) {
-    // A new attempt could not do better. This one ends just before the connection is replaced, so
-    // that the release follows the acquire on it.
+    // No server has replied, so a new attempt would be no faster. Give up just before the
+    // connection is replaced, so that the release is sent on the same connection and executes after
+    // the acquire.
     return awaited->written_at + connect_limit() * 19 / 20;
   }
   const auto timeout = [&timing](Duration observed) {
@@ -100,18 +101,16 @@ void Lease::plan_retry(Retry retry) {
     skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie();
     return;
   }
-  // Keep hosts that the same stall has delayed synchronized, so that a short job does not finish
-  // before the last of them has seen its lock.
+  // After a stall of the servers, all hosts retry at once. With random delays, a short job could
+  // finish on one host before another retries, and that host would run it again.
   skips_backoff_ = last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
                    !config_.timing.strict_node_timeout && vote_duration_ >= kMaxOutageBackoff;
 }
 
-/// Once the lock has had a holder, the wait queue determines the order instead.
 bool Lease::breaks_tie() const {
   return last_refusal_ == Refusal::split && first_held_at_.is_never() && !config_.id.empty();
 }
 
-/// Of the contenders that hold a server, and so see each other, the smallest id wins.
 bool Lease::wins_tie() const {
   return grant_count() > 0 && std::ranges::none_of(servers_, [this](const ServerState& server) {
            return server.replied_with(ReplyCode::held) && server.report.holder.id < config_.id;

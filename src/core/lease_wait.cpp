@@ -20,7 +20,7 @@ constexpr Duration kLeaveQueueTimeout = Duration::milliseconds(60);
 /// time is twice the duration of the previous attempt, within these bounds.
 constexpr Duration kMinFinalAttemptLead = Duration::milliseconds(20);
 constexpr Duration kMaxFinalAttemptLead = Duration::milliseconds(500);
-/// See max_evidence_age(). Allows for scheduling delays.
+/// The lower bound of max_evidence_age(), which allows for scheduling delays.
 constexpr Duration kMinEvidenceAge = Duration::seconds(1);
 /// Poll interval of a waiter that can be notified. To limit server load, it is multiplied by the
 /// queue position, up to kMaxPollFactor.
@@ -73,7 +73,6 @@ void Lease::finish_rollback() {
                                .paused = last_held_ && last_held_->holder.is_pause});
 }
 
-/// Notes when a quorum has reported another holder, if the current replies show one.
 void Lease::confirm_holder() {
   if (max_held_by_other() < quorum()) return;
   std::vector<TimePoint> times;
@@ -87,8 +86,6 @@ void Lease::confirm_holder() {
   if (is_held()) first_held_at_ = std::min(first_held_at_, now_);
 }
 
-/// How long before the end of the wait a quorum must have reported the holder. Half of it is enough
-/// for an attempt.
 Duration Lease::max_evidence_age() const {
   Duration round_trip;
   for (const ServerState& server : servers_)
@@ -96,7 +93,6 @@ Duration Lease::max_evidence_age() const {
   return std::max(kMinEvidenceAge, config_.timing.node_timeout) + round_trip * 4;
 }
 
-/// The result of a run that gives up although a later attempt could succeed: invariant (10).
 Refusal Lease::conclude() const {
   const TimePoint end = std::min(now_, give_up_at_);
   // Unlike a lease, a pause or a cooldown is not extended.
@@ -149,8 +145,6 @@ void Lease::begin_backoff() {
   plan_next_attempt();
 }
 
-/// Joins the server's wait queue, once per backoff, if it reported another holder. A server that is
-/// free or did not reply would send no notification.
 void Lease::send_queue(std::size_t index) {
   const ServerState& server = servers_[index];
   const bool held = server.replied_with(ReplyCode::held);
@@ -175,7 +169,6 @@ void Lease::handle_queue_reply(ServerState& server, const Outcome& outcome) {
   if (state_ == State::backing_off) plan_next_attempt();
 }
 
-/// A server does not notify disconnected waiters.
 void Lease::drop_queue_entry(ServerState& server) {
   server.in_queue = false;
   if (!std::exchange(server.queue_entry, {}).subscribed || state_ != State::backing_off) return;
@@ -237,7 +230,6 @@ void Lease::plan_next_attempt() {
   phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
 }
 
-/// How many waiters are ahead of us: a quorum of the servers reports no more than this.
 std::int64_t Lease::ahead() const {
   std::vector<std::int64_t> all;
   for (const ServerState& server : servers_) {
@@ -249,7 +241,6 @@ std::int64_t Lease::ahead() const {
   return *nth;
 }
 
-/// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint Lease::quorum_free_at() const {
   std::vector<TimePoint> free;
   for (const ServerState& server : servers_) {
