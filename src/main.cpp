@@ -41,7 +41,7 @@
 #include "os/descriptors.h"
 #include "os/own_cgroup.h"
 #include "os/signals.h"
-#include "report/run_result.h"
+#include "report/report_files.h"
 #include "report/server_warnings.h"
 #include "run/preflight.h"
 #include "run/runtime.h"

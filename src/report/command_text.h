@@ -25,4 +25,9 @@ std::string unkillable_hint(const std::vector<pid_t>& pids);
 /// shown.
 std::string exec_error_text(const std::string& command, int error, const LockName& name);
 
+/// A warning if `command` runs a program that is known to delegate its work to a daemon or another
+/// host; otherwise empty. That work is outside the process tree, so stopping COMMAND does not stop
+/// it.
+std::string remote_command_warning(const std::vector<std::string>& command);
+
 }  // namespace redlock::report

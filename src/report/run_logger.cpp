@@ -1,19 +1,32 @@
 #include "report/run_logger.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <signal.h>
+#include <string.h>
+#include <termios.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/duration.h"
+#include "base/printable.h"
+#include "core/incident.h"
+#include "os/clock.h"
 #include "os/signal_name.h"
 #include "os/terminal.h"
+#include "report/command_text.h"
 #include "report/format.h"
-#include "report/remote_commands.h"
+#include "report/holder_text.h"
+#include "report/incidents.h"
+#include "report/occurrence_text.h"
+#include "store/keys.h"
+#include "store/occurrences.h"
 
 namespace redlock::report {
 namespace {
@@ -24,6 +37,15 @@ bool is_ci_environment() {
   const char* const variable = std::getenv("CI");
   const std::string_view value = variable == nullptr ? "" : variable;
   return !value.empty() && value != "0" && value != "false";
+}
+
+constexpr Duration kWaitLogInterval = Duration::seconds(30);
+constexpr Duration kStatusInterval = Duration::seconds(1);
+
+/// Whether a full-screen program, such as a pager or editor, is active and would erase a message.
+bool is_full_screen() {
+  termios modes{};
+  return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_lflag & ICANON) == 0;
 }
 
 }  // namespace
@@ -188,6 +210,443 @@ void RunLogger::tick(TimePoint now) {
 TimePoint RunLogger::wakeup() const {
   return std::min({progress_at_, slow_release_at_,
                    holds_lease() ? server_warnings_.wakeup() : TimePoint::never()});
+}
+
+// --- waiting for the lock and acquiring it -------------------------------------------------------
+
+std::string RunLogger::describe_holder(TimePoint now) const {
+  if (slots() == 1) {
+    // "ran on HOST" alone would suggest that this occurrence is done.
+    const std::optional<core::ServerReport>& report = run_.lease().last_held();
+    const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
+    return (retained ? "the lock is retained after an earlier start, which " : "") +
+           holder_text(run_.lease(), config_.lock.key, now);
+  }
+  // The reply does not identify the slot, so lock:job#1 becomes lock:job#*.
+  std::string key = config_.lock.slot_keys.front().get();
+  key.back() = '*';
+  return holder_text(run_.lease(), LockKey(key), now);
+}
+
+std::string RunLogger::timeout_prefix(TimePoint now) const {
+  const Duration waited = now - started_at_;
+  if (config_.lock.occurrence.limits_wait && waited >= config_.lock.wait) {
+    return fmt::format("gave up after {} because the next occurrence is due: ",
+                       format_duration(waited));
+  }
+  if (config_.lock.wait > Duration())
+    return fmt::format("gave up after {}: ", format_duration(waited));
+  if (waited < config_.lock.timing.connect_timeout) return {};
+  return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
+}
+
+void RunLogger::warn_about_long_wait() {
+  const config::LockConfig& lock = config_.lock;
+  if (lock.once_per == Duration() || lock.occurrence.exists()) return;
+  const Duration cooldown = std::max(core::cooldown_of(lock.once_per), lock.min_hold);
+  if (lock.wait < cooldown) return;
+  log_.warning(
+      fmt::format("-w outlasts the {} for which --once-per retains the lock, so a waiting host "
+                  "repeats the job; use --schedule or --once-for, or a shorter -w",
+                  format_duration(cooldown)));
+}
+
+void RunLogger::log_ignored_options() {
+  for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
+    // A preset usually applies to the outer run too.
+    log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
+               fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
+                           "which holds the lock",
+                           option.name));
+  }
+}
+
+void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
+  const double ms = static_cast<double>((now - started_at_).ns()) / 1e6;
+  if (config_.lock.outer_lease) {
+    log_.info(fmt::format("joined the lease of the outer run in {:.1f}ms", ms));
+    return;
+  }
+  const std::string slot =
+      slots() > 1
+          ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
+          : "";
+  log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
+  if (config_.lock.occurrence.exists()) log_occurrence_start();
+}
+
+/// Only the run that acquires the lock next can observe this, so it is logged once.
+void RunLogger::log_unfinished_run() {
+  if (const std::optional<core::PastRun> run = run_.lease().unfinished_run())
+    log_.error(unfinished_text(run->origin));
+}
+
+void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
+  switch (gave_up.why) {
+    case core::Refusal::held:
+    case core::Refusal::contended: {
+      // A dropped occurrence is an incident, which has its own message.
+      if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
+        if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
+        break;
+      }
+      const std::string text = timeout_prefix(now) + describe_holder(now);
+      // A key without a TTL blocks the job indefinitely.
+      const std::optional<core::ServerReport>& report = run_.lease().last_held();
+      if (report && !report->holder.is_pause && report->holder.remaining.is_infinite()) {
+        log_.error(text);
+      } else {
+        log_.warning(text);
+      }
+      break;
+    }
+    case core::Refusal::already_done:
+      log_already_done();
+      break;
+    case core::Refusal::exhausted:
+      log_exhausted();
+      break;
+    case core::Refusal::unconfirmed:
+      log_.error(fmt::format(
+          "{}no quorum: a minority of the servers has a holder or a pause, which blocks this run "
+          "({}); see --status and --check; last seen: {}",
+          timeout_prefix(now), reasons_.of_refusal(true, now), describe_holder(now)));
+      break;
+    case core::Refusal::split:
+      log_.error(
+          fmt::format("{}split vote: no client acquired {} of the {} servers, so COMMAND may not "
+                      "have run on any host ({}); last seen: {}; see --status and --check",
+                      timeout_prefix(now), core::quorum_of(servers_.size()), servers_.size(),
+                      reasons_.of_refusal(true, now), describe_holder(now)));
+      break;
+    case core::Refusal::unavailable:
+      log_unavailable(now);
+      break;
+    case core::Refusal::denied:
+      log_.error(fmt::format(
+          "access refused: {}; check user, password, certificates and ACL, or see --check",
+          reasons_.of_servers(false, now)));
+      break;
+    case core::Refusal::misconfigured:
+      if (config_.lock.outer_lease) {
+        log_.info(
+            "REDLOCK_TOKEN in the environment refers to a lease that has ended; acquiring a new "
+            "one");
+        break;
+      }
+      log_.error(
+          fmt::format("server cannot be used for locking: {}", reasons_.of_servers(false, now)));
+      break;
+  }
+}
+
+void RunLogger::log_unavailable(TimePoint now) {
+  const bool host_is_late =
+      now - delayed_at_ < kHostDelay || (start_declined_ && reasons_.of_servers(true, now).empty());
+  std::string text;
+  if (host_is_late) {
+    text = fmt::format(
+        "cannot get the lock: {}: answered too late: this host was suspended or is overloaded; try "
+        "again, or raise --ttl",
+        fmt::join(servers_, ", "));
+  } else if (servers_.size() == 1) {
+    text = "cannot get the lock: " + reasons_.of_refusal(false, now);
+    if (run_.lease().report(ServerIndex(0)).reply_code != core::ReplyCode::invalid_record) {
+      text += "; see --check, or specify another server with -r or REDLOCK_RUN_REDIS";
+    }
+  } else {
+    text = fmt::format("no quorum: {} of {} servers must grant the lock, but {}; see --check",
+                       core::quorum_of(servers_.size()), servers_.size(),
+                       reasons_.of_refusal(true, now));
+  }
+  if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
+      !config_.lock.outer_lease) {
+    text +=
+        fmt::format("; the request may have left a lock for up to {} (see --status and --break)",
+                    format_duration(expires_within(now)));
+  }
+  log_.error(timeout_prefix(now) + text);
+}
+
+void RunLogger::log_unlocked() {
+  log_.error(
+      "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
+  if (!config_.lock.occurrence.exists()) return;
+  log_.error(occurrence_name() + " may already be done, and this run will not be recorded");
+}
+
+/// Not a warning: without notifications the wait is slower but still correct.
+void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
+  const core::Outcome& outcome = reply.outcome;
+  const bool held =
+      outcome.reply_code == core::ReplyCode::held || outcome.reply_code == core::ReplyCode::gone;
+  if (!held || outcome.reason.empty() || std::exchange(polling_logged_, true)) return;
+  log_.info(fmt::format(
+      "{} cannot send release notifications: {}; polling instead (the wait queue requires "
+      "+subscribe +unsubscribe +publish +zadd +zrange +zrank +zrem on its channels and keys)",
+      servers_[reply.server.get()], outcome.reason));
+}
+
+/// Not a warning, which every run with an ACL from before the upgrade would print.
+void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
+  if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
+  log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
+                        servers_[reply.server.get()],
+                        printable(store::pause_key(config_.lock.key))));
+}
+
+void RunLogger::schedule_progress(TimePoint now) {
+  // Only CI and terminals get an early first line: cron would send mail for every short wait.
+  const bool early = progress_at_.is_never() && (in_ci_ || config_.lock.wait == Duration());
+  progress_at_ = now + (on_terminal_ || early ? kStatusInterval : kWaitLogInterval);
+}
+
+void RunLogger::log_progress(TimePoint now) {
+  if (!waiting()) {
+    progress_at_ = TimePoint::never();
+    return;
+  }
+  schedule_progress(now);
+  if (!log_.is_enabled(LogLevel::warning)) return;
+  const Duration timeout =
+      config_.lock.wait > Duration() ? config_.lock.wait : config_.lock.timing.connect_timeout;
+  const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
+  const std::optional<core::ServerReport>& report = run_.lease().last_held();
+  const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
+  std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
+  if (why.empty()) why = describe_holder(now);
+  const std::string text =
+      fmt::format("waiting for {}{}: {}", format_duration(now - started_at_), limit, why);
+  if (!on_terminal_) {
+    log_.warning(text);
+  } else if (os::is_foreground(STDERR_FILENO)) {
+    log_.show_status(text);
+  }
+}
+
+// --- the occurrence ------------------------------------------------------------------------------
+
+std::string RunLogger::occurrence_name() const {
+  return report::occurrence_name(config_.lock.occurrence.id);
+}
+
+void RunLogger::log_occurrence_start() {
+  const std::uint32_t limit = config_.lock.occurrence.max_starts;
+  log_.info(fmt::format("{}, attempt {}{}", occurrence_name(),
+                        run_.lease().other_starts().size() + 1,
+                        limit == 0 ? "" : fmt::format(" of {}", limit)));
+}
+
+void RunLogger::log_already_done() {
+  const core::Start success = run_.lease().result().value_or(core::Start());
+  const bool signalled = store::details_of(success).forwarded_signal != 0;
+  log_.warning(fmt::format("already done: {} ran {}{}", occurrence_name(), origin_text(success),
+                           signalled ? " and " + ending_text(success) : ""));
+}
+
+/// A host reports its own failure. If it has died instead, that is an incident.
+void RunLogger::log_exhausted() {
+  if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
+  log_.warning(exhausted_text(config_.lock.occurrence.id, run_.lease().other_starts()));
+}
+
+void RunLogger::log_unrecorded() {
+  const std::optional<core::Start>& result = run_.lease().result();
+  const bool succeeded = result && result->state == core::Start::State::succeeded;
+  log_.error(fmt::format("cannot record the {} of {}{}: {}{}", succeeded ? "success" : "failure",
+                         occurrence_name(), servers_.size() > 1 ? " on a quorum" : "",
+                         reasons_.of_release(),
+                         succeeded ? "; other runs may repeat it or report it as failed" : ""));
+}
+
+// --- losing and releasing the lease --------------------------------------------------------------
+
+Duration RunLogger::expires_within(TimePoint now) const {
+  return std::max(config_.lock.timing.ttl,
+                  config_.lock.min_hold - (granted_ ? now - granted_at_ : Duration()));
+}
+
+void RunLogger::log_lost(core::Loss why, TimePoint now) {
+  if (std::exchange(loss_logged_, true)) return;
+  const bool in_time = why == core::Loss::expired;
+  const char* const consequence =
+      config_.lock.on_lost == config::OnLost::warn
+          ? "COMMAND keeps running, and other hosts may start it (--on-lost warn)"
+      : in_time ? "stopping COMMAND before another client can acquire the lock"
+                : "stopping COMMAND";
+  log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), consequence));
+}
+
+std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {
+  const std::string reasons = reasons_.of_renewal(now);
+  const std::string details = reasons.empty() ? "" : " (" + reasons + ")";
+  switch (why) {
+    case core::Loss::expired:
+      if (suspended_) return "it expired while COMMAND was suspended";
+      return fmt::format(
+          "it could not be renewed in time ({})",
+          reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
+    case core::Loss::foreign:
+      return fmt::format("another client holds the key '{}' now{}", key_.get(), details);
+    case core::Loss::gone:
+      return fmt::format("the key '{}' was deleted, or the server restarted without it{}",
+                         key_.get(), details);
+  }
+  RR_UNREACHABLE();
+}
+
+void RunLogger::log_or_defer(std::string text) {
+  if (is_full_screen()) {
+    deferred_error_ = std::move(text);
+  } else {
+    log_.error(text);
+  }
+}
+
+void RunLogger::log_released(const core::Released& released, TimePoint now) {
+  if (!released.recorded) log_unrecorded();
+  if (loss_logged_) return;
+  if (released.free && granted_) log_server_warnings(now, true);
+  if (released.loss) {
+    log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
+                           released.loss == core::Loss::foreign
+                               ? fmt::format("another client holds the key '{}' now", key_.get())
+                               : fmt::format("the key '{}' was deleted, or the server restarted "
+                                             "without it",
+                                             key_.get()),
+                           retention_ > Duration() ? "; the lock is not retained" : ""));
+  } else if (!released.untouched) {
+    log_.warning(fmt::format(
+        "the key '{}' was missing or held by another client{} at release and was left unchanged",
+        key_.get(), servers_.size() > 1 ? " on some servers" : ""));
+  } else if (!released.free) {
+    // If the lock expires early, other hosts may repeat the job.
+    const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
+    log_.error(fmt::format("not released: {}; the lock expires automatically within {}{}",
+                           reasons_.of_release(), format_duration(expires_within(now)),
+                           early ? " and is not retained for --once-per" : ""));
+  } else if (!config_.lock.outer_lease) {
+    log_.info(retention_ > Duration()
+                  ? fmt::format("done; the lock is retained for {}", format_duration(retention_))
+                  : "released");
+  }
+}
+
+void RunLogger::log_server_warnings(TimePoint now, bool last) {
+  for (const std::string& line : server_warnings_.due(now, last)) log_.warning(line);
+}
+
+// --- COMMAND and its processes -------------------------------------------------------------------
+
+void RunLogger::log_forward(const core::Forward& forward) {
+  const std::string signal = os::signal_name(forward.signal);
+  if (command_status_ && forward.to != core::Recipient::main) {
+    log_.info(fmt::format("sending {} to any remaining processes", signal));
+    return;
+  }
+  const bool alone = forward.to == core::Recipient::main_then_continue;
+  log_.info(
+      fmt::format("forwarding {} to COMMAND{}", signal, alone ? " only (--forward main)" : ""));
+}
+
+void RunLogger::log_max_run() {
+  const std::string limit = format_duration(config_.job.max_run);
+  const std::string signal = os::signal_name(config_.job.stop_signal);
+  if (!command_status_) {
+    return log_.error(
+        fmt::format("COMMAND ran for {} (--max-run): stopping it with {}", limit, signal));
+  }
+  log_.error(fmt::format(
+      "COMMAND has ended{}, but its leftover processes reached {} (--max-run): stopping them with "
+      "{}; the run counts as failed and may be repeated; see --leftover",
+      command_status_->signalled ? "" : fmt::format(" with status {}", command_status_->value),
+      limit, signal));
+}
+
+/// Reports the signal that has ended the run.
+void RunLogger::log_signal(const core::Verdict& verdict) {
+  const bool exited = verdict.ending == core::Ending::command_exited;
+  const int number = exited ? verdict.forwarded_signal : verdict.value;
+  const std::string signal = os::signal_name(number);
+  // Like a shell, do not tell a person about their own Ctrl-C, or about a pipe to head(1).
+  const bool expected = (number == SIGINT || number == SIGPIPE) && ::isatty(STDERR_FILENO) == 1;
+  std::string text;
+  if (verdict.ending == core::Ending::interrupted) {
+    text = fmt::format("received {} before COMMAND was started", signal);
+  } else if (exited) {
+    text =
+        fmt::format("COMMAND exited with status {} after a forwarded {}{}", verdict.value, signal,
+                    verdict.is_success() ? ", which counts as a success; check whether its work "
+                                           "was completed"
+                                         : "");
+  } else {
+    text = fmt::format("COMMAND was terminated by {}{}{}",
+                       number == received_signal_ ? "a forwarded " : "", signal,
+                       verdict.dumped_core ? " and dumped core" : "");
+  }
+  log_.write(expected ? LogLevel::info : LogLevel::error, text);
+}
+
+void RunLogger::log_finished(const core::Verdict& verdict) {
+  log_.show_status({});
+  if (!deferred_error_.empty()) log_.error(deferred_error_);
+  const std::string& command = config_.job.command.front();
+  if (verdict.ending == core::Ending::not_executable) {
+    log_.error(exec_error_text(command, verdict.value, config_.lock.name));
+  } else if (verdict.ending == core::Ending::not_started) {
+    const std::string where =
+        failed_cgroup_.empty() ? "" : fmt::format(" in cgroup '{}'", failed_cgroup_);
+    log_.error(fmt::format("cannot start '{}'{}: {}", command, where, ::strerror(verdict.value)));
+  } else if (verdict.ending == core::Ending::interrupted ||
+             verdict.ending == core::Ending::command_killed || verdict.forwarded_signal != 0) {
+    log_signal(verdict);
+  }
+}
+
+void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
+  log_.warning(fmt::format("COMMAND has ended, but processes of its session still run: {}; {}",
+                           list_processes(pids), leftover_action_text(config_.job.leftover)));
+}
+
+/// Not a warning, because many jobs start a daemon on purpose.
+void RunLogger::on_daemons(const std::vector<pid_t>& pids) {
+  if (pids.empty() || !log_.is_enabled(LogLevel::info)) return;
+  log_.info(
+      fmt::format("COMMAND has ended, but daemonized processes keep running without the lock: {}; "
+                  "if they need it, run them in the foreground",
+                  list_processes(pids)));
+}
+
+void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
+  loss_logged_ = true;  // supersedes later messages about the lease
+  const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
+  log_.error(fmt::format(
+      "could not kill {}; the lock is not released and expires automatically within {}: {}",
+      processes, format_duration(expires_within(os::boot_now())), unkillable_hint(pids)));
+}
+
+void RunLogger::on_job_size(std::size_t processes) {
+  const core::Timing& timing = config_.lock.timing;
+  const auto fits = [processes](const core::Timing& candidate) {
+    return core::kill_lead_time_for(processes, candidate.kill_margin) <=
+           candidate.ttl - core::required_ttl(candidate);
+  };
+  if (size_logged_ || fits(timing)) return;
+  size_logged_ = true;
+  Duration ttl = timing.ttl;
+  while (ttl < core::kMaxTtl / 2 && !fits(timing.with_longer_ttl(ttl))) ttl = ttl * 2;
+  log_.warning(
+      fmt::format("COMMAND has {} processes; killing them may take longer than a TTL of {} allows; "
+                  "use --ttl {}",
+                  processes, format_duration(timing.ttl), printable(ttl)));
+}
+
+void RunLogger::on_cpu_quota(double share, Duration margin) {
+  margin = margin + Duration::milliseconds(99);  // format_duration() truncates to 100 ms
+  log_.warning(fmt::format(
+      "the CPU quota is {:.0f} % of one CPU, so SIGKILL may be delayed; raise --kill-margin ({}) "
+      "to {} or more, and --ttl accordingly",
+      share * 100, format_duration(config_.lock.timing.kill_margin), format_duration(margin)));
 }
 
 }  // namespace redlock::report

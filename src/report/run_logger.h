@@ -18,7 +18,6 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "report/failure_reasons.h"
 #include "report/server_warnings.h"
 
 namespace redlock::report {
@@ -61,7 +60,7 @@ class RunLogger {
   bool waiting() const;
   bool holds_lease() const;
 
-  // run_logger_acquire.cpp
+  // Waiting for the lock and acquiring it.
   std::string describe_holder(TimePoint now) const;
   std::string timeout_prefix(TimePoint now) const;
   void warn_about_long_wait();
@@ -76,7 +75,7 @@ class RunLogger {
   void schedule_progress(TimePoint now);
   void log_progress(TimePoint now);
 
-  // run_logger_lease.cpp
+  // Losing and releasing the lease.
   Duration expires_within(TimePoint now) const;
   void log_lost(core::Loss why, TimePoint now);
   std::string loss_text(core::Loss why, TimePoint now) const;
@@ -84,14 +83,14 @@ class RunLogger {
   void log_released(const core::Released& released, TimePoint now);
   void log_server_warnings(TimePoint now, bool last);
 
-  // run_logger_occurrence.cpp
+  // The occurrence.
   std::string occurrence_name() const;
   void log_occurrence_start();
   void log_already_done();
   void log_exhausted();
   void log_unrecorded();
 
-  // run_logger_job.cpp
+  // COMMAND and its processes.
   void log_forward(const core::Forward& forward);
   void log_max_run();
   void log_finished(const core::Verdict& verdict);

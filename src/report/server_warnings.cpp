@@ -10,6 +10,14 @@
 #include "report/format.h"
 
 namespace redlock::report {
+namespace {
+
+std::string too_slow(const core::ServerReport& report) {
+  return fmt::format("answered too late: its reply took {}, too long for this --ttl",
+                     format_duration(report.round_trip));
+}
+
+}  // namespace
 
 std::string server_count_warning(std::size_t servers) {
   if (servers < 2 || servers % 2 == 1) return {};
@@ -105,6 +113,95 @@ TimePoint ServerWarnings::wakeup() const {
     when = std::min(when, report.awaiting_since + lease_.config().timing.node_timeout);
   }
   return when;
+}
+
+/// Empty if no problem is known for this server.
+std::string FailureReasons::of_server(std::size_t server, bool include_held, TimePoint now) const {
+  const core::ServerReport& report = lease_.report(ServerIndex(server));
+  if (report.duplicate_of) {
+    return fmt::format("it is the same server as {}; list each server once",
+                       servers_[report.duplicate_of->get()]);
+  }
+  const core::Timing& timing = lease_.config().timing;
+  if (report.reply_code == core::ReplyCode::granted && report.round_trip > timing.renew_interval) {
+    return too_slow(report);
+  }
+  if (report.reply_code == core::ReplyCode::granted) return {};
+  if (report.reply_code == core::ReplyCode::held)
+    return !include_held ? "" : report.holder.is_pause ? "paused" : "held by another client";
+  if (!report.reason.empty()) return strip_trailing_period(report.reason);
+  // If this attempt has only just started, the error of the previous one is more informative.
+  const Duration waited = now - report.awaiting_since;
+  if (waited < timing.node_timeout && !report.previous_reason.empty()) {
+    return strip_trailing_period(report.previous_reason);
+  }
+  if (!report.overdue && waited < timing.node_timeout) return {};
+  if (std::string pending = pending_(server); !pending.empty()) return pending;
+  if (timing.strict_node_timeout) {
+    return fmt::format("no reply within {}", format_duration(timing.node_timeout));
+  }
+  if (report.round_trip > timing.renew_interval) return too_slow(report);
+  return fmt::format("no reply within {}", format_duration(std::max(waited, timing.node_timeout)));
+}
+
+std::string FailureReasons::of_servers(bool include_held, TimePoint now) const {
+  std::vector<std::string> all;
+  std::vector<std::string> open;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const std::string reason = of_server(i, include_held, now);
+    if (!reason.empty()) all.push_back(servers_[i] + ": " + reason);
+    const bool awaits_reply = !lease_.report(ServerIndex(i)).awaiting_since.is_never();
+    if (!reason.empty() || !awaits_reply) continue;
+    const std::string pending = pending_(i);
+    open.push_back(servers_[i] + ": " + (pending.empty() ? "no reply yet" : pending));
+  }
+  // List servers with pending requests only if the other failures do not explain the result.
+  const std::size_t enough = servers_.size() - core::quorum_of(servers_.size()) + 1;
+  if (include_held ? all.size() < enough : all.empty())
+    all.insert(all.end(), open.begin(), open.end());
+  return fmt::format("{}", fmt::join(all, "; "));
+}
+
+std::string FailureReasons::of_refusal(bool include_held, TimePoint now) const {
+  std::string reasons = of_servers(include_held, now);
+  if (!reasons.empty()) return reasons;
+  return fmt::format("{}: answered too late to start COMMAND", fmt::join(servers_, ", "));
+}
+
+std::string FailureReasons::of_renewal(TimePoint now) const {
+  std::vector<std::string> all;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
+    std::string reason = strip_trailing_period(report.reason);
+    if (report.reply_code == core::ReplyCode::gone) {
+      reason = "key not found";
+    } else if (report.reply_code == core::ReplyCode::held ||
+               report.reply_code == core::ReplyCode::foreign) {
+      reason = "held by another client";
+    } else if (report.awaiting_since.is_never()) {
+      continue;
+    } else if (std::string pending = pending_(i);
+               (reason.empty() || now - report.received_at > lease_.connect_limit()) &&
+               !pending.empty()) {
+      reason = std::move(pending);
+    } else if (reason.empty()) {
+      reason = fmt::format("no reply for {}", format_duration(now - report.awaiting_since));
+    }
+    all.push_back(servers_[i] + ": " + reason);
+  }
+  return fmt::format("{}", fmt::join(all, "; "));
+}
+
+std::string FailureReasons::of_release() const {
+  std::vector<std::string> all;
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    const core::ServerReport& report = lease_.report(ServerIndex(i));
+    if (!lease_.may_have_key(ServerIndex(i)) && !lease_.needs_record(ServerIndex(i))) continue;
+    const std::string reason =
+        report.reason.empty() ? pending_(i) : strip_trailing_period(report.reason);
+    all.push_back(servers_[i] + ": " + (reason.empty() ? "no reply" : reason));
+  }
+  return fmt::format("{}", fmt::join(all, "; "));
 }
 
 }  // namespace redlock::report

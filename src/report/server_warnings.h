@@ -1,8 +1,8 @@
-// Warnings about servers that do not prevent a run: an even count, duplicates, unknown uptimes and
-// unavailable servers.
+// The messages of a run about individual servers: warnings, and the reasons for a failure.
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,6 +20,7 @@ inline constexpr const char* kDefaultServerWarning =
     "no server was named, so locks apply to this host only; specify a shared server with -r, "
     "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks";
 
+/// Problems that do not prevent a run: duplicates, unknown uptimes and unavailable servers.
 class ServerWarnings {
  public:
   /// `lease` must outlive this object; `names` holds the server names by ServerIndex.
@@ -45,6 +46,35 @@ class ServerWarnings {
   bool unavailable_reported_ = false;
   bool duplicate_reported_ = false;
   bool uptime_reported_ = false;
+};
+
+/// Explains why the lock was not acquired, renewed or released, in fragments of the form
+/// "SERVER: reason; SERVER: reason".
+class FailureReasons {
+ public:
+  /// client::LeaseClient::pending() of the server with this index.
+  using Pending = std::function<std::string(std::size_t server)>;
+
+  /// `servers` holds the names by ServerIndex. It and `lease` must outlive this object.
+  FailureReasons(const core::Lease& lease, const std::vector<std::string>& servers, Pending pending)
+      : lease_(lease), servers_(servers), pending_(std::move(pending)) {}
+
+  /// Why servers did not grant the lock; may be empty. `include_held` includes servers on which
+  /// another client holds it.
+  std::string of_servers(bool include_held, TimePoint now) const;
+  /// As of_servers(); never empty.
+  std::string of_refusal(bool include_held, TimePoint now) const;
+  /// The servers that have not confirmed the renewal or no longer have our key. May be empty.
+  std::string of_renewal(TimePoint now) const;
+  /// The servers that have not confirmed the release.
+  std::string of_release() const;
+
+ private:
+  std::string of_server(std::size_t server, bool include_held, TimePoint now) const;
+
+  const core::Lease& lease_;
+  const std::vector<std::string>& servers_;
+  const Pending pending_;
 };
 
 }  // namespace redlock::report

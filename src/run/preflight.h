@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "config/config.h"
 #include "core/occurrence.h"
-#include "report/run_result.h"
+#include "report/report_files.h"
 
 namespace redlock::run {
 

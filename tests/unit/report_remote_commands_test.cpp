@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "report/remote_commands.h"
+#include "report/command_text.h"
 
 TEST_SUITE_BEGIN("report.remote_commands");
 

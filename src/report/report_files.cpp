@@ -1,4 +1,4 @@
-#include "report/report_writer.h"
+#include "report/report_files.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>
@@ -12,6 +12,8 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <functional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -20,10 +22,19 @@
 #include "base/small_file.h"
 #include "base/unique_fd.h"
 #include "os/child_process.h"
+#include "os/clock.h"
 #include "os/entropy.h"
+#include "report/metrics.h"
+#include "store/keys.h"
 
 namespace redlock::report {
 namespace {
+
+/// Returns the new content. `before` is the previous content of a shared file, otherwise empty.
+using ContentBuilder = std::function<std::string(const std::string& before)>;
+
+/// Updates of a `shared` file are serialized between runs, and each sees the previous content.
+enum class WriteMode { exclusive, shared };
 
 /// How long to wait for other runs that are writing to the same file.
 constexpr Duration kFileLockTimeout = Duration::seconds(20);
@@ -132,8 +143,8 @@ int replace(const std::string& path, WriteMode mode, const ContentBuilder& build
   return existing && write_all(existing.get(), text) ? 0 : errno;
 }
 
-}  // namespace
-
+/// Replaces `path` atomically, or appends to it if it is not a regular file. A child process does
+/// the work with the timeout `limit`, which is extended if it has to wait for other writers.
 std::optional<Error> write_report(const std::string& path, WriteMode mode,
                                   const ContentBuilder& build_content, Duration limit) {
   const auto failure = [&path](const char* why) {
@@ -159,6 +170,38 @@ std::optional<Error> write_report(const std::string& path, WriteMode mode,
   child->wait();
   if (!received) return failure("the writer process was killed");
   return last_status() == 0 ? std::nullopt : std::optional(failure(std::strerror(last_status())));
+}
+
+/// Limits the delay that a hung file system can cause.
+constexpr Duration kReportTimeout = Duration::seconds(2);
+
+RunRecord record_without_lock(const config::LockConfig& lock) {
+  RunRecord record;
+  record.began_ms = record.ended_ms = os::wall_ms();
+  record.occurrence = lock.occurrence.id;
+  return record;
+}
+
+}  // namespace
+
+void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
+  RunRecord record = result.record ? *result.record : record_without_lock(config.lock);
+  for (const Incident& incident : result.incidents.all) {
+    const store::Notice::Kind kind = incident.notice.kind;
+    if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);
+  }
+  const auto write = [&log](const std::string& path, WriteMode mode,
+                            const ContentBuilder& build_content) {
+    if (path.empty()) return;
+    const auto failure = write_report(path, mode, build_content, kReportTimeout);
+    if (failure) log.error(failure->message);
+  };
+  write(config.output.result_file, WriteMode::exclusive, [&](const std::string&) {
+    return result_text(config.lock, record, result.verdict, result.exit);
+  });
+  write(config.output.metrics_file, WriteMode::shared, [&](const std::string& before) {
+    return metrics_text(config.lock.name, record, result.verdict, result.exit, before);
+  });
 }
 
 }  // namespace redlock::report

@@ -1,4 +1,5 @@
-// The end of a run, and its report in the result file and the metrics file.
+// Writes the result file and the metrics file at the end of a run: atomically, and without blocking
+// on an unresponsive file system.
 #pragma once
 
 #include <optional>
