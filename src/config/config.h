@@ -2,6 +2,7 @@
 #pragma once
 
 #include <csignal>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,7 +11,6 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "config/exit_code.h"
-#include "config/lease_details.h"
 #include "core/stop_sequence.h"
 #include "core/timing_limits.h"
 #include "redis/server_config.h"
@@ -62,6 +62,19 @@ struct OccurrenceConfig {
   schedule::DialectCheck dialects = {};
 
   bool exists() const { return !id.empty(); }
+};
+
+/// A lease as COMMAND receives it in its environment.
+struct LeaseDetails {
+  LockName name;
+  LockKey key;
+  Token token;
+  FencingToken fence;
+  Duration ttl;
+  /// 1-based; 0 if the lock has a single slot.
+  std::uint32_t slot = 0;
+  /// Empty if the run has none.
+  std::string occurrence = {};
 };
 
 struct LockConfig {

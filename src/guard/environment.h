@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-#include "config/lease_details.h"
+#include "config/config.h"
 
 namespace redlock::guard {
 

@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "config/config.h"
-#include "config/lease_details.h"
 
 namespace redlock::guard {
 

@@ -1,5 +1,5 @@
-// The checks before a run requests the lock. A host that cannot run the job must not acquire the
-// lock, because the other hosts would skip the job.
+// The checks before a run requests the lock, above all whether COMMAND can be executed. A host that
+// cannot run the job must not acquire the lock, because the other hosts would skip the job.
 #pragma once
 
 #include <functional>

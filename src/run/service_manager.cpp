@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <cstdlib>
+#include <cstring>
 #include <optional>
 #include <variant>
 
@@ -55,8 +57,26 @@ Duration watchdog_of(config::GetEnv get_env) {
 
 }  // namespace
 
+NotifySocket::NotifySocket(const char* address) {
+  if (address == nullptr || (address[0] != '/' && address[0] != '@') || address[1] == '\0') return;
+  const std::size_t size = std::strlen(address);
+  if (size >= sizeof address_.sun_path) return;
+  address_.sun_family = AF_UNIX;
+  std::memcpy(address_.sun_path, address, size);
+  // An abstract address starts with a NUL byte and is not NUL-terminated.
+  if (address[0] == '@') address_.sun_path[0] = '\0';
+  length_ = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + size);
+  socket_.reset(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+}
+
+void NotifySocket::send(std::string_view text) const {
+  if (!socket_) return;
+  static_cast<void>(::sendto(socket_.get(), text.data(), text.size(), MSG_DONTWAIT | MSG_NOSIGNAL,
+                             reinterpret_cast<const sockaddr*>(&address_), length_));
+}
+
 void notify_already_done(const config::JobConfig& job, config::GetEnv get_env) {
-  os::NotifySocket(socket_of(job, get_env)).send(kAlreadyDone);
+  NotifySocket(socket_of(job, get_env)).send(kAlreadyDone);
 }
 
 ServiceManager::ServiceManager(const config::Config& config, const core::Run& run,

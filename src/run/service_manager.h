@@ -1,14 +1,35 @@
 // Sends status, readiness and watchdog notifications to systemd; see sd_notify(3).
 #pragma once
 
+#include <sys/socket.h>
+#include <sys/un.h>
+
 #include <string>
+#include <string_view>
 
 #include "base/time.h"
+#include "base/unique_fd.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "os/notify_socket.h"
 
 namespace redlock::run {
+
+/// The sd_notify(3) protocol without libsystemd: one datagram per message to the service manager.
+class NotifySocket {
+ public:
+  /// `address` is the value of NOTIFY_SOCKET: an absolute path, or `@` and an abstract name. For
+  /// nullptr or any other value, no socket is created and send() does nothing.
+  explicit NotifySocket(const char* address);
+
+  bool exists() const { return static_cast<bool>(socket_); }
+  /// Non-blocking and best effort: drops a message that cannot be sent immediately.
+  void send(std::string_view text) const;
+
+ private:
+  sockaddr_un address_{};
+  socklen_t length_ = 0;
+  UniqueFd socket_;
+};
 
 /// For a run that finds its occurrence done without a ServiceManager.
 void notify_already_done(const config::JobConfig& job, config::GetEnv get_env);
@@ -32,7 +53,7 @@ class ServiceManager {
   void send_stopping(const std::string& status, TimePoint now);
 
   const core::Run& run_;
-  const os::NotifySocket socket_;
+  const NotifySocket socket_;
   const std::string name_;
   /// The maximum time needed to stop COMMAND.
   const Duration stop_time_;

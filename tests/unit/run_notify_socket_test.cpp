@@ -1,4 +1,4 @@
-#include "os/notify_socket.h"
+#include "run/service_manager.h"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>
@@ -9,9 +9,9 @@
 #include "support/notify_stub.h"
 #include "support/wait.h"
 
-TEST_SUITE_BEGIN("os.notify_socket");
+TEST_SUITE_BEGIN("run.notify_socket");
 
-namespace redlock::os {
+namespace redlock::run {
 namespace {
 
 TEST_CASE("each message is sent as one datagram to a path or abstract address") {
@@ -57,4 +57,4 @@ TEST_CASE("the socket is close-on-exec") {
 }
 
 }  // namespace
-}  // namespace redlock::os
+}  // namespace redlock::run
