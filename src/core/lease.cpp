@@ -84,7 +84,7 @@ void Lease::on(const ServerReply& reply) {
         handle_renew_reply(server, request, reply.outcome);
         break;
       case RequestKind::queue:
-        handle_queue_reply(server, reply.outcome);
+        handle_queue_reply(server, request, reply.outcome);
         break;
       case RequestKind::release:
         RR_UNREACHABLE();
@@ -286,10 +286,12 @@ Duration Lease::min_key_life() const {
   return servers_.size() == 1 ? config_.min_hold : Duration();
 }
 
-void Lease::record_reply(ServerState& server, const Outcome& outcome) const {
+void Lease::record_reply(ServerState& server, const PendingRequest& request,
+                         const Outcome& outcome) const {
   ServerReport& report = server.report;
   report.reply_code = outcome.reply_code;
   report.holder = outcome.holder;
+  report.slot = slot_of(request.attempt, config_.slots);
   report.transient = outcome.transient;
   report.reason = outcome.reason;
   report.uptime_hidden = report.uptime_hidden || outcome.uptime_hidden;

@@ -321,7 +321,8 @@ class Lease {
   /// is free or did not reply would send no notification.
   void send_queue(std::size_t index);
   /// Records our place in the server's queue and its current holder.
-  void handle_queue_reply(ServerState& server, const Outcome& outcome);
+  void handle_queue_reply(ServerState& server, const PendingRequest& request,
+                          const Outcome& outcome);
   /// Forgets our queue entry after a disconnect, since a server notifies only connected waiters.
   void drop_queue_entry(ServerState& server);
   /// How many waiters are ahead of us: a quorum of the servers reports no more than this.
@@ -375,7 +376,8 @@ class Lease {
   /// result, or has a wait queue entry to remove.
   bool needs_release(const ServerState& server) const;
   /// Updates the holder from the reply to leaving the queue, because the last poll may be stale.
-  void record_last_holder(ServerState& server, const Outcome& outcome);
+  void record_last_holder(ServerState& server, const PendingRequest& request,
+                          const Outcome& outcome);
   /// Notes that the server no longer has our key, or whether to retry the release.
   void handle_release_reply(ServerState& server, const PendingRequest& request,
                             const Outcome& outcome);
@@ -406,7 +408,8 @@ class Lease {
   /// no reply arrives.
   static void record_written(ServerState& server, const PendingRequest& request);
   /// Makes `outcome` the server's latest report.
-  void record_reply(ServerState& server, const Outcome& outcome) const;
+  void record_reply(ServerState& server, const PendingRequest& request,
+                    const Outcome& outcome) const;
   /// Another list entry that is known to be the same server as `index`.
   std::optional<std::size_t> find_duplicate(std::size_t index) const;
   /// The delay after an error or a timeout: randomized to desynchronize contenders, and just long

@@ -123,7 +123,7 @@ void Lease::handle_acquire_reply(std::size_t index, const PendingRequest& reques
   if (!outcome.server_id.empty()) server.id = outcome.server_id;
   // The server does not have our key, and its restart may have erased a contender's.
   if (outcome.reply_code == ReplyCode::below_min_uptime) server.missing = request.sent;
-  record_reply(server, outcome);
+  record_reply(server, request, outcome);
   if (state_ == State::held) {
     handle_heal_reply(index, request, outcome);
   } else if (state_ == State::acquiring) {

@@ -66,7 +66,7 @@ void Lease::handle_renew_reply(ServerState& server, const PendingRequest& reques
                                const Outcome& outcome) {
   if (request.attempt != attempt_) return;  // stale reply for an aborted attempt
   const TimePoint before = valid_until();
-  record_reply(server, outcome);
+  record_reply(server, request, outcome);
   switch (outcome.reply_code) {
     case ReplyCode::granted:
       // The server may have had the key all along, if its reply to the acquire was lost.

@@ -54,18 +54,18 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
       if (server.holds && (!server.release_failed ||
                            (kept_for() > Duration() && outcome.reply_code == ReplyCode::gone))) {
         untouched_ = false;
-        if (state_ == State::releasing) record_reply(server, outcome);
+        if (state_ == State::releasing) record_reply(server, request, outcome);
         server.holds = false;
         server.lost_key = true;
         server.foreign = outcome.reply_code != ReplyCode::gone;
       }
-      record_last_holder(server, outcome);
+      record_last_holder(server, request, outcome);
       break;
     case ReplyCode::below_min_uptime:
     case ReplyCode::finished:
     case ReplyCode::failed:
     case ReplyCode::unknown:
-      record_reply(server, outcome);
+      record_reply(server, request, outcome);
       server.release_failed = true;
       server.retry_at = now_ + error_backoff();
       if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
@@ -76,21 +76,22 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
     case ReplyCode::refused:
     case ReplyCode::misconfigured:
     case ReplyCode::is_sentinel:
-      record_reply(server, outcome);
+      record_reply(server, request, outcome);
       server.release_refused = true;
       if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
       break;
   }
 }
 
-void Lease::record_last_holder(ServerState& server, const Outcome& outcome) {
+void Lease::record_last_holder(ServerState& server, const PendingRequest& request,
+                               const Outcome& outcome) {
   if (state_ != State::rolling_back || outcome.holder.token.empty()) return;
   server.report.received_at = now_;
   server.report.holder.remaining = outcome.holder.remaining;
   // This reply has no starts, so a new holder would appear to be blocking the occurrence.
   if (config_.once) return;
   ServerState scratch;
-  record_reply(scratch, outcome);
+  record_reply(scratch, request, outcome);
   set_last_held(scratch.report);
 }
 

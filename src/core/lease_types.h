@@ -158,6 +158,8 @@ using LeaseEffects = std::vector<LeaseEffect>;
 struct ServerReport {
   ReplyCode reply_code = ReplyCode::unknown;
   KeyHolder holder;
+  /// The slot that the request was for, counted from 0.
+  std::uint32_t slot = 0;
   bool transient = false;
   std::string reason;
   /// `reason` and `holder.token` of the previous attempt.

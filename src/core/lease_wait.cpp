@@ -153,12 +153,13 @@ void Lease::send_queue(std::size_t index) {
     send(index, RequestKind::queue, attempt_);
 }
 
-void Lease::handle_queue_reply(ServerState& server, const Outcome& outcome) {
+void Lease::handle_queue_reply(ServerState& server, const PendingRequest& request,
+                               const Outcome& outcome) {
   // The previous holder may have completed the occurrence before we subscribed.
   const bool replaced =
       outcome.reply_code == ReplyCode::held && outcome.holder.token != server.report.holder.token;
   if (config_.once && replaced && last_refusal_ == Refusal::held) notified_attempt_at_ = now_;
-  record_reply(server, outcome);
+  record_reply(server, request, outcome);
   const bool valid = outcome.reply_code == ReplyCode::held || outcome.reply_code == ReplyCode::gone;
   if (!valid) return;
   server.queue_entry = outcome.queue_entry;

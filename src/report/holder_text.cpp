@@ -87,11 +87,14 @@ std::string holder_text(const core::ServerReport& report, const LockKey& key, Ti
   return text + fmt::format(", lease ends in {}{}", format_duration(left), note);
 }
 
-std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now) {
+std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
+                        TimePoint now) {
   const std::optional<core::ServerReport>& report = lease.last_held();
   if (!report) return "held elsewhere";
   const std::uint32_t slots = lease.config().slots;
-  const std::string text = holder_text(*report, key, now);
+  // The key is named only if it has no TTL. The report is then about the requested slot, because
+  // any other slot replaces that one only if it expires earlier.
+  const std::string text = holder_text(*report, slot_keys.at(report->slot), now);
   return slots == 1 || report->holder.is_pause
              ? text
              : fmt::format("all {} slots are in use; next to expire: {}", slots, text);

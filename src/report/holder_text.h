@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/strong.h"
 #include "base/time.h"
@@ -10,9 +11,10 @@
 
 namespace redlock::report {
 
-/// The last known holder of `key` and the remaining time: "held by web-07 (pid 4242) for 12m, lease
-/// ends in 21.3s". With several slots, describes the one that expires first.
-std::string holder_text(const core::Lease& lease, const LockKey& key, TimePoint now);
+/// The last known holder of the lock and the remaining time: "held by web-07 (pid 4242) for 12m,
+/// lease ends in 21.3s". With several slots, describes the one that expires first.
+std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
+                        TimePoint now);
 /// The same for the reply of one server.
 std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now);
 

@@ -160,7 +160,7 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
                              holder.is_retained ? "the lock is retained after an earlier start"
                                                 : "the lock is taken by other work",
                              holder.is_retained ? "-w or a shorter cooldown" : "-w or --max-run",
-                             holder_text(lease_, config_.lock.key, now)));
+                             holder_text(lease_, config_.lock.slot_keys, now)));
 }
 
 std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {

@@ -215,17 +215,11 @@ TimePoint RunLogger::wakeup() const {
 // --- waiting for the lock and acquiring it -------------------------------------------------------
 
 std::string RunLogger::describe_holder(TimePoint now) const {
-  if (slots() == 1) {
-    // "ran on HOST" alone would suggest that this occurrence is done.
-    const std::optional<core::ServerReport>& report = run_.lease().last_held();
-    const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
-    return (retained ? "the lock is retained after an earlier start, which " : "") +
-           holder_text(run_.lease(), config_.lock.key, now);
-  }
-  // The reply does not identify the slot, so lock:job#1 becomes lock:job#*.
-  std::string key = config_.lock.slot_keys.front().get();
-  key.back() = '*';
-  return holder_text(run_.lease(), LockKey(key), now);
+  // "ran on HOST" alone would suggest that this occurrence is done.
+  const std::optional<core::ServerReport>& report = run_.lease().last_held();
+  const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
+  return (retained ? "the lock is retained after an earlier start, which " : "") +
+         holder_text(run_.lease(), config_.lock.slot_keys, now);
 }
 
 std::string RunLogger::timeout_prefix(TimePoint now) const {

@@ -108,6 +108,18 @@ TEST_CASE("a slot can be locked by its own name, and COMMAND receives REDLOCK_SL
   CHECK_EXIT(second.wait(), exit_with(0));
 }
 
+TEST_CASE("if no slot expires, the message names a key that exists") {
+  RedisServer server;
+  server.set("lock:job#1", "foreign");
+  server.set("lock:job#2", "foreign");
+  for (const char* const wait : {"0", "200ms"}) {
+    const ProcessResult result = redlock(server, {"--slots", "2", "-w", wait, "job", "true"}).run();
+    CHECK_EXIT(result, exit_with(75));
+    CHECK((contains(result.err, "the key 'lock:job#1' has no TTL") ||
+           contains(result.err, "the key 'lock:job#2' has no TTL")));
+  }
+}
+
 TEST_CASE("finding all slots held takes one request, regardless of the number of slots") {
   RedisServer server;
   for (int slot = 1; slot <= 20; ++slot) {
