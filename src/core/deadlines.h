@@ -35,7 +35,7 @@ inline TimePoint valid_until(std::vector<TimePoint> ends) {
   return *nth;
 }
 
-/// The job gets the stop signal at `stop`, and SIGKILL no later than `kill`.
+/// The process tree gets the stop signal at `stop`, and SIGKILL no later than `kill`.
 struct Deadlines {
   TimePoint stop = TimePoint::never();
   TimePoint kill = TimePoint::never();

@@ -131,7 +131,7 @@ void Lease::on(const Release& release) {
   if (end_ && config_.once) set_own_result(end_->verdict);
   state_ = State::releasing;
   handing_over_ = true;
-  // After a long job the release can afford to wait slightly longer for slow servers.
+  // After a long run the release can afford to wait slightly longer for slow servers.
   const Duration elapsed = (now_ - attempt_began_) / 10;
   begin_releases(now_ + release.limit, std::min(elapsed, max_linger()));
   if (releases_settled()) finish_releasing();

@@ -299,7 +299,7 @@ bool Lease::may_be_held_on_unreachable() const {
   return max_held_by_other() + unknown >= quorum();
 }
 
-/// The job may start once a quorum of the servers that hold our key have a counter of at least the
+/// COMMAND may start once a quorum of the servers that hold our key have a counter of at least the
 /// maximum seen on them. The next holder's quorum intersects that quorum, so its token is larger.
 /// Taking the maximum without raising the other counters, or counting servers that do not hold our
 /// key, would produce duplicate tokens.

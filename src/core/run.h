@@ -17,12 +17,12 @@ struct RunConfig {
 };
 
 using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJumped, Started,
-                              ExecFailed, StartDeclined, StartFailed, CommandEnded, JobEnded,
+                              ExecFailed, StartDeclined, StartFailed, CommandEnded, ProcessesEnded,
                               StopDeadlineReached, Unkillable, GuardDied, CommandStopped,
                               CommandContinued, Resumed, SignalArrived, Tick>;
 
 /// The caller performs the effects up to Finish; the others only report what has happened.
-using RunEffect = std::variant<Send, Spawn, Publish, StopJob, Forward, AdoptDescendants,
+using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, AdoptDescendants,
                                EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish, Granted,
                                Extended, Lost, Retaken, GaveUp, Released, Suspended>;
 using RunEffects = std::vector<RunEffect>;

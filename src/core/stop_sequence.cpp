@@ -78,7 +78,7 @@ void StopSequence::end_leftovers() {
   if (unkillable_at_ <= now_) {
     report_unkillable();
   } else if (next_round_.is_never() || next_round_ <= now_) {
-    kill(StopEffect::kill_job);
+    kill(StopEffect::kill_session);
   }
 }
 
@@ -87,7 +87,7 @@ void StopSequence::report_unkillable() {
   effects_.push_back(StopEffect::report_unkillable);
 }
 
-void StopSequence::on(const StopJob& stop) {
+void StopSequence::on(const StopTree& stop) {
   if (state_ == State::killing) return;
   stop_by(stop.kill);
   // With a zero grace period only SIGKILL is sent.
@@ -107,7 +107,7 @@ void StopSequence::on(const TreeStatus& status) {
   }
   // Once a stop has begun the whole tree must exit; any remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
-  if (normal_exit ? status.main_ended && status.job_empty : status.tree_empty) {
+  if (normal_exit ? status.main_ended && status.session_empty : status.tree_empty) {
     finish();
   } else if (state_ == State::guarding && status.main_ended) {
     handle_leftovers();
@@ -142,7 +142,7 @@ void StopSequence::on(const EndLeftovers&) {
 void StopSequence::begin_ending_leftovers() {
   state_ = State::ending_leftovers;
   leftovers_kill_at_ = now_ + grace_;
-  if (grace_ > Duration()) effects_.push_back(StopEffect::signal_job);
+  if (grace_ > Duration()) effects_.push_back(StopEffect::signal_session);
 }
 
 void StopSequence::finish() {

@@ -3,7 +3,7 @@
 // guard/enforcer.h supplies the inputs and performs the effects. The sequence is independent of the
 // runner: if that hangs, is stopped or dies, the last published deadlines are still enforced.
 //
-// "Tree" means all descendants of the guard; "job" those in COMMAND's session or adopted later.
+// "Tree" means all descendants of the guard; "session" those in COMMAND's session or adopted later.
 #pragma once
 
 #include <variant>
@@ -14,7 +14,7 @@
 
 namespace redlock::core {
 
-/// Policy for processes of the job that remain after COMMAND has exited on its own.
+/// Policy for processes of the session that remain after COMMAND has exited on its own.
 enum class Leftover {
   wait,     ///< the lease is kept until they have ended
   kill,     ///< they get the stop signal, and SIGKILL after the grace period
@@ -28,7 +28,7 @@ struct GuardTick {
 };
 /// Stop the tree now and kill it at `kill` at the latest. Caused by --max-run, or by a signal with
 /// an explicit --kill-after (`signal` is then false, because that signal is forwarded separately).
-struct StopJob {
+struct StopTree {
   TimePoint kill;
   bool signal = true;
 };
@@ -37,11 +37,11 @@ struct RunnerGone {};
 /// Which processes remain. `main_ended`: COMMAND itself has exited.
 struct TreeStatus {
   bool main_ended = false;
-  bool job_empty = false;
+  bool session_empty = false;
   bool tree_empty = false;
 };
 
-/// The job is too large to kill within the margin, so SIGKILL starts `duration` earlier.
+/// The tree is too large to kill within the margin, so SIGKILL starts `duration` earlier.
 struct KillLeadTime {
   Duration duration;
 };
@@ -50,12 +50,12 @@ struct KillLeadTime {
 struct EndLeftovers {};
 
 using StopInput =
-    std::variant<GuardTick, StopJob, RunnerGone, TreeStatus, KillLeadTime, EndLeftovers>;
+    std::variant<GuardTick, StopTree, RunnerGone, TreeStatus, KillLeadTime, EndLeftovers>;
 
 enum class StopEffect {
   report_leftovers,      ///< COMMAND exited but left processes; see Leftover
-  signal_job,            ///< stop signal and CONT to the job
-  kill_job,              ///< SIGKILL to the job, then a TreeStatus; repeated until it is empty
+  signal_session,        ///< stop signal and CONT to the session
+  kill_session,          ///< SIGKILL to the session, then a TreeStatus; repeated until it is empty
   signal_tree,           ///< stop signal and CONT to the tree
   kill_tree,             ///< SIGKILL to the tree, then a TreeStatus; repeated until it is empty
   report_stop_deadline,  ///< from now on a renewal cannot cancel the stop
@@ -68,7 +68,7 @@ using StopEffects = std::vector<StopEffect>;
 class StopSequence {
  public:
   enum class State {
-    guarding,          ///< the job runs
+    guarding,          ///< COMMAND runs
     ending_leftovers,  ///< COMMAND has exited; its leftover processes are being terminated
     stopping,          ///< grace period after a stop request or the stop deadline
     killing,           ///< sending SIGKILL repeatedly
@@ -87,12 +87,12 @@ class StopSequence {
   State state() const { return state_; }
   /// Once true, it stays true.
   bool past_stop_deadline() const { return past_stop_deadline_; }
-  /// Whether processes that have left the job may keep running.
-  bool ends_job_only() const { return kill_at_.is_never(); }
+  /// Whether processes that have left the session may keep running.
+  bool ends_session_only() const { return kill_at_.is_never(); }
 
  private:
   void on(const GuardTick& tick);
-  void on(const StopJob& stop);
+  void on(const StopTree& stop);
   void on(const RunnerGone&);
   void on(const TreeStatus& status);
   void on(const KillLeadTime& lead_time);
@@ -117,7 +117,7 @@ class StopSequence {
   /// When leftover processes were first seen after COMMAND exited.
   TimePoint leftovers_since_ = TimePoint::never();
   bool leftovers_reported_ = false;
-  /// ending_leftovers: SIGKILL to the job begins here.
+  /// ending_leftovers: SIGKILL to the session begins here.
   TimePoint leftovers_kill_at_ = TimePoint::never();
   /// Killing begins by this time, regardless of deadlines published later.
   TimePoint kill_at_ = TimePoint::never();

@@ -114,7 +114,7 @@ void Supervision::on(const Lost& lost) {
   lost_ = true;
   if (state_ == State::running) state_ = State::stopping;
   // On expiry the guard's deadlines have already passed. After a proven loss another run may hold
-  // the lock, so stop the job now and allow only the grace period.
+  // the lock, so stop COMMAND now and allow only the grace period.
   if (lost.why == Loss::expired) return;
   deadlines_.stop = now_;
   deadlines_.kill = std::min(deadlines_.kill, now_ + config_.timing.kill_after);
@@ -174,14 +174,14 @@ void Supervision::on(const CommandEnded& ended) {
   status_ = ended.status;
   // The kernel sends HUP to the other processes when the session leader exits, but here the leader
   // waits for them.
-  if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::job});
+  if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
   // The guard does not apply --leftover during a grace period.
   if (config_.leftover_signal != 0 && in_main_grace_period()) {
     effects_.emplace_back(Forward{config_.leftover_signal, Recipient::all});
   }
 }
 
-void Supervision::on(const JobEnded&) {
+void Supervision::on(const ProcessesEnded&) {
   if (!has_command()) return;
   if (lost_) {
     release({.ending = Ending::lost}, kShortReleaseTimeout);
@@ -225,11 +225,12 @@ void Supervision::on(const Tick&) {
   max_run_reached_ = true;
   if (state_ != State::running) return;
   state_ = State::stopping;
-  stop_job(true);
+  stop_tree(true);
 }
 
-/// After the lease's kill deadline the guard has half of the margin to kill the job; the other half
-/// is for the runner. After a stop for any other reason it has until survivors must be reported.
+/// After the lease's kill deadline the guard has half of the margin to kill the tree; the other
+/// half is for the runner. After a stop for any other reason it has until survivors must be
+/// reported.
 TimePoint Supervision::guard_overdue_at() const {
   if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
@@ -237,10 +238,10 @@ TimePoint Supervision::guard_overdue_at() const {
                   requested_kill_at_ + config_.timing.kill_margin + kGuardTimeout);
 }
 
-void Supervision::stop_job(bool signal) {
+void Supervision::stop_tree(bool signal) {
   const TimePoint kill = now_ + config_.timing.kill_after;
   requested_kill_at_ = std::min(requested_kill_at_, kill);
-  effects_.emplace_back(StopJob{.kill = kill, .signal = signal});
+  effects_.emplace_back(StopTree{.kill = kill, .signal = signal});
 }
 
 void Supervision::release(Verdict verdict, Duration limit) {
@@ -331,8 +332,8 @@ void Supervision::perform_pending() {
       effects_.emplace_back(SuspendSelf{pending.signal});
       break;
     case Pending::Action::resume: {
-      const bool all = std::exchange(job_stopped_, false);
-      effects_.emplace_back(Forward{SIGCONT, all ? Recipient::job : Recipient::main});
+      const bool all = std::exchange(session_stopped_, false);
+      effects_.emplace_back(Forward{SIGCONT, all ? Recipient::session : Recipient::main});
       break;
     }
   }
@@ -384,7 +385,7 @@ void Supervision::handle_sigcont(const SignalArrived& signal) {
 
 void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.number == SIGCONT) return handle_sigcont(signal);
-  // Do not echo a signal back to the job that sent it.
+  // Do not echo a signal back to the process tree that sent it.
   if (signal.from_tree) return;
   if (requests_termination(signal.number)) stop_requested_ = true;
   if (status_) return forward_to_leftovers(signal);
@@ -408,9 +409,9 @@ void Supervision::forward_signal(const SignalArrived& signal) {
       // In its own process group COMMAND is not subject to terminal job control, so forward only a
       // SIGTSTP sent by a process.
       if (!config_.shares_terminal && signal.from_kernel) break;
-      job_stopped_ = signal.from_kernel && started_;
-      effects_.emplace_back(job_stopped_ ? Forward{SIGSTOP, Recipient::job}
-                                         : Forward{SIGTSTP, Recipient::main});
+      session_stopped_ = signal.from_kernel && started_;
+      effects_.emplace_back(session_stopped_ ? Forward{SIGSTOP, Recipient::session}
+                                             : Forward{SIGTSTP, Recipient::main});
       break;
     case SIGTTIN:
     case SIGTTOU:
@@ -428,14 +429,14 @@ void Supervision::forward_signal(const SignalArrived& signal) {
 }
 
 void Supervision::forward_termination(int signal) {
-  Recipient to = Recipient::job;
+  Recipient to = Recipient::session;
   if (config_.kill_after_signal) {
-    // StopJob comes first; otherwise the other processes would escape it if COMMAND exits
+    // StopTree comes first; otherwise the other processes would escape it if COMMAND exits
     // immediately. By default, every process that SIGKILL would reach gets the signal.
-    stop_job(false);
+    stop_tree(false);
     to = Recipient::all;
   }
-  // The whole job is continued, because COMMAND may wait for children that are stopped.
+  // The whole session is continued, because COMMAND may wait for children that are stopped.
   if (config_.forwards_to_main) to = Recipient::main_then_continue;
   effects_.emplace_back(Forward{signal, to});
 }
@@ -458,7 +459,7 @@ void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   } else if (from_terminal && signal.number == SIGTSTP) {
     after_renewal(Pending::Action::suspend, signal.number);
   } else if (terminates || signal.number == SIGHUP) {
-    effects_.emplace_back(Forward{signal.number, Recipient::job});
+    effects_.emplace_back(Forward{signal.number, Recipient::session});
   }
 }
 

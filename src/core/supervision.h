@@ -67,12 +67,12 @@ struct CommandEnded {
   CommandStatus status;
 };
 /// No process is left for which the lease has to be kept.
-struct JobEnded {};
+struct ProcessesEnded {};
 /// The guard reached the stop deadline.
 struct StopDeadlineReached {};
 /// A process survived SIGKILL.
 struct Unkillable {};
-/// The guard exited without reporting the end of the job.
+/// The guard exited without reporting the end of the processes.
 struct GuardDied {};
 /// COMMAND was stopped by TSTP, TTIN, TTOU or STOP.
 struct CommandStopped {
@@ -91,7 +91,7 @@ struct SignalArrived {
 
 using SupervisionInput =
     std::variant<Granted, Extended, Lost, GaveUp, Released, Suspended, Started, ExecFailed,
-                 StartDeclined, StartFailed, CommandEnded, JobEnded, StopDeadlineReached,
+                 StartDeclined, StartFailed, CommandEnded, ProcessesEnded, StopDeadlineReached,
                  Unkillable, GuardDied, CommandStopped, CommandContinued, Resumed, SignalArrived,
                  Tick>;
 
@@ -111,22 +111,24 @@ struct Publish {
 };
 enum class Recipient {
   main,                ///< COMMAND itself
-  main_then_continue,  ///< the same, followed by SIGCONT to the job
-  job,                 ///< its session
+  main_then_continue,  ///< the same, followed by SIGCONT to its session
+  session,             ///< its session
   all,                 ///< also the processes that have left it
 };
 struct Forward {
   int signal = 0;
-  Recipient to = Recipient::job;
+  Recipient to = Recipient::session;
 };
-/// Adds all current descendants of COMMAND to the job, regardless of session, before a termination
-/// signal is forwarded. Programs such as su(1) orphan their children when terminated.
+/// Adds all current descendants of COMMAND to its session, even those in another one, before a
+/// termination signal is forwarded. Programs such as su(1) orphan their children when terminated.
 struct AdoptDescendants {};
 /// The guard has failed: it is still blocked between fork and exec at the stop deadline (a hung
-/// file system), or the job has outlived the kill deadline (the guard was stopped). Killing it also
-/// kills COMMAND, unless that is blocked in the kernel; the runner inherits the other processes.
+/// file system), or the tree has outlived the kill deadline (the guard was stopped). Killing it
+/// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the other
+/// processes.
 struct KillGuard {};
-/// The guard has died: the runner kills the process tree itself, until JobEnded or Unkillable.
+/// The guard has died: the runner kills the process tree itself, until ProcessesEnded or
+/// Unkillable.
 struct KillTree {};
 /// Stop the runner with `signal`, mirroring COMMAND, so that the shell regains the terminal. The
 /// caller must follow this with Resumed.
@@ -138,7 +140,7 @@ struct Finish {
 };
 
 using SupervisionEffect =
-    std::variant<Spawn, Publish, StopJob, Forward, AdoptDescendants, EndLeftovers, KillGuard,
+    std::variant<Spawn, Publish, StopTree, Forward, AdoptDescendants, EndLeftovers, KillGuard,
                  KillTree, SuspendSelf, RenewNow, Suspend, TryAgain, Release, Abandon, Finish>;
 using SupervisionEffects = std::vector<SupervisionEffect>;
 
@@ -147,8 +149,8 @@ class Supervision {
   enum class State {
     waiting,    ///< for the lease
     running,    ///< the guard runs COMMAND
-    stopping,   ///< the job must stop: lease lost or --max-run reached
-    killing,    ///< the guard has died and the runner kills the job
+    stopping,   ///< COMMAND must stop: lease lost or --max-run reached
+    killing,    ///< the guard has died and the runner kills the process tree
     releasing,  ///< COMMAND has ended; the lease is being released
     done,
   };
@@ -177,7 +179,7 @@ class Supervision {
   void on(const StartDeclined&);
   void on(const StartFailed& failed);
   void on(const CommandEnded& ended);
-  void on(const JobEnded&);
+  void on(const ProcessesEnded&);
   void on(const StopDeadlineReached&);
   void on(const Unkillable&);
   void on(const GuardDied&);
@@ -200,7 +202,7 @@ class Supervision {
   };
 
   bool has_command() const;
-  /// When a guard that has not reported the end of the job is to be killed.
+  /// When a guard that has not reported the end of the processes is to be killed.
   TimePoint guard_overdue_at() const;
   void forward_signal(const SignalArrived& signal);
   void forward_termination(int signal);
@@ -210,7 +212,7 @@ class Supervision {
   void handle_sigcont(const SignalArrived& signal);
   void after_renewal(Pending::Action action, int signal);
   void perform_pending();
-  void stop_job(bool signal);
+  void stop_tree(bool signal);
   void release(Verdict verdict, Duration limit);
   TimePoint keep_until() const;
   void finish(Verdict verdict);
@@ -232,8 +234,8 @@ class Supervision {
   bool started_ = false;
   bool guard_killed_ = false;
   bool command_stopped_ = false;
-  /// We stopped the whole job, since ^Z does not reach COMMAND's process group.
-  bool job_stopped_ = false;
+  /// We stopped the whole session, since ^Z does not reach COMMAND's process group.
+  bool session_stopped_ = false;
   bool hung_up_ = false;
   /// Deadline for starting COMMAND; renewals do not extend it.
   TimePoint start_by_ = TimePoint::never();

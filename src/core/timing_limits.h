@@ -11,7 +11,7 @@ struct Timing {
   /// How long a server keeps the key after one acquire or renew. At least 500 ms.
   Duration ttl;
   /// Time between the starts of two renewal rounds. The default, ttl/3, leaves room for two retries
-  /// before the stop deadline; with a longer interval one lost packet could stop a healthy job.
+  /// before the stop deadline; with a longer interval one lost packet could stop a healthy run.
   Duration renew_interval;
   /// Time after which a reply on an established connection is overdue.
   Duration node_timeout;
@@ -52,7 +52,7 @@ enum class TimingError {
   /// node_timeout >= renew_interval: a timeout would be detected after the next round is due.
   node_timeout_too_long,
   /// renew_interval + 2 * node_timeout + kill_after + kill_margin + drift > ttl: one failed renewal
-  /// would stop a healthy job.
+  /// would stop a healthy run.
   does_not_fit,
 };
 

@@ -27,7 +27,7 @@ enum class Ending {
   not_started,     ///< value: errno of fork
   max_run,         ///< --max-run reached
   lost,            ///< lease lost while COMMAND ran, or the guard died; no process is left
-  survivors,       ///< a process of the job could not be killed
+  survivors,       ///< a process of the tree could not be killed
 };
 
 struct Verdict {
@@ -55,7 +55,7 @@ inline constexpr const char* kResultNames[] = {
 /// The result of a run as stored in the servers' history.
 struct RunEnd {
   Verdict verdict;
-  /// From the acquisition until the job's last process exited.
+  /// From the acquisition until the last process of the session exited.
   Duration took;
   /// The lease was lost, but COMMAND kept running.
   bool lost_lock = false;

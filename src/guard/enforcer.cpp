@@ -56,7 +56,7 @@ void Enforcer::on_children(TimePoint now) {
   count(now);
 }
 
-void Enforcer::stop(TimePoint now, const core::StopJob& request) {
+void Enforcer::stop(TimePoint now, const core::StopTree& request) {
   perform(sequence_.step(now, request), now);
 }
 
@@ -74,9 +74,9 @@ void Enforcer::forward(const core::Forward& request) {
       return tree_.signal_main(request.signal);
     case core::Recipient::main_then_continue:
       tree_.signal_main(request.signal);
-      return tree_.signal_job(SIGCONT);
-    case core::Recipient::job:
-      return tree_.signal_job(request.signal);
+      return tree_.signal_session(SIGCONT);
+    case core::Recipient::session:
+      return tree_.signal_session(request.signal);
     case core::Recipient::all:
       return tree_.signal_all(request.signal);
   }
@@ -88,12 +88,12 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
       case core::StopEffect::report_leftovers:
         listener_.on_leftovers(list_alive(true));
         break;
-      case core::StopEffect::kill_job:
-        tree_.signal_job(SIGKILL);
+      case core::StopEffect::kill_session:
+        tree_.signal_session(SIGKILL);
         count(now);
         break;
-      case core::StopEffect::signal_job:
-        tree_.signal_job(stop_signal_);
+      case core::StopEffect::signal_session:
+        tree_.signal_session(stop_signal_);
         break;
       case core::StopEffect::signal_tree:
         try_raise_priority();
@@ -112,7 +112,7 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         listener_.on_stop_deadline();
         break;
       case core::StopEffect::report_unkillable:
-        listener_.on_unkillable(list_alive(sequence_.ends_job_only()));
+        listener_.on_unkillable(list_alive(sequence_.ends_session_only()));
         break;
       case core::StopEffect::finish:
         if (only_daemons_left_) report_daemons();
@@ -139,9 +139,9 @@ void Enforcer::count(TimePoint now) {
   tree_.poll_main_exit();
   report_exit();
   os::TreeStatus tree_status = tree_.tree_status();
-  // COMMAND may have exited meanwhile, which must be reported before the end of the job.
+  // COMMAND may have exited meanwhile, which must be reported before the end of the session.
   report_exit();
-  only_daemons_left_ = tree_status.job_empty && !tree_status.tree_empty;
+  only_daemons_left_ = tree_status.session_empty && !tree_status.tree_empty;
   // The cgroup becomes empty slightly after its last process can be reaped.
   if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
   recount_at_ = TimePoint::never();
@@ -150,15 +150,15 @@ void Enforcer::count(TimePoint now) {
     recount_at_ = now + recount_interval_;
   }
   perform(sequence_.step(now, core::TreeStatus{.main_ended = tree_status.main_ended,
-                                               .job_empty = tree_status.job_empty,
+                                               .session_empty = tree_status.session_empty,
                                                .tree_empty = tree_status.tree_empty}),
           now);
 }
 
-EnforcerListener::Pids Enforcer::list_alive(bool job_only) {
+EnforcerListener::Pids Enforcer::list_alive(bool session_only) {
   EnforcerListener::Pids pids;
-  pids.count = tree_.list_alive(pids.list.data(), pids.list.size(), job_only);
-  if (cgroup_ == nullptr || job_only) return pids;
+  pids.count = tree_.list_alive(pids.list.data(), pids.list.size(), session_only);
+  if (cgroup_ == nullptr || session_only) return pids;
   EnforcerListener::Pids members;
   members.count = cgroup_->members(members.list.data(), members.list.size());
   for (std::size_t i = 0; i < members.count && pids.count < pids.list.size(); ++i) {

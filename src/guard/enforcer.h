@@ -26,9 +26,10 @@ class EnforcerListener {
   };
 
   virtual void on_ended(const os::ChildExit& /*end*/) {}
-  /// COMMAND has exited, but these processes of the job are still running.
+  /// COMMAND has exited, but these processes of the session are still running.
   virtual void on_leftovers(const Pids& /*pids*/) {}
-  /// The job has ended, but these processes have left it and keep running. Precedes on_finished().
+  /// The session has ended, but these processes have left it and keep running. Precedes
+  /// on_finished().
   virtual void on_daemons(const Pids& /*pids*/) {}
   virtual void on_stopped(int /*signal*/) {}
   virtual void on_continued() {}
@@ -48,7 +49,7 @@ class Enforcer {
   void tick(TimePoint now, const core::Deadlines& deadlines);
   /// To be called after SIGCHLD.
   void on_children(TimePoint now);
-  void stop(TimePoint now, const core::StopJob& request);
+  void stop(TimePoint now, const core::StopTree& request);
   void on_runner_died(TimePoint now);
   /// Call before forwarding a termination signal: see os::ProcessTree::gather().
   void gather() { tree_.gather(); }
@@ -63,7 +64,7 @@ class Enforcer {
   void report_exit();
   void report_daemons();
   void count(TimePoint now);
-  EnforcerListener::Pids list_alive(bool job_only);
+  EnforcerListener::Pids list_alive(bool session_only);
 
   os::ProcessTree tree_;
   const int stop_signal_;

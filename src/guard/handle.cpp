@@ -22,7 +22,7 @@
 namespace redlock::guard {
 namespace {
 
-/// How long the job may take to exit after the SIGKILL that follows the guard's death.
+/// How long the tree may take to exit after the SIGKILL that follows the guard's death.
 constexpr Duration kTakeoverTimeout = core::kKillTimeout * 2;
 
 constexpr Duration kExecCheckInterval = Duration::milliseconds(100);
@@ -184,7 +184,7 @@ void Handle::handle_message(const Message& message, std::vector<core::RunInput>&
       break;
     case MessageType::finished:
       finished_ = true;
-      inputs.emplace_back(core::JobEnded{});
+      inputs.emplace_back(core::ProcessesEnded{});
       break;
     case MessageType::start:
     case MessageType::signal:
@@ -234,19 +234,19 @@ void Handle::send(const Message& message) {
   static_cast<void>(::send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL));
 }
 
-/// Counting a large job is slow, so it is limited to 1% of the elapsed time.
-void Handle::count_job(TimePoint now) {
+/// Counting a large tree is slow, so it is limited to 1% of the elapsed time.
+void Handle::count_tree(TimePoint now) {
   constexpr std::int64_t kIntervalFactor = 100;
   if (now < count_at_) return;
-  job_size_ = os::count_descendants(pid_);
+  tree_size_ = os::count_descendants(pid_);
   const Duration elapsed = os::boot_now() - now;
   count_at_ = now + std::max(elapsed * kIntervalFactor, kMinCountInterval);
 }
 
 void Handle::publish(const core::Publish& request, TimePoint now) {
   if (page_->stop_deadline_passed.load() || now.ns() >= page_->kill_at.load()) return;
-  count_job(now);
-  const Duration lead_time = core::kill_lead_time_for(job_size_, spec_.kill_margin);
+  count_tree(now);
+  const Duration lead_time = core::kill_lead_time_for(tree_size_, spec_.kill_margin);
   const TimePoint stop = request.deadlines.stop - std::min(lead_time, spec_.max_kill_lead_time);
   // The guard reads in the opposite order, so it never pairs a new stop_at with an old kill_at.
   page_->kill_at = request.deadlines.kill.ns();
@@ -255,7 +255,7 @@ void Handle::publish(const core::Publish& request, TimePoint now) {
   if (request.urgent) send({.type = MessageType::wake});
 }
 
-void Handle::stop(const core::StopJob& request) {
+void Handle::stop(const core::StopTree& request) {
   send({.type = MessageType::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
 }
 
@@ -279,7 +279,7 @@ void Handle::take_over(TimePoint now, const os::ForeignChildren& foreign_childre
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
                                          SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
                                          listener, spec_.cgroup);
-  // There is no grace period, because the job must not run without a guard.
+  // There is no grace period, because COMMAND must not run without a guard.
   enforcer_->stop(now, {.kill = now, .signal = false});
 }
 

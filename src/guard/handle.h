@@ -1,5 +1,5 @@
 // The runner's handle to the guard process: forks it, sends it deadlines and requests, converts its
-// messages to run inputs, and kills the job if it dies.
+// messages to run inputs, and kills the process tree if it dies.
 #pragma once
 
 #include <sys/types.h>
@@ -45,7 +45,8 @@ class Handle : private EnforcerListener {
     return {survivors_.list.begin(),
             survivors_.list.begin() + static_cast<std::ptrdiff_t>(survivors_.count)};
   }
-  /// The first few processes that left the job and outlived it. Valid after JobEnded.
+  /// The first few processes that left COMMAND's session and outlived it. Valid after
+  /// ProcessesEnded.
   const std::vector<pid_t>& daemons() const { return daemons_; }
 
   /// COMMAND was not started because it could not be moved to its cgroup.
@@ -54,19 +55,19 @@ class Handle : private EnforcerListener {
   /// be found then.
   bool adopts_orphans() const { return adopts_orphans_; }
 
-  /// The number of processes in the job at the last count.
-  std::size_t job_size() const { return job_size_; }
-  /// Updates the deadlines; a large job gets an earlier stop deadline. Has no effect once the stop
+  /// The number of processes in the tree at the last count.
+  std::size_t tree_size() const { return tree_size_; }
+  /// Updates the deadlines; a large tree gets an earlier stop deadline. Has no effect once the stop
   /// deadline has passed, because a stop is never cancelled.
   void publish(const core::Publish& request, TimePoint now);
-  void stop(const core::StopJob& request);
+  void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
   void gather() { send({.type = MessageType::gather}); }
   void end_leftovers() { send({.type = MessageType::end_leftovers}); }
 
   /// False as soon as the guard starts to exit, after which its children may be the runner's.
   bool alive() const;
-  /// After the guard's death, starts to kill the job: all children of the runner except
+  /// After the guard's death, starts to kill the tree: all children of the runner except
   /// `foreign_children`, which must outlive this object.
   void take_over(TimePoint now, const os::ForeignChildren& foreign_children);
   bool has_taken_over() const { return enforcer_ != nullptr; }
@@ -76,7 +77,7 @@ class Handle : private EnforcerListener {
 
  private:
   int allow_start();
-  void count_job(TimePoint now);
+  void count_tree(TimePoint now);
 
   void send(const Message& message);
   void handle_message(const Message& message, std::vector<core::RunInput>& inputs);
@@ -88,7 +89,7 @@ class Handle : private EnforcerListener {
   void reap_group_leader();
 
   void on_unkillable(const Pids& pids) override;
-  void on_finished() override { events_.emplace_back(core::JobEnded{}); }
+  void on_finished() override { events_.emplace_back(core::ProcessesEnded{}); }
 
   /// Shared with the guard.
   SharedPage* page_ = nullptr;
@@ -98,7 +99,7 @@ class Handle : private EnforcerListener {
   const Spec& spec_;
   /// A zombie child that keeps COMMAND's process group valid until COMMAND joins it, if positive.
   pid_t group_leader_ = 0;
-  std::size_t job_size_ = 0;
+  std::size_t tree_size_ = 0;
   TimePoint count_at_;
   /// The guard has sent its last message, or is dead.
   bool finished_ = false;

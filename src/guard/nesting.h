@@ -1,4 +1,4 @@
-// Nested runs: a run inside a job that holds the same lock joins that lease to avoid a deadlock.
+// Nested runs: a run started by one that holds the same lock joins that lease to avoid a deadlock.
 #pragma once
 
 #include <vector>

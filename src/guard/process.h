@@ -47,7 +47,7 @@ enum class MessageType : std::uint32_t {
   // Runner to guard.
   start,          ///< start COMMAND; number: its process group, or 0 for the guard's
   signal,         ///< number, to
-  gather,         ///< add COMMAND's current descendants to the job
+  gather,         ///< add COMMAND's current descendants to the session
   end_leftovers,  ///< terminate leftover processes
   stop,           ///< time: kill deadline; number: whether to send the stop signal
   wake,           ///< the page holds an earlier deadline
@@ -59,11 +59,11 @@ enum class MessageType : std::uint32_t {
   start_failed,    ///< number: errno
   stop_changed,    ///< see stopped_by
   ended,           ///< number: exit status or signal; signalled, dumped_core
-  leftovers,       ///< pids: processes of the job that outlive COMMAND
-  daemons,         ///< pids: processes that have left the job and outlive it
+  leftovers,       ///< pids: processes of the session that outlive COMMAND
+  daemons,         ///< pids: processes that have left the session and outlive it
   stop_deadline,   ///< see stop_at
   unkillable,      ///< pids: processes that survived SIGKILL
-  finished,        ///< the job has finished and the guard is about to exit
+  finished,        ///< the session has ended and the guard is about to exit
 };
 
 struct Message {
@@ -96,7 +96,7 @@ struct Spec {
   int stop_signal = 0;
   Duration kill_after;
   Duration kill_margin;
-  /// How much earlier the stop deadline can be set while the job still survives one failed renewal.
+  /// How much earlier the stop deadline can be set while COMMAND still survives one failed renewal.
   Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
 };

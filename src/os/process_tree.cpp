@@ -92,11 +92,12 @@ pid_t ProcessTree::own_group() const {
   return group_ > 1 && !main_reaped_ && ::getpgid(main_) == group_ ? group_ : 0;
 }
 
-bool ProcessTree::in_job(pid_t pid) const {
+bool ProcessTree::in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!main_reaped_ && session == ::getsid(main_))) return true;
-  const bool recorded = session > 0 && std::find(job_sessions_.begin(), job_sessions_.end(),
-                                                 session) != job_sessions_.end();
+  const bool recorded =
+      session > 0 && std::find(gathered_sessions_.begin(), gathered_sessions_.end(), session) !=
+                         gathered_sessions_.end();
   // While COMMAND runs, it is responsible for the recorded sessions.
   if (recorded && (main_exit_ || main_reaped_)) return true;
   if (member_name_ == nullptr) return false;
@@ -137,8 +138,8 @@ bool ProcessTree::list_living_children() {
     for (std::size_t i = 0; i < found; ++i) {
       const Member member = members_[i];
       const bool pinned = member.pid == main_ && !main_reaped_;
-      if (!pinned && job_process_exited_ == false && process_stat(member.pid).state == 'Z') {
-        job_process_exited_ = in_job(member.pid);
+      if (!pinned && member_exited_ == false && process_stat(member.pid).state == 'Z') {
+        member_exited_ = in_session(member.pid);
       }
       // Drop reaped PIDs, which may be reused.
       if (pinned || ::waitpid(member.pid, nullptr, WNOHANG) != member.pid) {
@@ -244,7 +245,7 @@ void ProcessTree::exclude_nested_runs() {
 
 /// Signals COMMAND's process group with one kill(), which cannot race with fork, and all other
 /// members individually.
-void ProcessTree::signal_members(int signal, bool job_only) {
+void ProcessTree::signal_members(int signal, bool session_only) {
   const pid_t group = own_group();
   // Signal COMMAND and its group last: children are missed while they are being reparented.
   list_all();
@@ -254,7 +255,7 @@ void ProcessTree::signal_members(int signal, bool job_only) {
   for (std::size_t i = 0; i < count_; ++i) {
     const pid_t pid = members_[i].pid;
     const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
-    if (!signalled_last && (!job_only || in_job(pid))) deliver(members_[i], signal);
+    if (!signalled_last && (!session_only || in_session(pid))) deliver(members_[i], signal);
   }
   if (group != 0) {
     send_and_continue(signal, [group](int number) { return ::kill(-group, number); });
@@ -335,11 +336,11 @@ std::optional<int> ProcessTree::main_stop_changed() {
 
 void ProcessTree::gather() {
   list_all();
-  auto next = std::find(job_sessions_.begin(), job_sessions_.end(), 0);
-  for (std::size_t i = 0; i < count_ && next != job_sessions_.end(); ++i) {
+  auto next = std::find(gathered_sessions_.begin(), gathered_sessions_.end(), 0);
+  for (std::size_t i = 0; i < count_ && next != gathered_sessions_.end(); ++i) {
     const pid_t session = ::getsid(members_[i].pid);
     const bool known = session <= 0 || session == session_ ||
-                       std::find(job_sessions_.begin(), next, session) != next;
+                       std::find(gathered_sessions_.begin(), next, session) != next;
     if (!known && descends_from(members_[i].pid, main_)) *next++ = session;
   }
 }
@@ -358,7 +359,7 @@ TreeStatus ProcessTree::tree_status() {
   if (main_exit_ && !main_reaped_ && has_only_dead_children()) {
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
     main_reaped_ = true;
-    return {.main_ended = true, .job_empty = true, .tree_empty = true};
+    return {.main_ended = true, .session_empty = true, .tree_empty = true};
   }
   const bool complete = list_living_children();
   const bool others = !complete || count_ > (!main_reaped_ && listed(main_) ? 1U : 0U);
@@ -370,13 +371,13 @@ TreeStatus ProcessTree::tree_status() {
     // Listing children is not atomic, but ECHILD is conclusive.
     if ((probe != 0 && errno == ECHILD) || only_foreign_children_left()) {
       status.tree_empty = true;
-      status.job_empty = true;
+      status.session_empty = true;
       return status;
     }
     // A child exists but could not be listed, for example because the system file table is full.
     if (probe == 0 && main_reaped_) return status;
   }
-  status.job_empty = !is_job_alive();
+  status.session_empty = !is_session_alive();
   return status;
 }
 
@@ -397,36 +398,36 @@ bool ProcessTree::is_alive(pid_t pid) const {
   return stat.state != 0 ? stat.alive() : ::kill(pid, 0) == 0 || errno == EPERM;
 }
 
-/// Whether any job process is alive. A listing misses a process that is reparented concurrently, so
-/// false requires several empty listings. Their number is bounded, because processes that have left
-/// the job may fork indefinitely.
-bool ProcessTree::is_job_alive() {
+/// Whether any process of the session is alive. A listing misses a process that is reparented
+/// concurrently, so false requires several empty listings. Their number is bounded, because
+/// processes that have left the session may fork indefinitely.
+bool ProcessTree::is_session_alive() {
   constexpr int kListings = 3;
-  job_process_exited_ = false;
+  member_exited_ = false;
   for (int listing = 0; listing < kListings; ++listing) {
     bool found = false;
     const bool complete = walk([&](const Member& member) {
-      if (!in_job(member.pid)) return true;
+      if (!in_session(member.pid)) return true;
       found = is_alive(member.pid);
       // It exited during the listing and may have left a child running.
-      if (!found && member.pid != main_ && member.parent == ::getpid()) job_process_exited_ = true;
+      if (!found && member.pid != main_ && member.parent == ::getpid()) member_exited_ = true;
       return !found;
     });
-    if (found || !complete || job_process_exited_ == true) {
-      job_process_exited_.reset();
+    if (found || !complete || member_exited_ == true) {
+      member_exited_.reset();
       return true;
     }
   }
-  job_process_exited_.reset();
+  member_exited_.reset();
   return false;
 }
 
-std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool job_only) {
+std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool session_only) {
   list_all();
   std::size_t written = 0;
   for (std::size_t i = 0; i < count_ && written < capacity; ++i) {
     const pid_t pid = members_[i].pid;
-    if (job_only && !in_job(pid)) continue;
+    if (session_only && !in_session(pid)) continue;
     if (is_alive(pid)) pids[written++] = pid;
   }
   return written;
@@ -434,7 +435,7 @@ std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool job_
 
 std::size_t count_descendants(pid_t ancestor) {
   if (listing() != Listing::by_kernel) return 0;
-  // Bound the work in case the job forks indefinitely.
+  // Bound the work in case COMMAND forks indefinitely.
   constexpr std::size_t kMaxDescendants = 100'000;
   constexpr std::size_t kMaxChildren = 20'000;
   // Uninitialized, so that typically only one page is touched.

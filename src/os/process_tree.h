@@ -20,7 +20,7 @@
 
 namespace redlock::os {
 
-/// Tracks children that are not part of the job: those inherited across exec (such as a shell's
+/// Tracks children that are not part of the tree: those inherited across exec (such as a shell's
 /// background jobs) and orphans adopted as init of a PID namespace. They are reaped, never
 /// signalled.
 class ForeignChildren {
@@ -31,7 +31,7 @@ class ForeignChildren {
   /// Whether foreign children can exist. If not, refresh() and reap() do nothing.
   bool possible() const { return possible_; }
   /// Replaces the set with all current children except `ours`. Keeps the old set if `still_valid`,
-  /// called after listing, returns false to indicate that the list may include job processes.
+  /// called after listing, returns false to indicate that the list may include COMMAND's processes.
   void refresh(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
   /// Adds helper processes started by this process.
   void add(std::span<const pid_t> pids);
@@ -59,10 +59,10 @@ struct TreeSpec {
   bool own_group = false;
   /// Optional. Children to exclude, along with their descendants. Must outlive the tree.
   const ForeignChildren* foreign_children = nullptr;
-  /// Processes with this name belong to the job regardless of their session.
+  /// Processes with this name count as part of COMMAND's session, whatever theirs is.
   const char* member_name = nullptr;
   /// The guard of a nested run has this name or `member_name`. That run forwards signals to its own
-  /// job, so the guard's subtree is skipped to avoid duplicate delivery.
+  /// tree, so the guard's subtree is skipped to avoid duplicate delivery.
   const char* guard_name = nullptr;
   Listing listing = os::listing();
 };
@@ -70,7 +70,7 @@ struct TreeSpec {
 struct TreeStatus {
   bool main_ended = false;
   /// No live process remains in COMMAND's session or in a session recorded by gather().
-  bool job_empty = false;
+  bool session_empty = false;
   /// No live descendant remains.
   bool tree_empty = false;
 };
@@ -81,15 +81,15 @@ class ProcessTree {
 
   /// Signals COMMAND. SIGCONT is sent only if it is stopped, because it may have a handler.
   void signal_main(int signal);
-  /// Send `signal` once to each process of the job or of the whole tree, followed by SIGCONT so
-  /// that stopped processes can handle it.
-  void signal_job(int signal) { signal_members(signal, true); }
+  /// Send `signal` once to each process of COMMAND's session or of the whole tree, followed by
+  /// SIGCONT so that stopped processes can handle it.
+  void signal_session(int signal) { signal_members(signal, true); }
   void signal_all(int signal) { signal_members(signal, false); }
   /// Sends one round of SIGKILL; concurrently forked processes may survive until the next. Returns
   /// the number of processes for which permission was denied.
   int kill_all();
 
-  /// Records the sessions of COMMAND's current descendants. They count as part of the job once
+  /// Records the sessions of COMMAND's current descendants. They count as part of its session once
   /// COMMAND has exited.
   void gather();
 
@@ -102,11 +102,11 @@ class ProcessTree {
   /// COMMAND's state change since the last call: the stop signal, 0 if continued, nullopt if none.
   std::optional<int> main_stop_changed();
   bool main_reaped() const { return main_reaped_; }
-  /// The number of processes listed by the immediately preceding signal_job() or signal_all().
+  /// The number of processes listed by the immediately preceding signal_session() or signal_all().
   std::size_t listed_count() const { return count_; }
 
   /// Writes up to `capacity` PIDs of live processes and returns their number.
-  std::size_t list_alive(pid_t* pids, std::size_t capacity, bool job_only = false);
+  std::size_t list_alive(pid_t* pids, std::size_t capacity, bool session_only = false);
 
  private:
   // Without initialisers, so that constructing the array does not touch its pages.
@@ -122,7 +122,7 @@ class ProcessTree {
   template <class Visit>
   bool walk(const Visit& visit);
   void list_all();
-  void signal_members(int signal, bool job_only);
+  void signal_members(int signal, bool session_only);
   void exclude_nested_runs();
   pid_t own_group() const;
   bool add_children_of(pid_t parent);
@@ -130,9 +130,9 @@ class ProcessTree {
   bool listed(pid_t pid) const;
   bool only_foreign_children_left();
   void kill_newest_children();
-  bool in_job(pid_t pid) const;
+  bool in_session(pid_t pid) const;
   bool is_alive(pid_t pid) const;
-  bool is_job_alive();
+  bool is_session_alive();
   bool deliver(const Member& member, int signal) const;
 
   const pid_t main_;
@@ -146,11 +146,11 @@ class ProcessTree {
   const Listing listing_;
   bool main_reaped_ = false;
   bool killed_ = false;
-  /// Set only during is_job_alive(): whether a job process has exited during the call.
-  std::optional<bool> job_process_exited_;
+  /// Set only during is_session_alive(): whether one of its processes has exited during the call.
+  std::optional<bool> member_exited_;
   std::optional<ChildExit> main_exit_;
   /// Sessions recorded by gather(); unused entries are 0.
-  std::array<pid_t, 16> job_sessions_{};
+  std::array<pid_t, 16> gathered_sessions_{};
   std::array<pid_t, kCapacity> children_;
   std::array<Member, kCapacity> members_;
   std::size_t count_ = 0;

@@ -40,7 +40,7 @@ class Terminal {
  private:
   const bool in_background_;
   bool exists_ = false;
-  /// The job's process group that was in the foreground at before_stop(), or 0.
+  /// The process group of COMMAND's tree that was in the foreground at before_stop(), or 0.
   pid_t foreground_ = 0;
   std::optional<termios> modes_;
 };

@@ -59,7 +59,7 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       server_warnings_(run.lease(), servers_),
       log_(log),
       in_ci_(is_ci_environment()),
-      // A CI log needs complete lines, even if the job has a pseudo-terminal.
+      // A CI log needs complete lines, even if the CI job has a pseudo-terminal.
       on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
                    !os::is_dumb_terminal() && ::isatty(STDERR_FILENO) == 1) {}
 
@@ -95,7 +95,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
       slow_release_at_ = now + kSlowRelease;
     }
     if (log_.is_enabled(LogLevel::debug)) log_request(*send);
-  } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
+  } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
     if (stop->signal) log_max_run();
   } else if (std::holds_alternative<core::KillGuard>(effect)) {
     if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
@@ -619,7 +619,7 @@ void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
       processes, format_duration(expires_within(os::boot_now())), unkillable_hint(pids)));
 }
 
-void RunLogger::on_job_size(std::size_t processes) {
+void RunLogger::on_tree_size(std::size_t processes) {
   const core::Timing& timing = config_.lock.timing;
   const auto fits = [processes](const core::Timing& candidate) {
     return core::kill_lead_time_for(processes, candidate.kill_margin) <=

@@ -34,13 +34,13 @@ class RunLogger {
   void on_input(const core::RunInput& input, TimePoint now);
   /// COMMAND has exited, but these processes of its session are still running.
   void on_leftovers(const std::vector<pid_t>& pids);
-  /// The job has ended; `pids`, which may be empty, have left its session and are still running.
+  /// COMMAND's session has ended; `pids`, which may be empty, have left it and are still running.
   void on_daemons(const std::vector<pid_t>& pids);
   void on_survivors(const std::vector<pid_t>& pids);
   /// Call before the run processes the corresponding StartFailed.
   void on_cgroup_refused(const std::string& cgroup) { failed_cgroup_ = cgroup; }
   /// Warns once if the TTL may be too short to kill this many processes.
-  void on_job_size(std::size_t processes);
+  void on_tree_size(std::size_t processes);
   /// Warns that a quota of `share` CPUs requires a kill margin of at least `margin`.
   void on_cpu_quota(double share, Duration margin);
   /// Warns about degraded operation, such as a missing permission; each text once per run.
@@ -118,7 +118,7 @@ class RunLogger {
   /// The key that was acquired.
   LockKey key_;
   std::optional<core::CommandStatus> command_status_;
-  /// The last signal that a process outside the job has sent, or 0.
+  /// The last signal that a process outside the tree has sent, or 0.
   int received_signal_ = 0;
   bool loss_logged_ = false;
   bool polling_logged_ = false;

@@ -340,11 +340,11 @@ void Runtime::perform(const core::RunEffect& effect) {
       [this](const core::Publish& request) {
         if (guard_) {
           guard_->publish(request, now_);
-          logger_->on_job_size(guard_->job_size());
+          logger_->on_tree_size(guard_->tree_size());
         }
         record_foreign_children();
       },
-      [this](const core::StopJob& request) {
+      [this](const core::StopTree& request) {
         if (guard_) guard_->stop(request);
       },
       [this](const core::Forward& request) {
@@ -427,7 +427,7 @@ void Runtime::release_inherited_resources() {
 
 void Runtime::feed_guard() {
   if (!guard_) return;
-  // When the runner kills the job, it must exclude its own lookup processes.
+  // When the runner kills the process tree, it must exclude its own lookup processes.
   if (guard_->has_taken_over()) foreign_children_.add(lookups_.children());
   std::vector<core::RunInput> inputs = guard_->tick(now_);
   if (std::exchange(guard_ready_, false)) {
@@ -442,7 +442,7 @@ void Runtime::feed_guard() {
     if (std::holds_alternative<core::Unkillable>(input)) {
       logger_->on_survivors(guard_->survivors());
     }
-    if (std::holds_alternative<core::JobEnded>(input)) logger_->on_daemons(guard_->daemons());
+    if (std::holds_alternative<core::ProcessesEnded>(input)) logger_->on_daemons(guard_->daemons());
     if (std::holds_alternative<core::StartFailed>(input) && guard_->cgroup_refused()) {
       logger_->on_cgroup_refused(context_.cgroup->path());
     }
@@ -525,7 +525,7 @@ std::vector<pid_t> Runtime::own_children() const {
   return children;
 }
 
-/// Orphans adopted while the guard is alive are foreign, because the guard adopts those of the job.
+/// Orphans adopted while the guard is alive are foreign, because the guard adopts COMMAND's.
 void Runtime::record_foreign_children() {
   if (!foreign_children_.possible()) return;
   foreign_children_.refresh(own_children(), [this] { return !guard_ || guard_->alive(); });

@@ -51,7 +51,7 @@ class Runtime {
   Runtime(const config::Config& config, const ProcessContext& context, Log& log);
   ~Runtime();
 
-  /// Call once. Returns when the job and the release have finished.
+  /// Call once. Returns when COMMAND's processes and the release have finished.
   core::Verdict run();
   /// nullopt unless a result file or metrics file is configured.
   std::optional<report::RunRecord> record() const;

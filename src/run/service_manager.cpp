@@ -114,7 +114,7 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (outlives_lease_)
       return send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
-  } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
+  } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
     // Otherwise a signal was only forwarded, and COMMAND may keep running.
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {

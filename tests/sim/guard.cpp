@@ -109,7 +109,7 @@ void Guard::when_started(std::function<void()> what) {
   });
 }
 
-void Guard::stop(const core::StopJob& request) {
+void Guard::stop(const core::StopTree& request) {
   when_started([this, request] {
     perform(schedule_->step(local(), request));
     schedule_tick();
@@ -147,7 +147,7 @@ void Guard::kill() {
 void Guard::kill_tree() {
   world_.schedule.in(world_.kill_time(), [this, number = started_] {
     end_job(job_, kKilled);
-    if (number == started_) host_.post(core::JobEnded{});
+    if (number == started_) host_.post(core::ProcessesEnded{});
   });
 }
 
@@ -169,17 +169,17 @@ void Guard::schedule_tick() {
 void Guard::perform(const core::StopEffects& effects) {
   for (const core::StopEffect effect : effects) {
     switch (effect) {
-      case core::StopEffect::signal_job:
+      case core::StopEffect::signal_session:
       case core::StopEffect::signal_tree:
         world_.record(host_.index, "job receives the stop signal");
         if (spec_.exits_on_signal) end_job_in(spec_.exit_delay, kTerminated);
-        if (world_.plan.broken.job_reported_exited) host_.post(core::JobEnded{});
+        if (world_.plan.broken.job_reported_exited) host_.post(core::ProcessesEnded{});
         break;
       case core::StopEffect::kill_tree:
         end_job_in(world_.kill_time(), kKilled);
         break;
       case core::StopEffect::report_leftovers:
-      case core::StopEffect::kill_job:
+      case core::StopEffect::kill_session:
         break;  // simulated jobs have no background processes
       case core::StopEffect::report_stop_deadline:
         world_.record(host_.index, "guard reaches the stop deadline");
@@ -192,7 +192,7 @@ void Guard::perform(const core::StopEffects& effects) {
         break;
       case core::StopEffect::finish:
         state_ = State::finished;
-        runner_gone_ ? host_.guard_ended() : host_.post(core::JobEnded{});
+        runner_gone_ ? host_.guard_ended() : host_.post(core::ProcessesEnded{});
         return;
     }
   }

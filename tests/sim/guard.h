@@ -33,7 +33,7 @@ class Guard {
   // Requests from the runner.
   void start(const core::Spawn& spawn, const Job& job);
   void publish(const core::Publish& request);
-  void stop(const core::StopJob& request);
+  void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
   void runner_gone();
   /// Called by the runner after the guard has died, to kill the rest of the job.

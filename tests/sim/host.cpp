@@ -179,7 +179,7 @@ void Host::perform(const core::RunEffect& effect) {
     guard.start(*spawn, command_.job);
   } else if (const auto* publish = std::get_if<core::Publish>(&effect)) {
     guard.publish(*publish);
-  } else if (const auto* stop = std::get_if<core::StopJob>(&effect)) {
+  } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
     guard.stop(*stop);
   } else if (const auto* forward = std::get_if<core::Forward>(&effect)) {
     guard.forward(*forward);

@@ -68,11 +68,11 @@ inline Driver in_state(State state) {
       break;
     case State::releasing:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-      static_cast<void>(d.step(JobEnded{}));
+      static_cast<void>(d.step(ProcessesEnded{}));
       break;
     case State::done:
       static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-      static_cast<void>(d.step(JobEnded{}));
+      static_cast<void>(d.step(ProcessesEnded{}));
       static_cast<void>(d.step(Released{}));
       break;
   }

@@ -22,7 +22,7 @@ Duration kept(const SupervisionConfig& c, const CommandStatus& status) {
   Driver d = running(c);
   d.now = d.now + ms(2'000);
   static_cast<void>(d.step(CommandEnded{status}));
-  const auto effects = d.step(JobEnded{});
+  const auto effects = d.step(ProcessesEnded{});
   REQUIRE(find<Release>(effects) != nullptr);
   const TimePoint until = find<Release>(effects)->keep_until;
   return until <= d.now ? Duration() : until - kT0;
@@ -51,7 +51,7 @@ TEST_CASE("a release is retried until the lease ends, and for a kept lock at lea
     static_cast<void>(d.step(Extended{d.now + left}));
     if (lost) static_cast<void>(d.step(Lost{Loss::gone}));
     static_cast<void>(d.step(CommandEnded{{.value = 0}}));
-    return find<Release>(d.step(JobEnded{}))->limit;
+    return find<Release>(d.step(ProcessesEnded{}))->limit;
   };
   const SupervisionConfig period = keeping({}, ms(60'000));
   CHECK(limit(period, false) == ms(10'000));
@@ -83,7 +83,7 @@ TEST_CASE("an unlocked run has no deadlines and sends no release") {
     static_cast<void>(d.step(Started{}));
     CHECK(d.s.wakeup().is_never());
     static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-    const auto end = d.step(JobEnded{});
+    const auto end = d.step(ProcessesEnded{});
     REQUIRE(find<Finish>(end) != nullptr);
     CHECK(find<Finish>(end)->verdict.ending == Ending::command_exited);
     CHECK(find<Finish>(end)->verdict.value == 3);
@@ -104,7 +104,7 @@ TEST_CASE("a release after a stop signal is not retried until the lease ends") {
   Driver d = running();
   static_cast<void>(d.step(SignalArrived{.number = SIGTERM}));
   static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGTERM}}));
-  CHECK(find<Release>(d.step(JobEnded{}))->limit == ms(2'000));
+  CHECK(find<Release>(d.step(ProcessesEnded{}))->limit == ms(2'000));
 }
 
 }  // namespace

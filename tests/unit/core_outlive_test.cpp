@@ -31,7 +31,7 @@ TEST_CASE("renewal, loss and expiry do not affect the running job") {
     CHECK(effect_names(d.after(ms(60'000))).empty());
     CHECK(d.s.state() == State::running);
     static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-    static_cast<void>(d.step(JobEnded{}));
+    static_cast<void>(d.step(ProcessesEnded{}));
     const auto end = d.step(Released{});
     CHECK(find<Finish>(end)->verdict.ending == Ending::command_exited);
     CHECK(find<Finish>(end)->verdict.value == 3);
@@ -42,7 +42,7 @@ TEST_CASE("--max-run still stops the job") {
   SupervisionConfig c = outliving();
   c.max_run = ms(5'000);
   Driver d = running(c);
-  CHECK(find<StopJob>(d.after(ms(5'000))) != nullptr);
+  CHECK(find<StopTree>(d.after(ms(5'000))) != nullptr);
 }
 
 }  // namespace

@@ -84,7 +84,7 @@ TEST_CASE("after the stop deadline, neither a renewal nor COMMAND's exit prevent
 
 TEST_CASE("an earlier kill deadline overrides a longer grace period") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + Duration::seconds(30)}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kLater.stop);
   CHECK(f.step(kLater.stop, GuardTick{kLater}) == Effects{E::report_stop_deadline, E::signal_tree});
   CHECK(f.step(kLater.kill, GuardTick{kLater}) == Effects{E::kill_tree});
@@ -92,15 +92,15 @@ TEST_CASE("an earlier kill deadline overrides a longer grace period") {
 
 TEST_CASE("a further stop request never postpones the kill") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
-  CHECK(f.step(kT0 + ms(100), StopJob{.kill = kT0 + ms(400)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0 + ms(100), StopTree{.kill = kT0 + ms(400)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(200), RunnerGone{}) == Effects{E::signal_tree});
   CHECK(f.wakeup(kLater) == kT0 + ms(300));
 }
 
 TEST_CASE("after a stop request, a non-empty tree is killed when the grace period ends") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
   CHECK_FALSE(f.past_stop_deadline());
@@ -108,7 +108,7 @@ TEST_CASE("after a stop request, a non-empty tree is killed when the grace perio
 
 TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
   StopSequence f(Duration(), ms(2000));
-  CHECK(f.step(kT0, StopJob{.kill = kT0}).empty());
+  CHECK(f.step(kT0, StopTree{.kill = kT0}).empty());
   CHECK(f.step(kT0, GuardTick{kLater}) == Effects{E::kill_tree});
   StopSequence gone(Duration(), ms(2000));
   CHECK(gone.step(kT0, RunnerGone{}).empty());
@@ -117,7 +117,7 @@ TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
 
 TEST_CASE("the grace period after a forwarded signal sends no second signal") {
   StopSequence f = schedule();
-  CHECK(f.step(kT0, StopJob{.kill = kT0 + ms(300), .signal = false}).empty());
+  CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300), .signal = false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
 }
 
@@ -169,14 +169,14 @@ TEST_CASE("waiting for leftovers is reported once, after one second") {
 TEST_CASE("Leftover::kill sends the stop signal, then repeats SIGKILL after the grace period") {
   StopSequence f(ms(500), ms(2000), Leftover::kill);
   CHECK(f.step(kT0, kLeftovers).empty());
-  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_job});
+  CHECK(f.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers, E::signal_session});
   CHECK(f.wakeup(kLater) == kT0 + ms(510));
   CHECK(f.step(kT0 + ms(509), GuardTick{kLater}).empty());
-  CHECK(f.step(kT0 + ms(510), GuardTick{kLater}) == Effects{E::kill_job});
+  CHECK(f.step(kT0 + ms(510), GuardTick{kLater}) == Effects{E::kill_session});
   CHECK(f.step(kT0 + ms(510), kLeftovers).empty());
   CHECK(f.wakeup(kLater) > kT0 + ms(510));
-  CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_job});
-  CHECK(f.ends_job_only());
+  CHECK(f.step(f.wakeup(kLater), GuardTick{kLater}) == Effects{E::kill_session});
+  CHECK(f.ends_session_only());
   // Daemons may keep running.
   CHECK(f.step(kT0 + ms(520), TreeStatus{true, true, false}) == Effects{E::finish});
 }
@@ -185,7 +185,7 @@ TEST_CASE("EndLeftovers terminates leftovers that are being waited for") {
   StopSequence f = schedule();
   CHECK(f.step(kT0, EndLeftovers{}).empty());  // COMMAND runs
   static_cast<void>(f.step(kT0, kLeftovers));
-  CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_job});
+  CHECK(f.step(kT0 + ms(5), EndLeftovers{}) == Effects{E::signal_session});
   CHECK(f.step(kT0 + ms(6), EndLeftovers{}).empty());
   CHECK(f.state() == StopSequence::State::ending_leftovers);
   CHECK(f.step(kT0 + ms(7), TreeStatus{true, true, false}) == Effects{E::finish});
@@ -199,7 +199,7 @@ TEST_CASE("leftovers that exit in the grace period are not killed; zero grace sk
   StopSequence no_grace(Duration(), ms(2000), Leftover::kill);
   static_cast<void>(no_grace.step(kT0, kLeftovers));
   CHECK(no_grace.step(kT0 + ms(10), kLeftovers) == Effects{E::report_leftovers});
-  CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_job});
+  CHECK(no_grace.step(kT0 + ms(10), GuardTick{kLater}) == Effects{E::kill_session});
 }
 
 TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") {
@@ -207,7 +207,7 @@ TEST_CASE("leftovers that survive SIGKILL are reported after the kill timeout") 
   static_cast<void>(f.step(kT0, kLeftovers));
   static_cast<void>(f.step(kT0 + ms(10), kLeftovers));
   static_cast<void>(f.step(kT0 + ms(510), GuardTick{kLater}));
-  CHECK(f.step(kT0 + ms(2509), GuardTick{kLater}) == Effects{E::kill_job});
+  CHECK(f.step(kT0 + ms(2509), GuardTick{kLater}) == Effects{E::kill_session});
   CHECK(f.step(kT0 + ms(2510), GuardTick{kLater}) == Effects{E::report_unkillable});
 }
 
@@ -238,7 +238,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
         static_cast<void>(f.step(kT0, kLeftovers));
         break;
       case StopSequence::State::stopping:
-        static_cast<void>(f.step(kT0, StopJob{.kill = kT0 + Duration::seconds(5)}));
+        static_cast<void>(f.step(kT0, StopTree{.kill = kT0 + Duration::seconds(5)}));
         break;
       case StopSequence::State::killing:
         static_cast<void>(f.step(kT0, GuardTick{{.stop = kT0, .kill = kT0}}));
@@ -253,7 +253,7 @@ TEST_CASE("the stop schedule follows its transition table for every state and in
   const std::vector<StopInput> inputs = {GuardTick{kLater},
                                          GuardTick{{.stop = kT0, .kill = kT0 + ms(1)}},
                                          GuardTick{{.stop = kT0, .kill = kT0}},
-                                         StopJob{.kill = kT0 + ms(10)},
+                                         StopTree{.kill = kT0 + ms(10)},
                                          RunnerGone{},
                                          TreeStatus{false, false, false},
                                          TreeStatus{true, false, false},

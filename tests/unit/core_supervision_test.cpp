@@ -51,7 +51,7 @@ TEST_CASE("supervision follows its transition table for every state and input") 
        CommandEnded{{.value = 3}},
        {{kW, ""}, {kR, ""}, {kS, ""}, {kK, ""}, {kL, ""}, {kD, ""}}},
       {"job ended",
-       JobEnded{},
+       ProcessesEnded{},
        {{kW, ""}, {kL, "release"}, {kL, "release"}, {kL, "release"}, {kL, ""}, {kD, ""}}},
       {"stop deadline",
        StopDeadlineReached{},
@@ -95,7 +95,7 @@ TEST_CASE("the result of a normal run is COMMAND's status") {
         CommandStatus{.signalled = true, .value = SIGSEGV, .dumped_core = true}}) {
     Driver d = running();
     static_cast<void>(d.step(CommandEnded{status}));
-    CHECK(find<Release>(d.step(JobEnded{}))->limit == kValid - kT0);
+    CHECK(find<Release>(d.step(ProcessesEnded{}))->limit == kValid - kT0);
     const auto effects = d.step(Released{});
     const Verdict verdict = find<Finish>(effects)->verdict;
     CHECK(verdict.ending == (status.signalled ? Ending::command_killed : Ending::command_exited));
@@ -106,7 +106,7 @@ TEST_CASE("the result of a normal run is COMMAND's status") {
 
 Verdict end_of(Driver& d) {
   static_cast<void>(d.step(CommandEnded{{.value = 0}}));
-  static_cast<void>(d.step(JobEnded{}));
+  static_cast<void>(d.step(ProcessesEnded{}));
   const auto effects = d.step(Released{});
   return find<Finish>(effects)->verdict;
 }
@@ -127,7 +127,7 @@ TEST_CASE("a loss before the job ends takes precedence over success and --max-ru
     SupervisionConfig c = config();
     c.max_run = ms(100);
     Driver d = running(c);
-    CHECK(find<StopJob>(d.after(ms(100))));
+    CHECK(find<StopTree>(d.after(ms(100))));
     static_cast<void>(d.step(StopDeadlineReached{}));
     CHECK(end_of(d).ending == Ending::lost);
   }
@@ -170,9 +170,9 @@ TEST_CASE("--max-run counts from exec and stops the job with a grace period") {
   CHECK(d.s.wakeup() == kT0 + Duration::seconds(8));
   CHECK(effect_names(d.after(ms(6999))).empty());
   const auto effects = d.after(ms(1));
-  REQUIRE(find<StopJob>(effects));
-  CHECK(find<StopJob>(effects)->signal);
-  CHECK(find<StopJob>(effects)->kill == d.now + Duration::seconds(5));
+  REQUIRE(find<StopTree>(effects));
+  CHECK(find<StopTree>(effects)->signal);
+  CHECK(find<StopTree>(effects)->kill == d.now + Duration::seconds(5));
   // The lease is kept meanwhile, and signals still reach COMMAND.
   CHECK(find<Publish>(d.step(Extended{kValid + ms(1)})));
   CHECK(find<Forward>(d.step(SignalArrived{.number = SIGTERM})));
@@ -190,14 +190,14 @@ TEST_CASE("signal forwarding depends on the sender and on whether the terminal i
     bool delivered = false;  ///< the kernel also delivered it to COMMAND
   };
   const Case cases[] = {
-      {SIGINT, true, false, true, "adopt", Recipient::job, true},
+      {SIGINT, true, false, true, "adopt", Recipient::session, true},
       {SIGINT, true, false, true, "adopt forward",
-       Recipient::job},  // COMMAND has its own process group, or has not started
-      {SIGINT, true, false, false, "adopt forward", Recipient::job},
-      {SIGINT, false, false, true, "adopt forward", Recipient::job},
-      {SIGQUIT, false, false, false, "adopt forward", Recipient::job},
-      {SIGTERM, false, false, true, "adopt forward", Recipient::job},
-      {SIGTERM, false, true, true, "", Recipient::job},  // COMMAND's own kill $PPID
+       Recipient::session},  // COMMAND has its own process group, or has not started
+      {SIGINT, true, false, false, "adopt forward", Recipient::session},
+      {SIGINT, false, false, true, "adopt forward", Recipient::session},
+      {SIGQUIT, false, false, false, "adopt forward", Recipient::session},
+      {SIGTERM, false, false, true, "adopt forward", Recipient::session},
+      {SIGTERM, false, true, true, "", Recipient::session},  // COMMAND's own kill $PPID
       {SIGHUP, false, false, false, "forward", Recipient::main},
       {SIGHUP, true, false, true, "", Recipient::main, true},
       {SIGHUP, true, false, true, "forward", Recipient::main},  // only to the session leader
@@ -240,8 +240,8 @@ TEST_CASE("a repeated TERM does not escalate to KILL, but an explicit --kill-aft
   c.kill_after_signal = true;
   Driver with = running(c);
   const auto effects = with.step(SignalArrived{.number = SIGTERM});
-  REQUIRE(find<StopJob>(effects));
-  CHECK_FALSE(find<StopJob>(effects)->signal);
+  REQUIRE(find<StopTree>(effects));
+  CHECK_FALSE(find<StopTree>(effects)->signal);
   // Every process that will be killed gets the signal first.
   CHECK(find<Forward>(effects)->to == Recipient::all);
   CHECK(effect_names(with.step(SignalArrived{.number = SIGUSR1})) == "forward");
@@ -269,14 +269,14 @@ TEST_CASE("a ^Z that misses COMMAND's process group is forwarded as STOP and und
   const auto stop = d.step(SignalArrived{.number = SIGTSTP, .from_kernel = true});
   REQUIRE(find<Forward>(stop));
   CHECK(find<Forward>(stop)->signal == SIGSTOP);
-  CHECK(find<Forward>(stop)->to == Recipient::job);
+  CHECK(find<Forward>(stop)->to == Recipient::session);
   static_cast<void>(d.step(CommandStopped{SIGSTOP}));
   CHECK(effect_names(d.step(Extended{kValid + ms(500)})) == "publish suspend");
   static_cast<void>(d.step(SignalArrived{.number = SIGCONT}));
   const auto resumed = d.step(Extended{kValid + ms(900)});
   REQUIRE(find<Forward>(resumed));
   CHECK(find<Forward>(resumed)->signal == SIGCONT);
-  CHECK(find<Forward>(resumed)->to == Recipient::job);
+  CHECK(find<Forward>(resumed)->to == Recipient::session);
 }
 
 TEST_CASE("terminal signals interrupt or suspend the wait for leftovers") {
@@ -303,7 +303,7 @@ TEST_CASE("a hangup delivered only to the runner is also forwarded to leftovers"
   CHECK(effect_names(d.step(SignalArrived{.number = SIGHUP, .from_kernel = true})) == "forward");
   const auto effects = d.step(CommandEnded{{.signalled = true, .value = SIGHUP}});
   REQUIRE(find<Forward>(effects));
-  CHECK(find<Forward>(effects)->to == Recipient::job);
+  CHECK(find<Forward>(effects)->to == Recipient::session);
 }
 
 TEST_CASE("a hung start is aborted at the first stop deadline, regardless of renewals") {
@@ -354,7 +354,7 @@ TEST_CASE("a lease lost before COMMAND started does not affect the next lease") 
   CHECK(effect_names(d.step(granted())) == "spawn");
   static_cast<void>(d.step(Started{}));
   static_cast<void>(d.step(CommandEnded{{.value = 3}}));
-  CHECK(effect_names(d.step(JobEnded{})) == "release");
+  CHECK(effect_names(d.step(ProcessesEnded{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::command_exited);
 }
@@ -372,7 +372,7 @@ TEST_CASE("a guard that hangs before exec is killed at the stop deadline, which 
   static_cast<void>(d.step(granted()));
   check_guard_killed_at(d, deadlines_for(kValid, config().timing).stop);
   CHECK(effect_names(d.step(GuardDied{})) == "kill");
-  CHECK(effect_names(d.step(JobEnded{})) == "release");
+  CHECK(effect_names(d.step(ProcessesEnded{})) == "release");
   const auto effects = d.step(Released{});
   CHECK(find<Finish>(effects)->verdict.ending == Ending::lost);
 }

@@ -66,7 +66,7 @@ TEST_CASE("a suspension can be cancelled while it waits for the renewal") {
     Driver d = running(on_terminal());
     static_cast<void>(d.step(CommandStopped{SIGTSTP}));
     static_cast<void>(d.step(CommandEnded{{.signalled = true, .value = SIGKILL}}));
-    CHECK(effect_names(d.step(JobEnded{})) == "release");
+    CHECK(effect_names(d.step(ProcessesEnded{})) == "release");
     CHECK(effect_names(d.after(ms(200))).empty());
     CHECK(d.s.wakeup().is_never());
   }

@@ -121,11 +121,11 @@ TEST_CASE("signal_main signals only the main process") {
   }
 }
 
-TEST_CASE("signal_job signals each process in the session once, in any process group") {
+TEST_CASE("signal_session signals each process in the session once, in any process group") {
   for (const bool own_group : {false, true}) {
     CAPTURE(own_group);
     in_child([own_group] {
-      expect_counts(own_group, [](ProcessTree& tree) { tree.signal_job(kCounted); }, "11101");
+      expect_counts(own_group, [](ProcessTree& tree) { tree.signal_session(kCounted); }, "11101");
     });
   }
 }
@@ -133,7 +133,7 @@ TEST_CASE("signal_job signals each process in the session once, in any process g
 TEST_CASE("repeated signals to the job are all delivered") {
   in_child([] {
     const auto thrice = [](ProcessTree& tree) {
-      for (int i = 0; i < 3; ++i) tree.signal_job(kCounted);
+      for (int i = 0; i < 3; ++i) tree.signal_session(kCounted);
     };
     expect_counts(false, thrice, "33303");
   });
@@ -148,14 +148,14 @@ TEST_CASE("signal_all signals every descendant once, in any session") {
   }
 }
 
-TEST_CASE("signal_job still works after the main process has exited") {
+TEST_CASE("signal_session still works after the main process has exited") {
   in_child([] {
     const test::Shared<Members> members;
     ProcessTree tree({.main = start_members(*members, false)});
     (*members)[kMain].last = 1;  // it is killed and cannot acknowledge
     tree.signal_main(SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] { return tree.tree_status().main_ended; }));
-    tree.signal_job(kCounted);
+    tree.signal_session(kCounted);
     EXPECT_IN_CHILD(counts(*members) == "01101");
     end_all(tree);
   });
@@ -169,7 +169,7 @@ TEST_CASE("nothing outside the tree gets a signal") {
     ::sigaddset(&counted, kCounted);
     ::sigprocmask(SIG_BLOCK, &counted, nullptr);
     ProcessTree tree({.main = start_members(*members, false)});
-    tree.signal_job(kCounted);
+    tree.signal_session(kCounted);
     tree.signal_all(kCounted);
     tree.signal_main(kCounted);
     sigset_t pending;

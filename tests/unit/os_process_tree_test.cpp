@@ -160,7 +160,7 @@ TEST_CASE("neither job nor tree is empty while the main process runs") {
     // Polling also reaps the other child.
     EXPECT_IN_CHILD(wait_until([&] {
       const TreeStatus status = tree.tree_status();
-      EXPECT_IN_CHILD(!status.main_ended && !status.job_empty && !status.tree_empty);
+      EXPECT_IN_CHILD(!status.main_ended && !status.session_empty && !status.tree_empty);
       return is_gone(other);
     }));
     EXPECT_IN_CHILD(!tree.main_exit());
@@ -185,7 +185,7 @@ TEST_CASE("the main process is not reaped while other descendants are alive") {
     for (int i = 0; i < 10; ++i) {
       const TreeStatus status = tree.tree_status();
       // A process in a session of its own has left the job, not the tree.
-      EXPECT_IN_CHILD(status.main_ended && status.job_empty && !status.tree_empty);
+      EXPECT_IN_CHILD(status.main_ended && status.session_empty && !status.tree_empty);
     }
     EXPECT_IN_CHILD(!tree.main_reaped());
     const auto stat = test::process_stat(main);
@@ -214,17 +214,17 @@ TEST_CASE("the job is not empty while a child or grandchild of the main process 
     EXPECT_IN_CHILD(wait_for_status(tree, main_over));
     // The child has been reparented to this process; the grandchild has not.
     const TreeStatus both = tree.tree_status();
-    EXPECT_IN_CHILD(!both.job_empty && !both.tree_empty);
+    EXPECT_IN_CHILD(!both.session_empty && !both.tree_empty);
     ::kill(state->pids[1], SIGKILL);
     EXPECT_IN_CHILD(wait_until([&] {
       const TreeStatus adopted = tree.tree_status();
-      EXPECT_IN_CHILD(!adopted.job_empty && !adopted.tree_empty);
+      EXPECT_IN_CHILD(!adopted.session_empty && !adopted.tree_empty);
       return is_gone(state->pids[1]);
     }));
     ::kill(state->pids[0], SIGKILL);
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.tree_empty; }));
     const TreeStatus none = tree.tree_status();
-    EXPECT_IN_CHILD(none.main_ended && none.job_empty && none.tree_empty);
+    EXPECT_IN_CHILD(none.main_ended && none.session_empty && none.tree_empty);
   });
 }
 
@@ -245,9 +245,9 @@ TEST_CASE("a session created by the main process belongs to the job") {
     ProcessTree tree({.main = main});
     state->go = true;
     EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.main_ended; }));
-    EXPECT_IN_CHILD(!tree.tree_status().job_empty);
-    tree.signal_job(SIGKILL);
-    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.job_empty; }));
+    EXPECT_IN_CHILD(!tree.tree_status().session_empty);
+    tree.signal_session(SIGKILL);
+    EXPECT_IN_CHILD(wait_for_status(tree, [](const auto& c) { return c.session_empty; }));
     EXPECT_IN_CHILD(is_gone(state->pids[0]));
     EXPECT_IN_CHILD(!is_gone(state->pids[1]));
     EXPECT_IN_CHILD(kill_until_empty(tree));
@@ -273,8 +273,8 @@ TEST_CASE("signalling an empty tree does nothing") {
   in_child([] {
     ProcessTree tree({});
     EXPECT_IN_CHILD(tree.tree_status().tree_empty);
-    EXPECT_IN_CHILD(tree.tree_status().job_empty);
-    tree.signal_job(SIGKILL);
+    EXPECT_IN_CHILD(tree.tree_status().session_empty);
+    tree.signal_session(SIGKILL);
     tree.signal_all(SIGKILL);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
   });
@@ -287,7 +287,7 @@ TEST_CASE("the main process and its group are not signalled after it is reaped")
     EXPECT_IN_CHILD(tree.main_reaped());
     // An accidental kill(-1) or kill(0) would kill the test.
     tree.signal_main(SIGKILL);
-    tree.signal_job(SIGKILL);
+    tree.signal_session(SIGKILL);
     EXPECT_IN_CHILD(tree.kill_all() == 0);
   });
 }

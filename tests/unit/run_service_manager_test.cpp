@@ -132,12 +132,12 @@ TEST_CASE("STOPPING is sent once with a timeout extension, but not for a forward
     NotifyFixture fixture(options());
     fixture.input(core::Begin{});
     fixture.input(core::Started{});
-    fixture.effect(core::Forward{.signal = SIGTERM, .to = core::Recipient::job});
-    fixture.effect(core::StopJob{.kill = fixture.now, .signal = false});
+    fixture.effect(core::Forward{.signal = SIGTERM, .to = core::Recipient::session});
+    fixture.effect(core::StopTree{.kill = fixture.now, .signal = false});
     CHECK(!contains(fixture.sent(), "STOPPING"));
     if (i < inputs.size()) fixture.input(inputs[i]);
     if (i == inputs.size()) fixture.effect(core::Lost{core::Loss::gone});
-    if (i > inputs.size()) fixture.effect(core::StopJob{.kill = fixture.now, .signal = true});
+    if (i > inputs.size()) fixture.effect(core::StopTree{.kill = fixture.now, .signal = true});
     // After COMMAND's exit, STOPPING is delayed.
     if (i == 2) CHECK(fixture.sent() == "");
     fixture.wake_until(fixture.now + Duration::seconds(1));
