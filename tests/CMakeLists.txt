@@ -109,9 +109,9 @@ set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
-set(readers base/duration base/utf8 redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
+set(readers base/duration redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
   store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
-  schedule/cron schedule/dialects schedule/occurrence schedule/time_zone base/path base/small_file
+  schedule/cron schedule/dialects schedule/occurrence schedule/time_zone base/files
   store/history store/notices core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})

@@ -14,7 +14,7 @@
 #include <utility>
 
 #include "base/json.h"
-#include "base/utf8.h"
+#include "base/printable.h"
 
 namespace redlock {
 namespace {

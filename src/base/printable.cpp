@@ -1,8 +1,8 @@
 #include "base/printable.h"
 
-#include <cstdint>
+#include <fmt/format.h>
 
-#include "base/utf8.h"
+#include <cstdint>
 
 namespace redlock {
 namespace {
@@ -11,6 +11,10 @@ namespace {
 std::size_t character_length(std::string_view text) {
   const Utf8Character character = first_character(text);
   return is_control(character.code_point) ? 0 : character.bytes;
+}
+
+bool is_continuation(char c) {
+  return (static_cast<unsigned char>(c) & 0xC0U) == 0x80U;
 }
 
 }  // namespace
@@ -35,6 +39,35 @@ std::string printable(std::string_view text, std::size_t limit) {
 std::string printable(Duration duration) {
   const std::int64_t ms = (duration + Duration::microseconds(500)).ms();
   return ms % 1000 == 0 ? std::to_string(ms / 1000) + "s" : std::to_string(ms) + "ms";
+}
+
+Utf8Character first_character(std::string_view text) {
+  const auto first = static_cast<unsigned char>(text.front());
+  if (first < 0x80) return {.bytes = 1, .code_point = first};
+  const std::size_t length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
+  if (first < 0xC2 || first > 0xF4 || text.size() < length) return {};
+  std::uint32_t code_point = first & (0xFFU >> (length + 1));
+  for (std::size_t i = 1; i < length; ++i) {
+    if (!is_continuation(text[i])) return {};
+    code_point = (code_point << 6U) | (static_cast<unsigned char>(text[i]) & 0x3FU);
+  }
+  const bool overlong =
+      (length == 3 && code_point < 0x800) || (length == 4 && code_point < 0x10000);
+  const bool surrogate = code_point >= 0xD800 && code_point <= 0xDFFF;
+  if (overlong || surrogate || code_point > 0x10FFFF) return {};
+  return {.bytes = length, .code_point = code_point};
+}
+
+bool is_control(std::uint32_t code_point) {
+  return code_point < 0x20 || (code_point >= 0x7F && code_point <= 0x9F) ||
+         (code_point >= 0x2028 && code_point <= 0x202E) || code_point == 0x061C ||
+         code_point == 0x200E || code_point == 0x200F ||
+         (code_point >= 0x2066 && code_point <= 0x2069) || code_point == 0xFEFF ||
+         (code_point >= 0xE0000 && code_point <= 0xE007F);
+}
+
+std::string escaped_byte(char byte) {
+  return fmt::format("\\x{:02x}", static_cast<unsigned char>(byte));
 }
 
 }  // namespace redlock

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/files.h"
 #include "base/printable.h"
 #include "base/result.h"
-#include "base/small_file.h"
 #include "base/text.h"
 #include "cli/suggestions.h"
 

@@ -8,8 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/path.h"
-#include "base/small_file.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "redis/url.h"
 

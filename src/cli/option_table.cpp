@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/duration.h"
-#include "base/path.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "redis/url.h"
 

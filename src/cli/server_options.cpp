@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/path.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "cli/settings.h"
 #include "redis/url.h"

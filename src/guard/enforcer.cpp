@@ -7,8 +7,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "os/child_process.h"
 #include "os/clock.h"
-#include "os/seccomp.h"
 
 namespace redlock::guard {
 namespace {

@@ -18,10 +18,10 @@
 #include "base/assert.h"
 #include "guard/enforcer.h"
 #include "guard/nesting.h"
+#include "os/child_process.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
 #include "os/procfs.h"
-#include "os/seccomp.h"
 #include "os/spawn.h"
 
 namespace redlock::guard {

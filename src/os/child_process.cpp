@@ -1,8 +1,10 @@
 #include "os/child_process.h"
 
 #include <fcntl.h>
+#include <linux/seccomp.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/prctl.h>
 #include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -13,7 +15,7 @@
 #include <climits>
 #include <utility>
 
-#include "base/small_file.h"
+#include "base/files.h"
 #include "os/descriptors.h"
 #include "os/signals.h"
 
@@ -122,6 +124,20 @@ std::optional<Output> capture_output(const char* const* argv, Until until, std::
   }
   output.status = drain_and_wait(*child);
   return output;
+}
+
+bool is_seccomp_safe(void (*call)()) {
+  if (::prctl(PR_GET_SECCOMP, 0, 0, 0, 0) != SECCOMP_MODE_FILTER) return true;
+  const pid_t child = ::fork();
+  if (child == 0) {
+    // Avoid a core dump if the filter kills the child.
+    ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
+    call();
+    ::_exit(0);
+  }
+  int status = 0;
+  while (child > 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) continue;
+  return child > 0 && WIFEXITED(status);
 }
 
 }  // namespace redlock::os

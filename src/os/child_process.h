@@ -1,5 +1,5 @@
-// Short-lived child processes that send their result through a pipe. Work that may block runs in
-// one, so that the caller can stop waiting for it.
+// Short-lived child processes for work that may block or be fatal, so that the caller can stop
+// waiting for it or survive it.
 #pragma once
 
 #include <sys/types.h>
@@ -56,5 +56,9 @@ enum class Until { end, line_end };
 /// once it has reached `until` or exceeds `max_bytes`; the text may extend beyond either. Returns
 /// nullopt and sets errno if pipe or fork fails.
 std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes);
+
+/// Whether `call` can run without being killed by a seccomp(2) filter, such as systemd's
+/// SystemCallFilter=. If a filter is active, tries it in a child; returns false if fork fails.
+bool is_seccomp_safe(void (*call)());
 
 }  // namespace redlock::os

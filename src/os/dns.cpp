@@ -11,8 +11,8 @@
 #include <optional>
 #include <string_view>
 
+#include "base/files.h"
 #include "base/linkage.h"
-#include "base/small_file.h"
 #include "base/text.h"
 #include "os/child_process.h"
 

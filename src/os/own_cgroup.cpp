@@ -12,8 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/path.h"
-#include "base/small_file.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "os/cgroup.h"
 

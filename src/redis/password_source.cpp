@@ -7,8 +7,8 @@
 #include <cstring>
 #include <string_view>
 
+#include "base/files.h"
 #include "base/printable.h"
-#include "base/small_file.h"
 #include "os/child_process.h"
 
 namespace redlock::redis {

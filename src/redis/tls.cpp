@@ -18,10 +18,9 @@
 #include <system_error>
 #include <utility>
 
+#include "base/files.h"
 #include "base/linkage.h"
-#include "base/path.h"
 #include "base/printable.h"
-#include "base/small_file.h"
 #include "base/text.h"
 #include "os/file_stamp.h"
 #include "redis/endpoint.h"

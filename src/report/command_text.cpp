@@ -11,8 +11,7 @@
 #include <string_view>
 
 #include "base/assert.h"
-#include "base/path.h"
-#include "base/small_file.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "os/procfs.h"
 #include "redis/url.h"

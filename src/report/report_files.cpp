@@ -17,9 +17,8 @@
 #include <string_view>
 #include <utility>
 
-#include "base/path.h"
+#include "base/files.h"
 #include "base/printable.h"
-#include "base/small_file.h"
 #include "base/unique_fd.h"
 #include "os/child_process.h"
 #include "os/clock.h"

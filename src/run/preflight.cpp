@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/path.h"
+#include "base/files.h"
 #include "base/text.h"
 #include "base/unique_fd.h"
 #include "guard/nesting.h"

@@ -14,9 +14,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/path.h"
+#include "base/files.h"
 #include "base/printable.h"
-#include "base/small_file.h"
 #include "base/text.h"
 
 namespace redlock::schedule {

@@ -9,7 +9,7 @@
 
 #include <cstddef>
 
-#include "os/seccomp.h"
+#include "os/child_process.h"
 
 TEST_SUITE_BEGIN("os.seccomp");
 

@@ -1,0 +1,58 @@
+// Paths, and reading user-specified files of any type with a timeout and a size limit.
+// std::filesystem is avoided because it links in the large C++ locale code.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "base/unique_fd.h"
+
+namespace redlock {
+
+/// The part of `path` after its last slash; all of it if there is none.
+inline std::string_view file_name_of(std::string_view path) {
+  return path.substr(path.rfind('/') + 1);  // npos + 1 is 0
+}
+
+/// The working directory; empty on failure.
+std::string current_directory();
+
+/// Resolves `path` against the working directory; returns it unchanged if that is unknown.
+std::string absolute_path(const std::string& path);
+
+/// The target of the symbolic link `path`; empty on failure.
+std::string read_symlink(const std::string& path);
+
+/// The paths that execvp(3) tries for `name`, in order: `name` itself if it contains a slash,
+/// otherwise one for each element of `search_path`, the value of PATH, which may be nullptr.
+std::vector<std::string> program_paths(const std::string& name, const char* search_path);
+
+/// Whether one of program_paths() is an executable file.
+bool is_program(const std::string& name, const char* search_path);
+
+/// Waits until a read of `fd` would not block. Returns false on timeout or if poll(2) fails.
+bool wait_readable(int fd, Duration timeout);
+
+/// Reads a file or pipe to EOF. Fails if it exceeds `max_bytes` or if no data arrives before the
+/// timeout. The error message does not include the path.
+Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes);
+
+/// A file that a library can open as `name` and read to EOF for the lifetime of this object.
+struct LibraryFile {
+  std::string name;
+  /// An in-memory copy if the source is a pipe, which can be read only once; otherwise invalid.
+  UniqueFd copy;
+};
+/// Fails if `path` is too large or is neither a regular file nor a pipe. A missing file is left for
+/// the library to report.
+Result<LibraryFile> prepare_library_file(const std::string& path);
+
+bool is_pipe(const std::string& path);
+
+bool is_regular_file(const std::string& path);
+
+}  // namespace redlock
