@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <signal.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,7 +14,7 @@
 #include <vector>
 
 #include "base/printable.h"
-#include "base/unique_fd.h"
+#include "os/child_process.h"
 #include "os/descriptors.h"
 #include "os/dns.h"
 
@@ -33,17 +32,16 @@ class ForkedLookup : public Lookups::Lookup {
   ~ForkedLookup() override { kill_child(); }
 
   void start(const Work& work) {
-    int ends[2];
-    if (::pipe2(ends, O_CLOEXEC) != 0) return fail_later();
-    output_.reset(ends[0]);
-    UniqueFd out(ends[1]);
     const pid_t parent = ::getpid();
-    child_ = ::fork();
-    if (child_ == 0) run(work, out.get(), parent);
-    out.reset();
-    if (child_ > 0) children_.push_back(child_);
-    // A failed fork appears as an immediate EOF.
-    loop_.watch(output_.get(), {.readable = true}, [this](os::Readiness) { read(); });
+    if (auto child = os::PipedChild::start([&](int out) { run(work, out, parent); })) {
+      child_ = std::move(*child);
+      children_.push_back(child_.pid);
+    } else {
+      // An immediate EOF reports the failure from the event loop rather than synchronously.
+      child_.pipe.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
+    }
+    if (child_.pipe)
+      loop_.watch(child_.pipe.get(), {.readable = true}, [this](os::Readiness) { read(); });
   }
 
  private:
@@ -62,22 +60,8 @@ class ForkedLookup : public Lookups::Lookup {
     ::_exit(written ? 0 : 1);
   }
 
-  void fail_later() {
-    // An immediate EOF reports the failure from the event loop rather than synchronously.
-    output_.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-    if (output_) {
-      loop_.watch(output_.get(), {.readable = true}, [this](os::Readiness) { read(); });
-    }
-  }
-
   void read() {
-    char buffer[4096];
-    const ssize_t got = ::read(output_.get(), buffer, sizeof buffer);
-    if (got < 0 && errno == EINTR) return;
-    if (got > 0) {
-      text_.append(buffer, static_cast<std::size_t>(got));
-      return;
-    }
+    if (child_.read(text_)) return;
     kill_child();
     // The callback may destroy this object.
     const Done done = std::move(done_);
@@ -86,21 +70,19 @@ class ForkedLookup : public Lookups::Lookup {
   }
 
   void kill_child() {
-    if (output_) loop_.unwatch(output_.get());
-    output_.reset();
-    if (child_ <= 0) return;
-    ::kill(-child_, SIGKILL);
-    ::kill(child_, SIGKILL);
-    ::waitpid(child_, nullptr, 0);
-    std::erase(children_, child_);
-    child_ = 0;
+    if (child_.pipe) loop_.unwatch(child_.pipe.get());
+    child_.pipe.reset();
+    if (child_.pid == 0) return;
+    ::kill(-child_.pid, SIGKILL);
+    child_.kill();
+    child_.wait();
+    std::erase(children_, std::exchange(child_.pid, 0));
   }
 
   os::EventLoop& loop_;
   std::vector<pid_t>& children_;
   Done done_;
-  UniqueFd output_;
-  pid_t child_ = 0;
+  os::PipedChild child_;
   std::string text_;
 };
 
