@@ -14,7 +14,6 @@
 #include <new>
 #include <utility>
 
-#include "base/assert.h"
 #include "os/clock.h"
 #include "os/procfs.h"
 #include "os/spawn.h"
@@ -80,7 +79,7 @@ int Handle::allow_start() {
   // Must be sampled after the guard's fork and before COMMAND's, or a ^C could be lost or delivered
   // twice. Later signals to the group also reach the guard, where os::spawn() accounts for them.
   page_->missed = os::pending_signals();
-  send({.type = MessageType::start, .number = group_leader_});
+  send({.type = Request::Type::start, .number = group_leader_});
   check_exec_at_ = os::boot_now() + kExecCheckInterval;
   return 0;
 }
@@ -96,7 +95,7 @@ std::vector<core::RunInput> Handle::read() {
   reaped_ = reaped_ || died;
   // There is no need to wait for the guard's exit after its last message.
   while (link_ && !finished_) {
-    Message message;
+    Event message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && !died && (errno == EAGAIN || errno == EINTR)) break;
     // The guard exited with unread messages. The error is reported once, and the guard's last
@@ -128,30 +127,30 @@ void Handle::reap_group_leader() {
   if (group_leader_ > 0) ::waitpid(std::exchange(group_leader_, 0), nullptr, 0);
 }
 
-void Handle::handle_message(const Message& message, std::vector<core::RunInput>& inputs) {
+void Handle::handle_message(const Event& message, std::vector<core::RunInput>& inputs) {
   // Any message implies that COMMAND has joined its process group or never will.
   reap_group_leader();
   switch (message.type) {
-    case MessageType::started:
+    case Event::Type::started:
       command_ = message.pids.front();
       resend_missed_signals();
       inputs.emplace_back(core::Started{});
       break;
-    case MessageType::exec_failed:
+    case Event::Type::exec_failed:
       finished_ = true;
       inputs.emplace_back(core::ExecFailed{message.number});
       break;
-    case MessageType::declined:
+    case Event::Type::declined:
       finished_ = true;
       inputs.emplace_back(core::StartDeclined{});
       break;
-    case MessageType::cgroup_refused:
-    case MessageType::start_failed:
-      cgroup_refused_ = message.type == MessageType::cgroup_refused;
+    case Event::Type::cgroup_refused:
+    case Event::Type::start_failed:
+      cgroup_refused_ = message.type == Event::Type::cgroup_refused;
       finished_ = true;
       inputs.emplace_back(core::StartFailed{message.number});
       break;
-    case MessageType::stop_changed: {
+    case Event::Type::stop_changed: {
       // Reset before stopped_by is read, so that a later change sends a new message.
       page_->stop_change_pending.store(false);
       const int signal = page_->stopped_by.load();
@@ -162,37 +161,30 @@ void Handle::handle_message(const Message& message, std::vector<core::RunInput>&
       }
       break;
     }
-    case MessageType::ended:
+    case Event::Type::ended:
       inputs.emplace_back(core::CommandEnded{{.signalled = message.signalled,
                                               .value = message.number,
                                               .dumped_core = message.dumped_core}});
       break;
-    case MessageType::leftovers:
+    case Event::Type::leftovers:
       record_survivors(message);
       leftovers_reported_ = true;
       break;
-    case MessageType::daemons:
+    case Event::Type::daemons:
       daemons_.assign(message.pids.begin(), std::ranges::find(message.pids, 0));
       break;
-    case MessageType::unkillable:
+    case Event::Type::unkillable:
       record_survivors(message);
       finished_ = true;
       inputs.emplace_back(core::Unkillable{});
       break;
-    case MessageType::stop_deadline:
+    case Event::Type::stop_deadline:
       inputs.emplace_back(core::StopDeadlineReached{});
       break;
-    case MessageType::finished:
+    case Event::Type::finished:
       finished_ = true;
       inputs.emplace_back(core::ProcessesEnded{});
       break;
-    case MessageType::start:
-    case MessageType::signal:
-    case MessageType::gather:
-    case MessageType::end_leftovers:
-    case MessageType::stop:
-    case MessageType::wake:
-      RR_UNREACHABLE();
   }
 }
 
@@ -218,16 +210,16 @@ void Handle::resend_missed_signals() {
   const std::uint64_t missed = (page_->missed.load() & (assumed_delivered_ | kSuspend)) |
                                (continued_at_start_ ? kSuspend : 0);
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
-    if ((missed >> signal & 1U) != 0) send({.type = MessageType::signal, .number = signal});
+    if ((missed >> signal & 1U) != 0) send({.type = Request::Type::signal, .number = signal});
   }
 }
 
-void Handle::record_survivors(const Message& message) {
+void Handle::record_survivors(const Event& message) {
   survivors_ = {.list = message.pids, .count = 0};
   for (const pid_t pid : message.pids) survivors_.count += pid != 0 ? 1 : 0;
 }
 
-void Handle::send(const Message& message) {
+void Handle::send(const Request& message) {
   if (!link_) return;
   // This fails if the guard is dead, which read() detects, or if the socket buffer is full, in
   // which case the deadlines still apply.
@@ -252,17 +244,17 @@ void Handle::publish(const core::Publish& request, TimePoint now) {
   page_->kill_at = request.deadlines.kill.ns();
   page_->stop_at = stop.ns();
   os::set_timer(stop_timer_.get(), stop);
-  if (request.urgent) send({.type = MessageType::wake});
+  if (request.urgent) send({.type = Request::Type::wake});
 }
 
 void Handle::stop(const core::StopTree& request) {
-  send({.type = MessageType::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
+  send({.type = Request::Type::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
 }
 
 void Handle::forward(const core::Forward& request) {
   // Cancel a pending start instead of starting COMMAND only to terminate it.
   if (command_ == 0 && request.to != core::Recipient::main) page_->latest_start = 0;
-  send({.type = MessageType::signal, .number = request.signal, .to = request.to});
+  send({.type = Request::Type::signal, .number = request.signal, .to = request.to});
 }
 
 bool Handle::alive() const {

@@ -62,8 +62,8 @@ class Handle : private EnforcerListener {
   void publish(const core::Publish& request, TimePoint now);
   void stop(const core::StopTree& request);
   void forward(const core::Forward& request);
-  void gather() { send({.type = MessageType::gather}); }
-  void end_leftovers() { send({.type = MessageType::end_leftovers}); }
+  void gather() { send({.type = Request::Type::gather}); }
+  void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
 
   /// False as soon as the guard starts to exit, after which its children may be the runner's.
   bool alive() const;
@@ -79,12 +79,12 @@ class Handle : private EnforcerListener {
   int allow_start();
   void count_tree(TimePoint now);
 
-  void send(const Message& message);
-  void handle_message(const Message& message, std::vector<core::RunInput>& inputs);
+  void send(const Request& message);
+  void handle_message(const Event& message, std::vector<core::RunInput>& inputs);
   void resend_missed_signals();
   void check_exec(TimePoint now);
   void handle_death(std::vector<core::RunInput>& inputs);
-  void record_survivors(const Message& message);
+  void record_survivors(const Event& message);
   void reap();
   void reap_group_leader();
 

@@ -63,22 +63,22 @@ class Process : private EnforcerListener {
   void arm(TimePoint when);
   core::Deadlines deadlines() const;
   core::Deadlines timer_deadlines() const;
-  void send(Message message);
-  void send(MessageType type, const Pids& pids);
+  void send(Event message);
+  void send(Event::Type type, const Pids& pids);
   void report_stop_change(int signal);
   void wake_runner();
 
   void on_ended(const os::ChildExit& end) override;
-  void on_leftovers(const Pids& pids) override { send(MessageType::leftovers, pids); }
-  void on_daemons(const Pids& pids) override { send(MessageType::daemons, pids); }
+  void on_leftovers(const Pids& pids) override { send(Event::Type::leftovers, pids); }
+  void on_daemons(const Pids& pids) override { send(Event::Type::daemons, pids); }
   void on_stopped(int signal) override { report_stop_change(signal); }
   void on_continued() override;
   void on_stop_deadline() override {
     page_.stop_deadline_passed.store(true);
-    send({.type = MessageType::stop_deadline});
+    send({.type = Event::Type::stop_deadline});
   }
-  void on_unkillable(const Pids& pids) override { send(MessageType::unkillable, pids); }
-  void on_finished() override { send({.type = MessageType::finished}); }
+  void on_unkillable(const Pids& pids) override { send(Event::Type::unkillable, pids); }
+  void on_finished() override { send({.type = Event::Type::finished}); }
 
   const Spec& spec_;
   UniqueFd link_;
@@ -134,11 +134,11 @@ bool Process::open_descriptors() {
 /// Waits for Handle::allow_start() and returns COMMAND's process group. Exits if the runner dies.
 pid_t Process::wait_for_start() {
   for (;;) {
-    Message message;
+    Request message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, 0);
     if (received < 0 && errno == EINTR) continue;
     if (received != sizeof message) ::_exit(0);
-    if (message.type == MessageType::start) return message.number;
+    if (message.type == Request::Type::start) return message.number;
   }
 }
 
@@ -146,7 +146,7 @@ pid_t Process::wait_for_start() {
 pid_t Process::start_command(const ExecArguments& command) {
   // Opened first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
-    send({.type = MessageType::start_failed, .number = errno});
+    send({.type = Event::Type::start_failed, .number = errno});
     return 0;
   }
   const pid_t group = wait_for_start();
@@ -162,19 +162,19 @@ pid_t Process::start_command(const ExecArguments& command) {
                  .kill_at = &page_.kill_at});
   switch (result.status) {
     case os::SpawnStatus::started:
-      send({.type = MessageType::started, .pids = {result.pid}});
+      send({.type = Event::Type::started, .pids = {result.pid}});
       return result.pid;
     case os::SpawnStatus::too_late:
-      send({.type = MessageType::declined});
+      send({.type = Event::Type::declined});
       return 0;
     case os::SpawnStatus::exec_failed:
-      send({.type = MessageType::exec_failed, .number = result.error});
+      send({.type = Event::Type::exec_failed, .number = result.error});
       return 0;
     case os::SpawnStatus::cgroup_refused:
-      send({.type = MessageType::cgroup_refused, .number = result.error});
+      send({.type = Event::Type::cgroup_refused, .number = result.error});
       return 0;
     case os::SpawnStatus::fork_failed:
-      send({.type = MessageType::start_failed, .number = result.error});
+      send({.type = Event::Type::start_failed, .number = result.error});
       return 0;
   }
   RR_UNREACHABLE();
@@ -233,7 +233,7 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
   // Bounded, so that a flood of messages cannot delay the deadline checks.
   constexpr int kMaxMessages = 64;
   for (int left = kMaxMessages; left > 0; --left) {
-    Message message;
+    Request message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (received != sizeof message) {
@@ -242,35 +242,23 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
       return;
     }
     switch (message.type) {
-      case MessageType::signal:
+      case Request::Type::signal:
         enforcer.forward({.signal = message.number, .to = message.to});
         break;
-      case MessageType::gather:
+      case Request::Type::gather:
         enforcer.gather();
         break;
-      case MessageType::end_leftovers:
+      case Request::Type::end_leftovers:
         enforcer.end_leftovers(now);
         break;
-      case MessageType::stop:
+      case Request::Type::stop:
         enforcer.stop(now,
                       {.kill = TimePoint::from_ns(message.time), .signal = message.number != 0});
         break;
-      case MessageType::wake:
+      case Request::Type::wake:
         enforcer.tick(now, deadlines());
         break;
-      case MessageType::start:
-      case MessageType::started:
-      case MessageType::exec_failed:
-      case MessageType::declined:
-      case MessageType::cgroup_refused:
-      case MessageType::start_failed:
-      case MessageType::stop_changed:
-      case MessageType::ended:
-      case MessageType::leftovers:
-      case MessageType::daemons:
-      case MessageType::stop_deadline:
-      case MessageType::unkillable:
-      case MessageType::finished:
+      case Request::Type::start:
         break;
     }
   }
@@ -292,20 +280,20 @@ core::Deadlines Process::timer_deadlines() const {
   return stop_timer_fired_ ? deadlines() : core::Deadlines();
 }
 
-void Process::send(Message message) {
+void Process::send(Event message) {
   // Never block on a runner that has died or is not reading.
   if (link_) {
     static_cast<void>(::send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL));
   }
 }
 
-void Process::send(MessageType type, const Pids& pids) {
+void Process::send(Event::Type type, const Pids& pids) {
   send({.type = type, .pids = pids.list});
 }
 
 void Process::report_stop_change(int signal) {
   page_.stopped_by.store(signal);
-  if (!page_.stop_change_pending.exchange(true)) send({.type = MessageType::stop_changed});
+  if (!page_.stop_change_pending.exchange(true)) send({.type = Event::Type::stop_changed});
 }
 
 /// On a terminal the runner stops together with COMMAND, and would stay stopped if only COMMAND is
@@ -325,7 +313,7 @@ void Process::wake_runner() {
 }
 
 void Process::on_ended(const os::ChildExit& end) {
-  send({.type = MessageType::ended,
+  send({.type = Event::Type::ended,
         .number = end.value,
         .signalled = end.signalled,
         .dumped_core = end.dumped_core});

@@ -43,40 +43,46 @@ struct SharedPage {
   static_assert(std::atomic<std::int64_t>::is_always_lock_free);
 };
 
-enum class MessageType : std::uint32_t {
-  // Runner to guard.
-  start,          ///< start COMMAND; number: its process group, or 0 for the guard's
-  signal,         ///< number, to
-  gather,         ///< add COMMAND's current descendants to the session
-  end_leftovers,  ///< terminate leftover processes
-  stop,           ///< time: kill deadline; number: whether to send the stop signal
-  wake,           ///< the page holds an earlier deadline
-  // Guard to runner.
-  started,         ///< pids[0]: COMMAND
-  exec_failed,     ///< number: errno
-  declined,        ///< latest_start has passed
-  cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
-  start_failed,    ///< number: errno
-  stop_changed,    ///< see stopped_by
-  ended,           ///< number: exit status or signal; signalled, dumped_core
-  leftovers,       ///< pids: processes of the session that outlive COMMAND
-  daemons,         ///< pids: processes that have left the session and outlive it
-  stop_deadline,   ///< see stop_at
-  unkillable,      ///< pids: processes that survived SIGKILL
-  finished,        ///< the session has ended and the guard is about to exit
+/// A message from the runner to the guard.
+struct Request {
+  enum class Type {
+    start,          ///< start COMMAND; number: its process group, or 0 for the guard's
+    signal,         ///< number, to
+    gather,         ///< add COMMAND's current descendants to the session
+    end_leftovers,  ///< terminate leftover processes
+    stop,           ///< time: kill deadline; number: whether to send the stop signal
+    wake,           ///< the page holds an earlier deadline
+  };
+  Type type = Type::wake;
+  int number = 0;
+  core::Recipient to = core::Recipient::main;
+  std::int64_t time = 0;
 };
 
-struct Message {
-  MessageType type = MessageType::wake;
-  std::int32_t number = 0;
-  core::Recipient to = core::Recipient::main;
+/// A message from the guard to the runner.
+struct Event {
+  enum class Type {
+    started,         ///< pids[0]: COMMAND
+    exec_failed,     ///< number: errno
+    declined,        ///< latest_start has passed
+    cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
+    start_failed,    ///< number: errno
+    stop_changed,    ///< see stopped_by
+    ended,           ///< number: exit status or signal; signalled, dumped_core
+    leftovers,       ///< pids: processes of the session that outlive COMMAND
+    daemons,         ///< pids: processes that have left the session and outlive it
+    stop_deadline,   ///< see stop_at
+    unkillable,      ///< pids: processes that survived SIGKILL
+    finished,        ///< the session has ended and the guard is about to exit
+  };
+  Type type = Type::finished;
+  int number = 0;
   bool signalled = false;
   bool dumped_core = false;
-  std::int64_t time = 0;
   /// Truncated if there are more; unused entries are 0.
   std::array<pid_t, 8> pids{};
 };
-static_assert(std::is_trivially_copyable_v<Message>);
+static_assert(std::is_trivially_copyable_v<Request> && std::is_trivially_copyable_v<Event>);
 
 /// The guard's process name.
 inline constexpr char kProcessName[] = "redlock-guard";
