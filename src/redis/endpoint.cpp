@@ -14,6 +14,7 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
+#include "base/text.h"
 
 namespace redlock::redis {
 namespace {
@@ -49,8 +50,7 @@ Address socket_address(const std::string& path) {
 
 /// Numeric addresses get their shortest form; names are lowercased and lose a trailing dot.
 std::string canonical_host(std::string host) {
-  std::transform(host.begin(), host.end(), host.begin(),
-                 [](unsigned char c) { return static_cast<char>(std::tolower(c)); });
+  host = ascii_lower(host);
   if (host.size() > 1 && host.back() == '.') host.pop_back();
   if (host == "localhost") return "127.0.0.1";
   std::array<unsigned char, sizeof(in6_addr)> binary{};

@@ -104,7 +104,7 @@ constexpr std::array kErrors = {
 };
 
 bool is_word_character(char c) {
-  return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+  return is_letter(c) || is_digit(c) || c == '_';
 }
 
 /// Whether `text` occurs in `error` at `position` and ends at a word boundary.

@@ -17,9 +17,6 @@ constexpr std::string_view kNoteOpen = " [";
 constexpr std::size_t kMaxUserBytes = 64;
 constexpr std::size_t kMaxNoteBytes = 256;
 
-bool is_digit(char c) {
-  return c >= '0' && c <= '9';
-}
 bool is_hex_digit(char c) {
   return is_digit(c) || (c >= 'a' && c <= 'f');
 }
