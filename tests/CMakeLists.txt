@@ -15,8 +15,8 @@ set(CMAKE_UNITY_BUILD ON)
 if(NOT DEFINED CMAKE_UNITY_BUILD_BATCH_SIZE)
   set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)
 endif()
-# Compile time matters more than run time for tests.
-add_compile_options($<$<COMPILE_LANGUAGE:CXX>:-O0>)
+# Compile time matters more than run time for tests. glibc warns about _FORTIFY_SOURCE without optimization.
+add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-O0;-U_FORTIFY_SOURCE>")
 add_compile_definitions(DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 # Libraries (-fPIC) and executables (-fPIE) could not share a precompiled header.
 set(CMAKE_POSITION_INDEPENDENT_CODE OFF)
