@@ -48,7 +48,8 @@ target_compile_options(rr_options INTERFACE
   $<$<BOOL:${RR_WERROR}>:-Werror>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
   # At -O3, GCC 12 reports an overlapping memcpy in any `"text" + std::string(...)` that it decides to inline.
-  target_compile_options(rr_options INTERFACE -Wno-restrict)
+  # The release preset is not affected, so .ci/run still gets this warning.
+  target_compile_options(rr_options INTERFACE $<$<NOT:$<CONFIG:MinSizeRel>>:-Wno-restrict>)
 endif()
 if(RR_SANITIZE)
   # Test code is not instrumented (RR_PLAIN), which halves its compile time.
