@@ -85,7 +85,7 @@ std::string text_of(cli::Information what) {
 Result<std::unique_ptr<redis::Tls>> make_tls(const config::Config& config) {
   if (std::ranges::none_of(config.servers.urls, &redis::Url::tls))
     return std::unique_ptr<redis::Tls>();
-  return redis::make_tls(config.servers.tls);
+  return redis::Tls::open(config.servers.tls);
 }
 
 using NewCgroup = Result<std::unique_ptr<os::Cgroup>>;

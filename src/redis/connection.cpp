@@ -153,7 +153,7 @@ void Connection::finish_connecting() {
   socklen_t size = sizeof error;
   if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
   if (error != 0) {
-    events_.error = Failure{ErrorKind::refused, error_text(error)};
+    events_.error = no_reply(error_text(error));
     return;
   }
   redisOptions options{};
@@ -219,7 +219,7 @@ void Connection::on_ready(os::Readiness readiness) {
 void Connection::read() {
   do {
     if (context_->err != 0) return;
-    if (tls_) tls_->clear_errors();
+    if (tls_) TlsSession::clear_errors();
     if (redisBufferRead(context_.get()) != REDIS_OK) return;
     void* found = nullptr;
     while (!events_.error && redisGetReplyFromReader(context_.get(), &found) == REDIS_OK &&
@@ -229,7 +229,7 @@ void Connection::read() {
       on_reply(to_reply(*static_cast<const redisReply*>(found)));
     }
     if (context_->reader->len > kMaxReplyBytes && !events_.error) {
-      events_.error = Failure{ErrorKind::not_redis, "reply larger than 16 MB"};
+      events_.error = not_redis("reply larger than 16 MB");
     }
   } while (tls_ && !events_.error && tls_->has_pending_data());
 }
@@ -240,9 +240,9 @@ void Connection::on_reply(Reply reply) {
     events_.messages.push_back(std::move(reply.elements[2].text));
   } else if (pending_replies_ == 0 && reply.kind == Reply::Kind::error) {
     // For example, when maxclients is reached.
-    events_.error = Failure{ErrorKind::server_error, std::move(reply.text)};
+    events_.error = classify_error(reply.text);
   } else if (pending_replies_ == 0) {
-    events_.error = Failure{ErrorKind::not_redis, "unsolicited reply"};
+    events_.error = not_redis("unsolicited reply");
   } else {
     --pending_replies_;
     events_.replies.push_back(std::move(reply));
@@ -252,27 +252,20 @@ void Connection::on_reply(Reply reply) {
 /// The TLS handshake bypasses hiredis, so its failure does not set the context's error.
 void Connection::check_error(bool handshake_failed) {
   if ((context_->err == 0 && !handshake_failed) || events_.error) return;
-  if (tls_) {
-    TlsSession::Failure failure = tls_->failure(has_replied_);
-    if (!failure.reason.empty()) {
-      const ErrorKind kind =
-          failure.certificate_rejected ? ErrorKind::certificate_rejected : ErrorKind::lost;
-      events_.error = Failure{kind, std::move(failure.reason)};
-      return;
-    }
-  }
+  if (tls_) events_.error = tls_->failure(has_replied_);
+  if (events_.error) return;
   switch (context_->err) {
     case REDIS_ERR_PROTOCOL:
-      events_.error = Failure{ErrorKind::not_redis, error_text(context_->errstr)};
+      events_.error = not_redis(error_text(context_->errstr));
       return;
     case REDIS_ERR_OOM:
-      events_.error = Failure{ErrorKind::not_redis, "reply too large or too deeply nested"};
+      events_.error = not_redis("reply too large or too deeply nested");
       return;
     case REDIS_ERR_EOF:
-      events_.error = Failure{ErrorKind::lost, "the server closed the connection"};
+      events_.error = transient("the server closed the connection");
       return;
     default:
-      events_.error = Failure{ErrorKind::lost, error_text(context_->errstr)};
+      events_.error = transient(error_text(context_->errstr));
   }
 }
 
@@ -294,7 +287,7 @@ void Connection::flush() {
   if (failed_ || context_ == nullptr || in_handshake_) return;
   int done = 1;
   // If this fails, the socket becomes ready and on_ready() reports the error.
-  if (tls_ && context_->err == 0) tls_->clear_errors();
+  if (tls_ && context_->err == 0) TlsSession::clear_errors();
   const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
   set_interest({true, broken || done == 0});
 }

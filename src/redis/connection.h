@@ -15,6 +15,7 @@
 #include "base/unique_fd.h"
 #include "os/event_loop.h"
 #include "redis/endpoint.h"
+#include "redis/errors.h"
 #include "redis/reply.h"
 #include "redis/tls.h"
 
@@ -27,17 +28,6 @@ namespace redlock::redis {
 /// and reports nothing.
 class Connection {
  public:
-  enum class ErrorKind {
-    refused,               ///< the connection was never established
-    lost,                  ///< it broke or was closed by the server
-    server_error,          ///< the server sent an unsolicited error, which is in `reason`
-    not_redis,             ///< the peer sent something that is not the Redis protocol
-    certificate_rejected,  ///< one side does not trust the other's certificate
-  };
-  struct Failure {
-    ErrorKind kind = ErrorKind::lost;
-    std::string reason;
-  };
   /// The events of one loop iteration, which occurred in the order of the members.
   struct Events {
     bool connected = false;
@@ -61,6 +51,8 @@ class Connection {
   /// the command is dropped.
   void command(const std::vector<std::string>& arguments);
   int fd() const { return fd_; }
+  /// Whether the server has accepted the socket, even if the connection has failed since.
+  bool was_established() const { return context_ != nullptr; }
   bool in_handshake() const { return in_handshake_; }
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const {

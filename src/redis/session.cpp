@@ -238,30 +238,13 @@ void Session::on_events(const Connection::Events& events) {
     session_events.messages = events.messages;
   }
   if (events.error) {
-    if (events.error->kind == Connection::ErrorKind::refused) {
-      return fail_address(no_reply(events.error->reason));
-    }
-    session_events.end = failure_of(*events.error);
+    if (!connection_->was_established()) return fail_address(*events.error);
+    session_events.end = events.error;
+    // A TLS port usually closes a plain-text connection without an error message.
+    if (events.error->kind == Failure::Kind::no_reply && !has_replied_ && !options_.tls)
+      session_events.end->reason += " before any reply (for a TLS port, use rediss://)";
   }
   if (state_ == State::ready || session_events.end) report(session_events);
-}
-
-Failure Session::failure_of(const Connection::Failure& error) const {
-  const std::string& reason = error.reason;
-  switch (error.kind) {
-    case Connection::ErrorKind::certificate_rejected:
-      return refused(reason);
-    case Connection::ErrorKind::server_error:
-      return classify_error(reason);
-    case Connection::ErrorKind::not_redis:
-      return not_redis(reason);
-    case Connection::ErrorKind::refused:
-    case Connection::ErrorKind::lost:
-      break;
-  }
-  // A TLS port usually closes a plain-text connection without an error message.
-  if (has_replied_ || options_.tls) return transient(reason);
-  return transient(reason + " before any reply (for a TLS port, use rediss://)");
 }
 
 void Session::report(const Events& events) {

@@ -122,7 +122,6 @@ class Session {
   void send_setup();
   void become_ready();
   std::optional<Failure> check_setup_reply(SetupStep setup, const Reply& reply) const;
-  Failure failure_of(const Connection::Failure& error) const;
   std::string timeout_text(Duration waited) const;
   void report(const Events& events);
   void end(Failure failure);

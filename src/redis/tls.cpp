@@ -22,14 +22,11 @@
 #include "base/linkage.h"
 #include "base/printable.h"
 #include "base/text.h"
-#include "os/file_stamp.h"
 #include "redis/endpoint.h"
 
 namespace redlock::redis {
-namespace {
 
 struct OpenSslDeleter {
-  void operator()(SSL* ssl) const { ::SSL_free(ssl); }
   void operator()(SSL_CTX* context) const { ::SSL_CTX_free(context); }
   void operator()(X509_STORE* store) const { ::X509_STORE_free(store); }
   void operator()(X509_STORE_CTX* context) const { ::X509_STORE_CTX_free(context); }
@@ -37,6 +34,8 @@ struct OpenSslDeleter {
 
 template <class T>
 using OpenSslPtr = std::unique_ptr<T, OpenSslDeleter>;
+
+namespace {
 
 std::string openssl_error_text(unsigned long error) {
   if (ERR_SYSTEM_ERROR(error)) return std::strerror(ERR_GET_REASON(error));
@@ -55,41 +54,6 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path, Lo
       fmt::format("{} {} cannot be used: {}", what, printable(path),
                   file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message)};
 }
-
-/// The trusted CA certificates.
-///
-/// Parsing a full CA bundle costs several times as much as the rest of a run, whereas a hashed
-/// directory is read one certificate at a time. The system's bundle is therefore parsed only if
-/// verification with its directories fails. Certificates stay cached until their files change.
-class TrustStore {
- public:
-  /// Uses the system's CAs unless `options` name others or disable verification. Fails if --cacert
-  /// or --cacertdir is unusable.
-  static Result<TrustStore> open(const TlsOptions& options);
-
-  /// Verifies the chain in `handshake` with its parameters (purpose, security level), but not the
-  /// host name. Returns X509_V_OK or an X509_V_ERR_* code.
-  int verify(X509_STORE_CTX* handshake);
-
-  /// The certificates loaded so far, or nullptr. Valid until the next verify().
-  X509_STORE* certificates() const { return store_.get(); }
-
- private:
-  void use_system_cas(bool has_client_certificate);
-  std::optional<Error> load(const std::string& bundle);
-  bool load_system_bundle();
-
-  // Paths are absolute, because the working directory changes when COMMAND starts.
-  std::vector<std::string> directories_;
-  /// The directory is from --cacertdir, so a store without its certificates is incomplete.
-  bool requires_directory_ = false;
-  /// Candidates in order of preference.
-  std::vector<std::string> system_bundles_;
-  /// The file in `store_`; empty if it has only the directories.
-  std::string bundle_;
-  OpenSslPtr<X509_STORE> store_;
-  os::FileStamp stamp_;
-};
 
 // A static build also runs on distributions whose paths differ from OpenSSL's built-in defaults.
 constexpr const char* kHashedDirectory = "/etc/ssl/certs";
@@ -130,6 +94,56 @@ int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const int error = ::X509_STORE_CTX_get_error(copy.get());
   return error == X509_V_OK ? X509_V_ERR_UNSPECIFIED : error;
 }
+
+bool matches_name(X509* certificate, const std::string& name) {
+  if (is_numeric(name)) return ::X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
+  return ::X509_check_host(certificate, name.data(), name.size(), 0, nullptr) == 1;
+}
+
+/// Whether the server's alert is about the client certificate (RFC 8446, section 6.2).
+bool is_certificate_alert(int reason) {
+  const int alert = reason - SSL_AD_REASON_OFFSET;
+  return (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
+         alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_ACCESS_DENIED ||
+         alert == SSL_AD_CERTIFICATE_REQUIRED;
+}
+
+}  // namespace
+
+/// The trusted CA certificates.
+///
+/// Parsing a full CA bundle costs several times as much as the rest of a run, whereas a hashed
+/// directory is read one certificate at a time. The system's bundle is therefore parsed only if
+/// verification with its directories fails. Certificates stay cached until their files change.
+class TrustStore {
+ public:
+  /// Uses the system's CAs unless `options` name others or disable verification. Fails if --cacert
+  /// or --cacertdir is unusable.
+  static Result<TrustStore> open(const TlsOptions& options);
+
+  /// Verifies the chain in `handshake` with its parameters (purpose, security level), but not the
+  /// host name. Returns X509_V_OK or an X509_V_ERR_* code.
+  int verify(X509_STORE_CTX* handshake);
+
+  /// The certificates loaded so far, or nullptr. Valid until the next verify().
+  X509_STORE* certificates() const { return store_.get(); }
+
+ private:
+  void use_system_cas(bool has_client_certificate);
+  std::optional<Error> load(const std::string& bundle);
+  bool load_system_bundle();
+
+  // Paths are absolute, because the working directory changes when COMMAND starts.
+  std::vector<std::string> directories_;
+  /// The directory is from --cacertdir, so a store without its certificates is incomplete.
+  bool requires_directory_ = false;
+  /// Candidates in order of preference.
+  std::vector<std::string> system_bundles_;
+  /// The file in `store_`; empty if it has only the directories.
+  std::string bundle_;
+  OpenSslPtr<X509_STORE> store_;
+  os::FileStamp stamp_;
+};
 
 Result<TrustStore> TrustStore::open(const TlsOptions& options) {
   TrustStore trust;
@@ -223,58 +237,32 @@ int TrustStore::verify(X509_STORE_CTX* handshake) {
   return verify_chain(store_.get(), handshake);
 }
 
-bool matches_name(X509* certificate, const std::string& name) {
-  if (is_numeric(name)) return ::X509_check_ip_asc(certificate, name.c_str(), 0) == 1;
-  return ::X509_check_host(certificate, name.data(), name.size(), 0, nullptr) == 1;
+TlsSession::TlsSession(SSL* ssl, TrustStore& trust, std::vector<std::string> names)
+    : ssl_(ssl), trust_(trust), names_(std::move(names)) {
+  ::SSL_set_ex_data(ssl_, 0, this);
+  ::SSL_set_verify(ssl_, names_.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
 }
 
-/// Whether the server's alert is about the client certificate (RFC 8446, section 6.2).
-bool is_certificate_alert(int reason) {
-  const int alert = reason - SSL_AD_REASON_OFFSET;
-  return (alert >= SSL_AD_BAD_CERTIFICATE && alert <= SSL_AD_CERTIFICATE_UNKNOWN) ||
-         alert == SSL_AD_UNKNOWN_CA || alert == SSL_AD_ACCESS_DENIED ||
-         alert == SSL_AD_CERTIFICATE_REQUIRED;
+TlsSession::~TlsSession() {
+  ::SSL_free(ssl_);
 }
 
-class OpenSslSession final : public TlsSession {
- public:
-  /// The server's certificate must match one of `names`. An empty list disables verification.
-  OpenSslSession(OpenSslPtr<SSL> ssl, TrustStore& trust, std::vector<std::string> names)
-      : ssl_(std::move(ssl)), trust_(trust), names_(std::move(names)) {
-    ::SSL_set_ex_data(ssl_.get(), 0, this);
-    ::SSL_set_verify(ssl_.get(), names_.empty() ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, nullptr);
-  }
+TlsSession& TlsSession::from(const SSL* ssl) {
+  return *static_cast<TlsSession*>(::SSL_get_ex_data(ssl, 0));
+}
 
-  bool begin(redisContext& context) override;
-  Step handshake() override;
-  std::optional<std::int64_t> certificate_expiry() const override;
-  bool has_pending_data() const override { return ::SSL_pending(ssl_.get()) > 0; }
-  void clear_errors() override { ::ERR_clear_error(); }
-  Failure failure(bool has_replied) const override;
+bool TlsSession::has_pending_data() const {
+  return ::SSL_pending(ssl_) > 0;
+}
 
-  // OpenSSL callbacks.
-  static int on_server_certificate(X509_STORE_CTX* chain, void*);
-  static int on_missing_client_certificate(SSL* ssl, X509**, EVP_PKEY**) {
-    from(ssl).lacks_certificate_ = true;
-    return 0;
-  }
+void TlsSession::clear_errors() {
+  ::ERR_clear_error();
+}
 
- private:
-  static OpenSslSession& from(const SSL* ssl) {
-    return *static_cast<OpenSslSession*>(::SSL_get_ex_data(ssl, 0));
-  }
-
-  const OpenSslPtr<SSL> ssl_;
-  TrustStore& trust_;
-  const std::vector<std::string> names_;
-  /// The server requested a client certificate, and none is configured.
-  bool lacks_certificate_ = false;
-};
-
-int OpenSslSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
+int TlsSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
   auto* const ssl = static_cast<SSL*>(
       ::X509_STORE_CTX_get_ex_data(chain, ::SSL_get_ex_data_X509_STORE_CTX_idx()));
-  OpenSslSession& session = from(ssl);
+  TlsSession& session = from(ssl);
   int result = session.trust_.verify(chain);
   // One match is enough. OpenSSL's own check would require both a host name and an address.
   const auto matches = [chain](const std::string& name) {
@@ -290,17 +278,17 @@ int OpenSslSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
   return result == X509_V_OK ? 1 : 0;
 }
 
-bool OpenSslSession::begin(redisContext& context) {
-  if (::redisInitiateSSL(&context, ssl_.get()) != REDIS_OK) return false;
-  ::SSL_up_ref(ssl_.get());  // hiredis frees one reference
+bool TlsSession::begin(redisContext& context) {
+  if (::redisInitiateSSL(&context, ssl_) != REDIS_OK) return false;
+  ::SSL_up_ref(ssl_);  // hiredis frees one reference
   return true;
 }
 
-TlsSession::Step OpenSslSession::handshake() {
+TlsSession::Step TlsSession::handshake() {
   ::ERR_clear_error();
-  const int result = ::SSL_do_handshake(ssl_.get());
+  const int result = ::SSL_do_handshake(ssl_);
   if (result == 1) return Step::done;
-  switch (::SSL_get_error(ssl_.get(), result)) {
+  switch (::SSL_get_error(ssl_, result)) {
     case SSL_ERROR_WANT_READ:
       return Step::wants_read;
     case SSL_ERROR_WANT_WRITE:
@@ -310,8 +298,8 @@ TlsSession::Step OpenSslSession::handshake() {
   }
 }
 
-std::optional<std::int64_t> OpenSslSession::certificate_expiry() const {
-  const X509* const certificate = ::SSL_get0_peer_certificate(ssl_.get());
+std::optional<std::int64_t> TlsSession::certificate_expiry() const {
+  const X509* const certificate = ::SSL_get0_peer_certificate(ssl_);
   std::tm expiry{};
   if (certificate == nullptr ||
       ::ASN1_TIME_to_tm(::X509_get0_notAfter(certificate), &expiry) != 1) {
@@ -320,56 +308,45 @@ std::optional<std::int64_t> OpenSslSession::certificate_expiry() const {
   return ::timegm(&expiry);
 }
 
-TlsSession::Failure OpenSslSession::failure(bool has_replied) const {
-  const long result = names_.empty() ? X509_V_OK : ::SSL_get_verify_result(ssl_.get());
+std::optional<Failure> TlsSession::failure(bool has_replied) const {
+  const long result = names_.empty() ? X509_V_OK : ::SSL_get_verify_result(ssl_);
   if (result == X509_V_ERR_HOSTNAME_MISMATCH) {
-    return {true,
-            fmt::format(
-                "the server certificate is not valid for {}; use --sni to verify a different name",
-                printable(names_.front(), 255))};
+    return refused(fmt::format(
+        "the server certificate is not valid for {}; use --sni to verify a different name",
+        printable(names_.front(), 255)));
   }
   if (result != X509_V_OK) {
     const bool is_date_error =
         result == X509_V_ERR_CERT_HAS_EXPIRED || result == X509_V_ERR_CERT_NOT_YET_VALID;
-    return {true, fmt::format("the server certificate is not trusted: {}; {}",
-                              ::X509_verify_cert_error_string(result),
-                              is_date_error ? "renew it or correct the clock"
-                                            : "specify its CA with --cacert")};
+    return refused(fmt::format(
+        "the server certificate is not trusted: {}; {}", ::X509_verify_cert_error_string(result),
+        is_date_error ? "renew it or correct the clock" : "specify its CA with --cacert"));
   }
   // The server's alert may have been lost when the connection was reset.
   if (lacks_certificate_ && !has_replied) {
-    return {true, "the server requires a client certificate; see --cert"};
+    return refused("the server requires a client certificate; see --cert");
   }
   const unsigned long error = ::ERR_peek_last_error();
   const int reason = error == 0 || ERR_SYSTEM_ERROR(error) ? 0 : ERR_GET_REASON(error);
   if (is_certificate_alert(reason)) {
-    return {true, fmt::format("the server rejected the client certificate ({}); see --cert",
-                              openssl_error_text(error))};
+    return refused(fmt::format("the server rejected the client certificate ({}); see --cert",
+                               openssl_error_text(error)));
   }
   if (reason == SSL_R_WRONG_VERSION_NUMBER || reason == SSL_R_PACKET_LENGTH_TOO_LONG) {
-    return {false, "the server does not use TLS on this port; try redis:// instead of rediss://"};
+    return transient("the server does not use TLS on this port; try redis:// instead of rediss://");
   }
-  return {false, reason == 0 ? "" : "TLS failed: " + openssl_error_text(error)};
+  if (reason == 0) return std::nullopt;
+  return transient("TLS failed: " + openssl_error_text(error));
 }
 
-class OpenSsl final : public Tls {
- public:
-  OpenSsl(TlsOptions options, TrustStore trust)
-      : options_(std::move(options)), trust_(std::move(trust)) {}
+Tls::Tls(TlsOptions options, TrustStore trust)
+    : options_(std::move(options)), trust_(std::make_unique<TrustStore>(std::move(trust))) {}
 
-  /// Creates the context unless it has the current client certificate and key. A failure, as while
-  /// the files are being replaced, keeps the previous context.
-  std::optional<Error> update_context();
-  std::unique_ptr<TlsSession> session(std::vector<std::string> names, bool sentinel) override;
+Tls::~Tls() = default;
 
- private:
-  const TlsOptions options_;
-  TrustStore trust_;
-  OpenSslPtr<SSL_CTX> context_;
-  os::FileStamp stamp_;
-};
-
-std::optional<Error> OpenSsl::update_context() {
+/// Creates the context unless it has the current client certificate and key. A failure, as while
+/// the files are being replaced, keeps the previous context.
+std::optional<Error> Tls::update_context() {
   os::FileStamp stamp = os::stamp_files({options_.certificate, options_.key});
   if (stamp == stamp_) return std::nullopt;
   OpenSslPtr<SSL_CTX> created(::SSL_CTX_new(::TLS_client_method()));
@@ -381,8 +358,11 @@ std::optional<Error> OpenSsl::update_context() {
   if (::SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
     ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   }
-  ::SSL_CTX_set_cert_verify_callback(context, OpenSslSession::on_server_certificate, nullptr);
-  ::SSL_CTX_set_client_cert_cb(context, OpenSslSession::on_missing_client_certificate);
+  ::SSL_CTX_set_cert_verify_callback(context, TlsSession::on_server_certificate, nullptr);
+  ::SSL_CTX_set_client_cert_cb(context, [](SSL* ssl, X509**, EVP_PKEY**) {
+    TlsSession::from(ssl).lacks_certificate_ = true;
+    return 0;
+  });
   // A killed server sends no close_notify; report that as a closed connection, not a TLS error.
   ::SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_IGNORE_UNEXPECTED_EOF);
   // Never prompt for a passphrase: most runs are unattended.
@@ -402,7 +382,7 @@ std::optional<Error> OpenSsl::update_context() {
   return std::nullopt;
 }
 
-std::unique_ptr<TlsSession> OpenSsl::session(std::vector<std::string> names, bool sentinel) {
+std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool sentinel) {
   // A pipe can be read only once.
   if (is_regular_file(options_.certificate) && is_regular_file(options_.key)) update_context();
   ::ERR_clear_error();
@@ -413,20 +393,18 @@ std::unique_ptr<TlsSession> OpenSsl::session(std::vector<std::string> names, boo
   // Sentinels report the master by address, but their own names are in the URL.
   if (!options_.server_name.empty() && !sentinel) names.clear();
   if (!options_.server_name.empty()) names.push_back(options_.server_name);
-  OpenSslPtr<SSL> ssl(::SSL_new(context_.get()));
-  if (!ssl) throw std::bad_alloc();
+  SSL* const ssl = ::SSL_new(context_.get());
+  if (ssl == nullptr) throw std::bad_alloc();
   // RFC 6066 does not allow an IP address in SNI.
   const auto name = std::find_if_not(names.begin(), names.end(), is_numeric);
   if (name != names.end()) {
-    ::SSL_ctrl(ssl.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name->data());
+    ::SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name->data());
   }
   if (options_.insecure) names.clear();
-  return std::make_unique<OpenSslSession>(std::move(ssl), trust_, std::move(names));
+  return std::make_unique<TlsSession>(ssl, *trust_, std::move(names));
 }
 
-}  // namespace
-
-Result<std::unique_ptr<Tls>> make_tls(TlsOptions options) {
+Result<std::unique_ptr<Tls>> Tls::open(TlsOptions options) {
   // The configuration file can load providers, which a static build cannot use.
   ::OPENSSL_init_ssl(is_static_build() ? OPENSSL_INIT_NO_LOAD_CONFIG : OPENSSL_INIT_LOAD_CONFIG,
                      nullptr);
@@ -436,9 +414,9 @@ Result<std::unique_ptr<Tls>> make_tls(TlsOptions options) {
   for (std::string* path : {&options.certificate, &options.key}) {
     if (!path->empty()) *path = absolute_path(*path);
   }
-  auto tls = std::make_unique<OpenSsl>(std::move(options), std::move(trust).value());
+  std::unique_ptr<Tls> tls(new Tls(std::move(options), std::move(trust).value()));
   if (const auto error = tls->update_context()) return *error;
-  return std::unique_ptr<Tls>(std::move(tls));
+  return tls;
 }
 
 }  // namespace redlock::redis

@@ -1,4 +1,4 @@
-// The interface between connections and the TLS library.
+// TLS with OpenSSL: the trusted CAs, the client certificate, and the handshake of a connection.
 #pragma once
 
 #include <cstdint>
@@ -8,8 +8,14 @@
 #include <vector>
 
 #include "base/result.h"
+#include "os/file_stamp.h"
+#include "redis/errors.h"
 
+// Declared by hiredis and OpenSSL.
 struct redisContext;
+struct ssl_ctx_st;
+struct ssl_st;
+struct x509_store_ctx_st;
 
 namespace redlock::redis {
 
@@ -23,49 +29,67 @@ struct TlsOptions {
   bool insecure = false;    ///< do not verify the server certificate
 };
 
+class TrustStore;
+
 /// The TLS state of one connection. It performs the handshake; hiredis does the I/O afterwards.
 class TlsSession {
  public:
   enum class Step { done, wants_read, wants_write, failed };
-  struct Failure {
-    /// Either side rejected a certificate, so a retry would fail too.
-    bool certificate_rejected = false;
-    std::string reason;  ///< empty if the failure is not a TLS error
-  };
 
-  TlsSession() = default;
+  /// Takes ownership of `ssl`. The server's certificate must match one of `names`; an empty list
+  /// disables verification.
+  TlsSession(ssl_st* ssl, TrustStore& trust, std::vector<std::string> names);
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
-  virtual ~TlsSession() = default;
+  ~TlsSession();
 
   /// Attaches the session to `context`. Returns false if the handshake fails immediately.
-  virtual bool begin(redisContext& context) = 0;
+  bool begin(redisContext& context);
   /// Continues the handshake.
-  virtual Step handshake() = 0;
+  Step handshake();
   /// When the server's certificate expires, in seconds since the epoch; nullopt if it has none.
-  virtual std::optional<std::int64_t> certificate_expiry() const = 0;
+  std::optional<std::int64_t> certificate_expiry() const;
   /// Whether decrypted data is buffered, which poll(2) does not report.
-  virtual bool has_pending_data() const = 0;
+  bool has_pending_data() const;
   /// Call before each read and write, because all connections share OpenSSL's error queue.
-  virtual void clear_errors() = 0;
-  /// Why the last step, read or write failed. `has_replied`: a reply was received earlier.
-  virtual Failure failure(bool has_replied) const = 0;
+  static void clear_errors();
+  /// Why the last step, read or write failed; nullopt if that was not a TLS error. A certificate
+  /// that either side rejects is `refused`. `has_replied`: a reply was received earlier.
+  std::optional<Failure> failure(bool has_replied) const;
+
+ private:
+  /// It installs the OpenSSL callbacks.
+  friend class Tls;
+  static TlsSession& from(const ssl_st* ssl);
+  static int on_server_certificate(x509_store_ctx_st* chain, void*);
+
+  ssl_st* const ssl_;
+  TrustStore& trust_;
+  const std::vector<std::string> names_;
+  /// The server requested a client certificate, and none is configured.
+  bool lacks_certificate_ = false;
 };
 
 /// The configuration shared by all connections. Must outlive its sessions.
 class Tls {
  public:
-  Tls() = default;
-  Tls(const Tls&) = delete;
-  Tls& operator=(const Tls&) = delete;
-  virtual ~Tls() = default;
+  /// Loads the files; the error names the one that is invalid.
+  static Result<std::unique_ptr<Tls>> open(TlsOptions options);
+  ~Tls();
 
   /// Creates a session for a server with the given host names or IP addresses. --sni replaces
   /// `names`, or extends them for a `sentinel`. Certificates that changed on disk are reloaded.
-  virtual std::unique_ptr<TlsSession> session(std::vector<std::string> names, bool sentinel) = 0;
-};
+  std::unique_ptr<TlsSession> session(std::vector<std::string> names, bool sentinel);
 
-/// Loads the files; the error names the one that is invalid.
-Result<std::unique_ptr<Tls>> make_tls(TlsOptions options);
+ private:
+  Tls(TlsOptions options, TrustStore trust);
+  std::optional<Error> update_context();
+
+  const TlsOptions options_;
+  const std::unique_ptr<TrustStore> trust_;
+  std::shared_ptr<ssl_ctx_st> context_;
+  /// Of the client certificate and key in `context_`.
+  os::FileStamp stamp_;
+};
 
 }  // namespace redlock::redis
