@@ -310,7 +310,7 @@ void check_replicas(const config::Config& config, MasterCheck& node, client::Bat
     if (replica.denial) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.denial);
     } else if (replica.failure &&
-               (direct || redis::requires_authentication(replica.failure->reason))) {
+               (direct || replica.failure->cause == redis::Failure::Cause::unauthenticated)) {
       facts.unusable_replicas.emplace_back(replica.server, *replica.failure);
     } else if (replica.failure) {
       facts.unchecked_replicas.emplace_back(replica.server, replica.failure->reason);

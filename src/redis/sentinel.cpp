@@ -85,8 +85,8 @@ void Sentinels::start(Duration timeout, Need need) {
     const auto done = [this, &one] {
       one.finished = true;
       if (one.query->failure()) one.failure = *one.query->failure();
-      const std::string& reason = one.failure.reason;
-      if (requires_authentication(reason) || is_denied_by_acl(reason)) {
+      const Failure::Cause cause = one.failure.cause;
+      if (cause == Failure::Cause::unauthenticated || cause == Failure::Cause::denied_by_acl) {
         one.failure.reason += " (see --sentinel-password-file)";
       }
       check_complete();
