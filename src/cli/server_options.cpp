@@ -150,6 +150,8 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
     if (url.user.empty()) url.user = settings.user;
+    // An outer run sets this variable for its COMMAND, and removes the passwords.
+    url.password_withheld = get_env("REDLOCK_TOKEN") != nullptr;
     if (url.password) continue;
     url.password = password;
     url.password_changes = servers.password.exists();

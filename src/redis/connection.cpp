@@ -212,8 +212,7 @@ void Connection::on_ready(os::Readiness readiness) {
     return;
   }
   const Listener listener = listener_;
-  const Events events = std::exchange(events_, Events());
-  listener(events);  // may destroy this
+  listener(std::exchange(events_, Events()));  // may destroy this
 }
 
 void Connection::read() {

@@ -36,7 +36,7 @@ class Connection {
     std::vector<std::string> messages;
     std::optional<Failure> error;  ///< nothing follows it
   };
-  using Listener = std::function<void(const Events&)>;
+  using Listener = std::function<void(Events)>;
 
   /// Starts to connect; returns the system error if that fails immediately. SIGPIPE must be blocked
   /// or ignored. `tls` is nullptr for plain text.

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <cstdlib>
 #include <utility>
 
 #include "base/printable.h"
@@ -150,15 +149,20 @@ Cause cause_of(std::string_view error) {
   return row == nullptr ? Cause::other : row->cause;
 }
 
-/// Whether this process belongs to the job of another run.
-bool is_nested_run() {
-  return std::getenv("REDLOCK_TOKEN") != nullptr;
+Failure classify(std::string_view error, bool password_withheld) {
+  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
+  const ErrorRow* const row = find_row(error);
+  if (row == nullptr) return failed(std::move(reason));
+  const std::string_view remedy =
+      row->remedy == kPasswordRemedy && password_withheld ? kNestedPasswordRemedy : row->remedy;
+  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
+  return {row->kind, std::move(reason), row->transient, row->cause};
 }
 
 /// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.
 std::optional<Failure> general_failure(const Reply& reply) {
   if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
-  Failure failure = classify_error(reply.text);
+  Failure failure = classify_unexpected(reply);
   const bool command_specific = failure.kind == Kind::refused && !reply.text.starts_with("NOAUTH");
   return command_specific ? std::nullopt : std::optional(std::move(failure));
 }
@@ -195,13 +199,7 @@ std::string server_error_text(std::string_view error) {
 }
 
 Failure classify_error(std::string_view error) {
-  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
-  const ErrorRow* const row = find_row(error);
-  if (row == nullptr) return failed(std::move(reason));
-  const std::string_view remedy =
-      row->remedy == kPasswordRemedy && is_nested_run() ? kNestedPasswordRemedy : row->remedy;
-  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
-  return {row->kind, std::move(reason), row->transient, row->cause};
+  return classify(error, /*password_withheld=*/false);
 }
 
 bool is_command_unavailable(std::string_view error) {
@@ -224,11 +222,10 @@ bool is_command_unavailable(std::string_view error) {
   });
 }
 
-std::string_view rejected_password_hint(std::string_view password) {
+std::string_view rejected_password_hint(std::string_view password, bool withheld) {
   if (password.empty()) {
-    return is_nested_run()
-               ? kNestedPasswordRemedy
-               : "the URL has a user but no password; for only a password, use :PASSWORD@";
+    return withheld ? kNestedPasswordRemedy
+                    : "the URL has a user but no password; for only a password, use :PASSWORD@";
   }
   const auto is_space = [](char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; };
   if (is_space(password.back()) || password.ends_with("\u00A0"))
@@ -276,7 +273,7 @@ std::optional<Failure> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
   // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
-  Failure failure = classify_error(reply.text);
+  Failure failure = classify_unexpected(reply);
   const bool state_error = failure.kind == Kind::failed && !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
   if (state_error || full) return failure;
@@ -289,7 +286,7 @@ std::optional<Failure> check_select_reply(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
   const bool has_code = !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
-  if (has_code || full) return classify_error(reply.text);
+  if (has_code || full) return classify_unexpected(reply);
   if (reply.text.find("cluster mode") != std::string::npos) {
     return misconfigured(server_error_text(reply.text) +
                          " (databases in a cluster require Valkey 9; remove the number from the "
@@ -311,7 +308,7 @@ std::optional<Failure> check_wait_permission(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
   // A replica rejects WAIT. Its reply to the script redirects to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
-  if (is_server_state(reply.text)) return classify_error(reply.text);
+  if (is_server_state(reply.text)) return classify_unexpected(reply);
   return Failure{Kind::refused, server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};
 }
 
@@ -332,7 +329,8 @@ std::optional<Failure> check_role_reply(const Reply& reply) {
 }
 
 Failure classify_unexpected(const Reply& reply) {
-  return reply.kind == Reply::Kind::error ? classify_error(reply.text) : unexpected_reply();
+  return reply.kind == Reply::Kind::error ? classify(reply.text, reply.password_withheld)
+                                          : unexpected_reply();
 }
 
 Failure no_reply(std::string_view reason) {

@@ -88,8 +88,8 @@ std::string_view role_name(const Reply& role);
 bool is_command_unavailable(std::string_view error);
 
 /// The probable reason why AUTH rejected `password` (empty if there was none), as static text;
-/// empty if there is no apparent reason.
-std::string_view rejected_password_hint(std::string_view password);
+/// empty if there is no apparent reason. For `withheld` see Url::password_withheld.
+std::string_view rejected_password_hint(std::string_view password, bool withheld);
 
 /// Whether the error is known to describe the state of the server, such as LOADING or OOM.
 bool is_server_state(std::string_view error);

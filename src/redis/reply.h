@@ -16,6 +16,8 @@ struct Reply {
   /// Set for status, error and text.
   std::string text = {};
   std::vector<Reply> elements = {};
+  /// Url::password_withheld of its connection, which selects the remedy for a missing password.
+  bool password_withheld = false;
 };
 
 /// A command name and its arguments.

@@ -32,12 +32,14 @@ SessionOptions sentinel_session_options(const Url& url, const SentinelCredential
     return {.tls = url.tls,
             .user = credentials.user,
             .password = credentials.password,
+            .password_withheld = url.password_withheld,
             .sentinel = true};
   }
   return {.tls = url.tls,
           .user = url.user,
           .password = url.password,
           .password_changes = url.password_changes,
+          .password_withheld = url.password_withheld,
           .on_demand = true,
           .sentinel = true};
 }
@@ -113,7 +115,7 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
   } else if (reply.text.starts_with("ERR unknown command")) {
     vote.failure = misconfigured("not a Sentinel; for a Redis server, use redis://HOST:PORT");
   } else {
-    vote.failure = classify_error(reply.text);
+    vote.failure = classify_unexpected(reply);
   }
 }
 

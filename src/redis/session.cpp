@@ -22,6 +22,7 @@ SessionOptions session_options(const Url& url) {
                          .user = url.user,
                          .password = url.password,
                          .password_changes = url.password_changes,
+                         .password_withheld = url.password_withheld,
                          .db = url.db};
   // A cluster may announce its nodes by address while their certificates are for a common name.
   for (const Endpoint& seed : url.endpoints) {
@@ -78,8 +79,9 @@ void Session::connect_next() {
       names.insert(names.end(), options_.names.begin(), options_.names.end());
       tls = io_.tls->session(std::move(names), options_.sentinel);
     }
-    auto opened = Connection::open(io_.loop, address_, std::move(tls),
-                                   [this](const Connection::Events& events) { on_events(events); });
+    auto opened =
+        Connection::open(io_.loop, address_, std::move(tls),
+                         [this](Connection::Events events) { on_events(std::move(events)); });
     if (opened.ok()) {
       connection_ = std::move(opened).value();
       state_ = State::connecting;
@@ -200,7 +202,8 @@ std::optional<Failure> Session::check_setup_reply(SetupStep setup, const Reply& 
     case SetupStep::auth: {
       std::optional<Failure> failure = check_auth_reply(reply);
       if (failure && failure->kind == Failure::Kind::refused) {
-        const std::string_view hint = rejected_password_hint(options_.password.value_or(""));
+        const std::string_view hint =
+            rejected_password_hint(options_.password.value_or(""), options_.password_withheld);
         if (!hint.empty()) failure->reason.append(" (").append(hint).append(")");
       }
       return failure;
@@ -217,8 +220,9 @@ std::optional<Failure> Session::check_setup_reply(SetupStep setup, const Reply& 
   RR_UNREACHABLE();
 }
 
-void Session::on_events(const Connection::Events& events) {
+void Session::on_events(Connection::Events events) {
   if (events.connected) return on_connected();
+  for (Reply& reply : events.replies) reply.password_withheld = options_.password_withheld;
   has_replied_ = has_replied_ || !events.replies.empty();
   Events session_events;
   if (state_ == State::setup) {
@@ -234,8 +238,8 @@ void Session::on_events(const Connection::Events& events) {
     session_events.ready = setup_steps_.empty();
     if (session_events.ready) become_ready();
   } else {
-    session_events.replies = events.replies;
-    session_events.messages = events.messages;
+    session_events.replies = std::move(events.replies);
+    session_events.messages = std::move(events.messages);
   }
   if (events.error) {
     if (!connection_->was_established()) return fail_address(*events.error);

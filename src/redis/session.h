@@ -42,6 +42,8 @@ struct SessionOptions {
   bool password_changes = false;
   /// It is also fetched before the first AUTH.
   bool refreshes_password = false;
+  /// See Url::password_withheld.
+  bool password_withheld = false;
   /// The credentials are sent only after Session::authenticate().
   bool on_demand = false;
   std::uint32_t db = 0;
@@ -113,7 +115,7 @@ class Session {
   void connect_to(const std::vector<Address>& addresses);
   void connect_next();
   void fail_address(Failure failure);
-  void on_events(const Connection::Events& events);
+  void on_events(Connection::Events events);
   void on_connected();
   void on_alarm();
   void fetch_password();

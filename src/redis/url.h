@@ -35,6 +35,9 @@ struct Url {
   std::optional<std::string> password = {};
   /// The password is fetched for every reconnection, and initially if `password` is not set.
   bool password_changes = false;
+  /// A parent process may have removed the password from our environment. Affects only the advice
+  /// in error messages. Not set by parse_url().
+  bool password_withheld = false;
   std::uint32_t db = 0;
 
   /// Whether a password is given or can be fetched.
