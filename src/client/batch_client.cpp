@@ -171,7 +171,7 @@ class BatchClient::Deployment {
       return;
     }
     if (url_.kind == Url::Kind::sentinel) return sentinels_.start(timeout_, Sentinels::Need::any);
-    seeds_ = router_.cluster().in_order();
+    seeds_ = router_.in_order();
     if (url_.kind == Url::Kind::cluster) return try_seed();
     query({seeds_.front()});
   }

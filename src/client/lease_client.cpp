@@ -248,7 +248,7 @@ void LeaseClient::on_reply(const Reply& reply) {
     }
     case CommandKind::cluster_slots:
       warn_if_denied(reply, kSlotsDenied);
-      router_.cluster().set_nodes(redis::parse_hash_slots(reply, session_->endpoint()));
+      router_.set_nodes(redis::parse_hash_slots(reply, session_->endpoint()));
       [[fallthrough]];
     case CommandKind::cluster_nodes:
       if (redirect_) redis::resolve_address(*redirect_, reply, session_->endpoint());
@@ -345,7 +345,7 @@ void LeaseClient::on_alarm() {
   if (state_ == State::backoff && now < deadline_) return discover();
   if (state_ == State::backoff) return fail_all(failure_);
   if (!pending_replies_.empty() && now >= pending_replies_.front().since + timeouts_.reply) {
-    router_.cluster().avoid(session_->endpoint());
+    router_.avoid(session_->endpoint());
     return fail_all(redis::transient("no reply for " + printable(timeouts_.reply)));
   }
   // If the Sentinels time out, the renewals count, so that the lease continues.
@@ -362,7 +362,7 @@ void LeaseClient::discover() {
   candidates_.clear();
   if (url_.kind == Url::Kind::sentinel)
     return sentinels_.start(timeouts_.connect, required_sentinels());
-  candidates_ = router_.cluster().in_order();
+  candidates_ = router_.in_order();
   open_next();
 }
 
@@ -454,7 +454,7 @@ void LeaseClient::on_ready() {
 void LeaseClient::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
   const bool permanent = !failure.is_retryable();
-  router_.cluster().avoid(session_->endpoint());
+  router_.avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
   // Unless a node of the cluster has redirected a request, there is no failover to wait for.
   const bool no_failover = url_.kind == Url::Kind::cluster && redirected_.empty();

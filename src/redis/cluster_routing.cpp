@@ -8,18 +8,12 @@
 #include <string>
 #include <utility>
 
-#include "base/text.h"
-
 namespace redlock::redis {
 namespace {
 
 /// There is no time to try more nodes than this.
 constexpr std::size_t kMaxNodes = 12;
-
-std::optional<std::uint16_t> parse_port(std::string_view digits) {
-  const auto port = parse_integer<std::uint16_t>(digits);
-  return port == 0 ? std::nullopt : port;
-}
+constexpr int kMaxRedirects = 5;
 
 /// An empty host or '?' means unknown; the host of the replying node is used instead.
 std::string host_or(std::string host, const Endpoint& from) {
@@ -31,39 +25,12 @@ void add(std::vector<Endpoint>& nodes, const Endpoint& node) {
   if (std::find(nodes.begin(), nodes.end(), node) == nodes.end()) nodes.push_back(node);
 }
 
-constexpr int kMaxRedirects = 5;
-
 /// Whether the node has lost contact with its cluster. With cluster-allow-reads-when-down, scripts
 /// still start and fail with a different error.
 bool is_partitioned(std::string_view error) {
   return error.starts_with("CLUSTERDOWN") || error.starts_with("NOREPLICAS") ||
          error.find("while the cluster is down") != std::string_view::npos;
 }
-
-}  // namespace
-
-std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
-  if (reply.kind != Reply::Kind::error) return std::nullopt;
-  const std::string_view error = reply.text;
-  const bool is_ask = error.starts_with("ASK ");
-  if (!is_ask && !error.starts_with("MOVED ")) return std::nullopt;
-  // MOVED SLOT HOST:PORT, where HOST may contain colons.
-  const std::size_t space = error.find(' ', error.find(' ') + 1);
-  const std::size_t colon = error.rfind(':');
-  if (space == std::string_view::npos || colon == std::string_view::npos || colon <= space) {
-    return std::nullopt;
-  }
-  const std::optional<std::uint16_t> port = parse_port(error.substr(colon + 1));
-  if (!port) return std::nullopt;
-  std::string host(error.substr(space + 1, colon - space - 1));
-  std::optional<std::int64_t> slot;
-  if (host == "?") slot = std::atoll(error.substr(error.find(' ') + 1).data());
-  return Redirect{.to = {.host = host_or(std::move(host), from), .port = *port},
-                  .is_ask = is_ask,
-                  .unresolved_slot = slot};
-}
-
-namespace {
 
 bool has_address(const Reply& node) {
   return node.elements.size() >= 2 && node.elements[1].integer > 0 &&
@@ -123,6 +90,27 @@ std::vector<std::string> target_ids(std::string_view text, const std::string& ma
 
 }  // namespace
 
+std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
+  if (reply.kind != Reply::Kind::error) return std::nullopt;
+  const std::string_view error = reply.text;
+  const bool is_ask = error.starts_with("ASK ");
+  if (!is_ask && !error.starts_with("MOVED ")) return std::nullopt;
+  // MOVED SLOT HOST:PORT, where HOST may contain colons.
+  const std::size_t space = error.find(' ', error.find(' ') + 1);
+  const std::size_t colon = error.rfind(':');
+  if (space == std::string_view::npos || colon == std::string_view::npos || colon <= space) {
+    return std::nullopt;
+  }
+  const std::optional<std::uint16_t> port = parse_port(error.substr(colon + 1));
+  if (!port) return std::nullopt;
+  std::string host(error.substr(space + 1, colon - space - 1));
+  std::optional<std::int64_t> slot;
+  if (host == "?") slot = std::atoll(error.substr(error.find(' ') + 1).data());
+  return Redirect{.to = {.host = host_or(std::move(host), from), .port = *port},
+                  .is_ask = is_ask,
+                  .unresolved_slot = slot};
+}
+
 std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from) {
   return parse_nodes(reply, from, kMaxNodes);
 }
@@ -163,7 +151,7 @@ std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from) {
   return parse_nodes(reply, from, 1);
 }
 
-std::deque<Endpoint> ClusterNodes::in_order() const {
+std::deque<Endpoint> Router::in_order() const {
   std::vector<Endpoint> all;
   if (owner_) all.push_back(*owner_);
   for (const Endpoint& seed : seeds_) add(all, seed);
@@ -178,9 +166,9 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
   if (kind_ != Url::Kind::cluster || reply.kind != Reply::Kind::error) return std::nullopt;
   if (!is_partitioned(reply.text)) return std::nullopt;
   // The other nodes may have elected a new owner for the slot.
-  cluster_.avoid(from);
+  avoid(from);
   partitioned_.push_back(from);
-  for (const Endpoint& other : cluster_.in_order()) {
+  for (const Endpoint& other : in_order()) {
     const bool tried = std::ranges::find(partitioned_, other) != partitioned_.end();
     if (!tried) return Redirect{.to = other, .guessed = true};
   }
@@ -190,7 +178,9 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
 bool Router::follow(const Redirect& redirect, int& redirects) {
   if (redirect.guessed) return true;
   if (++redirects > kMaxRedirects) return false;
-  if (!redirect.is_ask) cluster_.set_owner(redirect.to);
+  if (redirect.is_ask) return true;
+  owner_ = redirect.to;
+  if (avoided_ == owner_) avoided_.reset();
   return true;
 }
 

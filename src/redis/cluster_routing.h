@@ -42,30 +42,6 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
 /// Like parse_hash_slots(), but only the masters.
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from);
 
-/// The known nodes of a cluster.
-class ClusterNodes {
- public:
-  explicit ClusterNodes(std::vector<Endpoint> seeds) : seeds_(std::move(seeds)) {}
-
-  /// Records the owner of the lock's hash slot.
-  void set_owner(const Endpoint& owner) {
-    owner_ = owner;
-    if (avoided_ == owner) avoided_.reset();
-  }
-  /// Tries a failed node last, until a redirect reports it as the owner.
-  void avoid(const Endpoint& node) { avoided_ = node; }
-  void set_nodes(std::vector<Endpoint> nodes) { known_ = std::move(nodes); }
-  /// The owner, the seeds, then the other nodes. If the owner has failed, any of them can redirect
-  /// to its successor.
-  std::deque<Endpoint> in_order() const;
-
- private:
-  const std::vector<Endpoint> seeds_;
-  std::optional<Endpoint> owner_;
-  std::optional<Endpoint> avoided_;
-  std::vector<Endpoint> known_;
-};
-
 inline constexpr const char* kTooManyRedirects =
     "too many redirects: the cluster nodes disagree about the owner of the hash slot";
 
@@ -73,10 +49,14 @@ inline constexpr const char* kTooManyRedirects =
 /// connections and the timeouts.
 class Router {
  public:
-  explicit Router(const Url& url) : kind_(url.kind), cluster_(url.endpoints) {}
+  explicit Router(const Url& url) : kind_(url.kind), seeds_(url.endpoints) {}
 
-  /// For a URL without a cluster, only its own endpoints.
-  ClusterNodes& cluster() { return cluster_; }
+  /// The nodes to try: the owner of the hash slot, those of the URL, then the other known ones. If
+  /// the owner has failed, any of them can redirect to its successor.
+  std::deque<Endpoint> in_order() const;
+  /// Tries a failed node last, until a redirect reports it as the owner.
+  void avoid(const Endpoint& node) { avoided_ = node; }
+  void set_nodes(std::vector<Endpoint> nodes) { known_ = std::move(nodes); }
 
   /// Where to resend the request that got `reply`; nullopt if it may have been executed, or if no
   /// other node is left to try.
@@ -89,7 +69,10 @@ class Router {
 
  private:
   const Url::Kind kind_;
-  ClusterNodes cluster_;
+  const std::vector<Endpoint> seeds_;
+  std::vector<Endpoint> known_;
+  std::optional<Endpoint> owner_;
+  std::optional<Endpoint> avoided_;
   std::vector<Endpoint> partitioned_;
 };
 

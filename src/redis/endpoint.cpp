@@ -10,7 +10,6 @@
 #include <array>
 #include <cctype>
 #include <cstring>
-#include <optional>
 
 #include "base/assert.h"
 #include "base/printable.h"
@@ -92,6 +91,11 @@ std::string Endpoint::display() const {
   if (!socket_path.empty()) return "unix:" + printable(socket_path);
   const bool v6 = host.find(':') != std::string::npos;
   return fmt::format("{}:{}", v6 ? "[" + host + "]" : printable(host, 255), port);
+}
+
+std::optional<std::uint16_t> parse_port(std::string_view digits) {
+  const auto port = parse_integer<std::uint16_t>(digits);
+  return port == 0 ? std::nullopt : port;
 }
 
 bool is_numeric(const std::string& host) {

@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "os/dns.h"
 
@@ -22,6 +24,9 @@ struct Endpoint {
   /// host:port, [v6]:port or unix:/path, for messages.
   std::string display() const;
 };
+
+/// A TCP port from 1 to 65535; nullopt for any other text.
+std::optional<std::uint16_t> parse_port(std::string_view digits);
 
 /// Whether `host` is an IPv4 or IPv6 address rather than a name.
 bool is_numeric(const std::string& host);

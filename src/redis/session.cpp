@@ -158,34 +158,26 @@ void Session::send_setup() {
   state_ = State::setup;
   lookup_.reset();
   alarm_.set(deadline_);
+  const auto send = [this](SetupStep step, const Command& setup) {
+    connection_->command(setup);
+    setup_steps_.push_back(step);
+  };
   if (!options_.on_demand && (options_.password || !options_.user.empty())) {
     std::vector<std::string> auth{"AUTH"};
     // Redis 5 has only the default user, and its AUTH takes no user name.
     const bool is_default = options_.user.empty() || options_.user == "default";
     if (!is_default || !options_.password) auth.push_back(options_.user);
     auth.push_back(options_.password.value_or(""));
-    connection_->command(auth);
-    setup_steps_.push_back(SetupStep::auth);
+    send(SetupStep::auth, auth);
   }
-  if (options_.db != 0) {
-    connection_->command({"SELECT", std::to_string(options_.db)});
-    setup_steps_.push_back(SetupStep::select);
-  }
-  if (options_.master) {
-    connection_->command({"ROLE"});
-    setup_steps_.push_back(SetupStep::role);
-  }
+  if (options_.db != 0) send(SetupStep::select, {"SELECT", std::to_string(options_.db)});
+  if (options_.master) send(SetupStep::role, {"ROLE"});
   if (options_.cluster) {
     // Both fail outside of a cluster. ASKING affects the next command, and READWRITE is harmless.
-    for (const char* command : {"ASKING", "READWRITE"}) {
-      connection_->command({command});
-      setup_steps_.push_back(SetupStep::cluster);
-    }
+    send(SetupStep::cluster, {"ASKING"});
+    send(SetupStep::cluster, {"READWRITE"});
   }
-  if (options_.checks_wait) {
-    connection_->command({"WAIT", "0", "0"});
-    setup_steps_.push_back(SetupStep::wait);
-  }
+  if (options_.checks_wait) send(SetupStep::wait, {"WAIT", "0", "0"});
   // No request may be pipelined with these: after a failed SELECT it would use the wrong database.
   if (!setup_steps_.empty()) return connection_->flush();
   become_ready();

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>
@@ -57,13 +58,6 @@ const Scheme* find_scheme(std::string_view text) {
   return nullptr;
 }
 
-int hex_digit(char c) {
-  if (is_digit(c)) return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
 std::optional<std::string> percent_decoded(std::string_view text) {
   std::string result;
   while (!text.empty()) {
@@ -72,10 +66,12 @@ std::optional<std::string> percent_decoded(std::string_view text) {
       text.remove_prefix(1);
       continue;
     }
-    const int high = text.size() > 2 ? hex_digit(text[1]) : -1;
-    const int low = text.size() > 2 ? hex_digit(text[2]) : -1;
-    if (high < 0 || low < 0) return std::nullopt;
-    result += static_cast<char>(high * 16 + low);
+    const std::string_view digits = text.substr(1, 2);
+    const char* const end = digits.data() + digits.size();
+    unsigned char byte = 0;
+    if (digits.size() < 2 || std::from_chars(digits.data(), end, byte, 16).ptr != end)
+      return std::nullopt;
+    result += static_cast<char>(byte);
     text.remove_prefix(3);
   }
   return result;
@@ -107,8 +103,8 @@ ParseError parse_credentials(std::string_view text, Url& url) {
 }
 
 ParseError parse_url_port(std::string_view text, Endpoint& endpoint) {
-  const auto port = parse_integer<std::uint16_t>(text);
-  if (!port || *port == 0) return "the port must be a number from 1 to 65535";
+  const auto port = parse_port(text);
+  if (!port) return "the port must be a number from 1 to 65535";
   endpoint.port = *port;
   return std::nullopt;
 }

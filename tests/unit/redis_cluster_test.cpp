@@ -86,13 +86,14 @@ TEST_CASE("the owner is tried first, then the nodes of the URL, then others, eac
   const Endpoint one{.host = "one", .port = 1};
   const Endpoint two{.host = "two", .port = 2};
   const Endpoint three{.host = "three", .port = 3};
-  ClusterNodes nodes({one, two});
+  Router nodes({.kind = Url::Kind::cluster, .endpoints = {one, two}});
+  int redirects = 0;
   const auto order = [&nodes] {
     const auto all = nodes.in_order();
     return listed({all.begin(), all.end()});
   };
   CHECK(order() == "one:1 two:2 ");
-  nodes.set_owner(two);
+  nodes.follow({.to = two}, redirects);
   nodes.set_nodes({three, one});
   CHECK(order() == "two:2 one:1 three:3 ");
 }
