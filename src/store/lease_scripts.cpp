@@ -44,7 +44,7 @@ std::string keep_argument(const core::Request& request) {
   return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
 }
 
-Outcome with_reason(ReplyCode reply_code, std::string reason) {
+Outcome make_outcome(ReplyCode reply_code, std::string reason = {}) {
   Outcome outcome;
   outcome.reply_code = reply_code;
   outcome.reason = std::move(reason);
@@ -98,8 +98,7 @@ bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
 
 /// `reply_code` is held or foreign.
 Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
-  Outcome outcome;
-  outcome.reply_code = reply_code;
+  Outcome outcome = make_outcome(reply_code);
   outcome.holder.remaining = remaining_from(pttl);
   outcome.holder.token = holder.text.substr(0, kMaxHolderLength);
   if (parse_pause(outcome.holder.token)) {
@@ -128,9 +127,7 @@ void set_server_id(const std::string& server, Outcome& outcome) {
 }
 
 ParsedReply absent(ReplyCode reply_code) {
-  Outcome outcome;
-  outcome.reply_code = reply_code;
-  return {std::move(outcome), FollowUp::confirm_absence};
+  return {make_outcome(reply_code), FollowUp::confirm_absence};
 }
 
 /// With several slots the reply lists all of them, and the outcome describes the first to expire.
@@ -163,27 +160,24 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
   if (code == Code::ok && (has_previous_run || has_types(reply, {kInteger, kText, kText}))) {
     const std::optional<std::uint64_t> fence = parse_integer<std::uint64_t>(reply.elements[1].text);
     if (!fence) return unexpected();
-    Outcome outcome;
-    outcome.reply_code = ReplyCode::granted;
+    Outcome outcome = make_outcome(ReplyCode::granted);
     outcome.fence = FencingToken(*fence);
     set_server_id(reply.elements[2].text, outcome);
     if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
-    return {std::move(outcome), FollowUp::none};
+    return {std::move(outcome)};
   }
   if (code == Code::held) {
     std::optional<Outcome> held = parse_held(reply);
     if (!held) return unexpected();
-    return {std::move(*held), FollowUp::none};
+    return {std::move(*held)};
   }
   if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
-    return {with_reason(ReplyCode::failed, "a newer attempt of this run holds the key"),
-            FollowUp::none};
+    return {make_outcome(ReplyCode::failed, "a newer attempt of this run holds the key")};
   }
   if (code == Code::invalid_counter && has_types(reply, {kInteger})) {
-    return {with_reason(ReplyCode::misconfigured,
-                        "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
-                        "delete or rename it"),
-            FollowUp::none};
+    return {make_outcome(ReplyCode::misconfigured,
+                         "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
+                         "delete or rename it")};
   }
   if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
     const std::int64_t uptime = reply.elements[1].integer;
@@ -192,9 +186,8 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
         uptime < 0 ? fmt::format("the server's clock was set back by at least {} since it started",
                                  printable(Duration() - Duration::seconds(uptime)))
                    : fmt::format("the server started {}s ago", uptime);
-    return {with_reason(ReplyCode::below_min_uptime,
-                        cause + ", so --min-uptime excludes it from the quorum; use -w to wait"),
-            FollowUp::none};
+    return {make_outcome(ReplyCode::below_min_uptime,
+                         cause + ", so --min-uptime excludes it from the quorum; use -w to wait")};
   }
   return unexpected();
 }
@@ -202,11 +195,10 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
 ParsedReply parse_renew(Code code, const Reply& reply) {
   const bool has_start = has_types(reply, {kInteger, kInteger, kText});
   if (code == Code::ok && (has_start || has_types(reply, {kInteger, kInteger}))) {
-    Outcome outcome;
+    Outcome outcome = make_outcome(ReplyCode::granted);
     if (has_start) outcome.evicted = reply.elements[2].text;
-    outcome.reply_code = ReplyCode::granted;
     outcome.raised = reply.elements[1].integer == 1;
-    return {std::move(outcome), FollowUp::none};
+    return {std::move(outcome)};
   }
   if (code == Code::held && has_types(reply, {kInteger, kInteger, kText})) {
     return {held_by(ReplyCode::foreign, reply.elements[1], reply.elements[2]),
@@ -223,11 +215,7 @@ ParsedReply parse_release(Code code, const Reply& reply) {
             FollowUp::confirm_absence};
   }
   if (!has_types(reply, {kInteger})) return unexpected();
-  if (code == Code::ok) {
-    Outcome outcome;
-    outcome.reply_code = ReplyCode::granted;
-    return {std::move(outcome), FollowUp::none};
-  }
+  if (code == Code::ok) return {make_outcome(ReplyCode::granted)};
   if (code == Code::held) return absent(ReplyCode::foreign);
   if (code == Code::not_found) return absent(ReplyCode::gone);
   return unexpected();
@@ -243,7 +231,7 @@ ParsedReply parse_queue(const Reply& reply) {
   outcome.queue_entry = {
       .ticket = *ticket, .ahead = static_cast<std::uint64_t>(ahead), .subscribed = *ticket > 0};
   outcome.reason = redis::server_error_text(reply.elements[4].text);
-  return {std::move(outcome), FollowUp::none};
+  return {std::move(outcome)};
 }
 
 }  // namespace
@@ -253,14 +241,14 @@ Commands::Commands(const LeaseParameters& lease)
 
 Command Commands::script(const Request& request) const {
   switch (request.kind) {
-    case core::RequestKind::acquire:
-    case core::RequestKind::heal:
+    case RequestKind::acquire:
+    case RequestKind::heal:
       return lease_.outer_fence ? renew(request, FencingToken()) : acquire(request);
-    case core::RequestKind::renew:
+    case RequestKind::renew:
       return renew(request, request.fence);
-    case core::RequestKind::release:
+    case RequestKind::release:
       return release(request);
-    case core::RequestKind::queue:
+    case RequestKind::queue:
       return queue(request);
   }
   RR_UNREACHABLE();
@@ -269,7 +257,7 @@ Command Commands::script(const Request& request) const {
 Command Commands::acquire(const Request& request) const {
   const LockKey& key = lease_.key_of(request.attempt);
   // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
-  const bool heals = request.kind == core::RequestKind::heal;
+  const bool heals = request.kind == RequestKind::heal;
   const std::string min_fence =
       heals ? std::to_string(request.fence.get()) : std::to_string(lease_.wall_ms(request.attempt));
   std::vector keys{key.get(), history_argument(request), fence_key(key),
@@ -381,14 +369,14 @@ std::uint32_t Commands::slot_of(const Request& request) const {
 }
 
 bool drop_optional_key(Request& request) {
-  if (request.kind == core::RequestKind::renew) {
+  if (request.kind == RequestKind::renew) {
     return !request.start && std::exchange(request.fence, {}) != FencingToken();
   }
   if (std::exchange(request.hand_over, false)) return true;
-  if (request.kind == core::RequestKind::release && request.start) {
+  if (request.kind == RequestKind::release && request.start) {
     return !std::exchange(request.start_only, true) || std::exchange(request.archives, false);
   }
-  if (request.kind == core::RequestKind::acquire && request.history == HistoryKey::none &&
+  if (request.kind == RequestKind::acquire && request.history == HistoryKey::none &&
       request.reads_pause()) {
     request.pause = PauseCheck::migrating;
     request.archives = false;
@@ -401,7 +389,7 @@ bool drop_optional_key(Request& request) {
     return true;
   }
   if (request.history == HistoryKey::none || request.history_only) return false;
-  if (request.kind == core::RequestKind::release) {
+  if (request.kind == RequestKind::release) {
     request.history_only = true;
   } else {
     request.history = HistoryKey::none;
@@ -418,7 +406,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   const Code code{reply.elements.front().integer};
   const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
   if (invalid && has_types(reply, {kInteger})) {
-    return {with_reason(ReplyCode::invalid_record, "invalid occurrence record")};
+    return {make_outcome(ReplyCode::invalid_record, "invalid occurrence record")};
   }
   switch (kind) {
     case RequestKind::acquire:
@@ -446,7 +434,7 @@ ParsedReply parse_once_reply(Reply reply) {
   if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
   const bool finished =
       has_types(reply, {kInteger}) && Code{reply.elements[0].integer} == Code::finished;
-  ParsedReply parsed = finished ? ParsedReply{with_reason(ReplyCode::finished, "")}
+  ParsedReply parsed = finished ? ParsedReply{make_outcome(ReplyCode::finished)}
                                 : parse_reply(RequestKind::acquire, reply);
   parsed.outcome.starts = std::move(starts);
   parsed.outcome.previous_run = parse_previous_run(appended.elements[1].text);
@@ -461,7 +449,7 @@ ParsedReply parse_join_reply(const Reply& reply, FencingToken fence) {
   if (result.outcome.reply_code == ReplyCode::granted) result.outcome.fence = fence;
   if (result.outcome.reply_code == ReplyCode::gone ||
       result.outcome.reply_code == ReplyCode::foreign) {
-    result.outcome = with_reason(ReplyCode::misconfigured, "the lease of the outer run has ended");
+    result.outcome = make_outcome(ReplyCode::misconfigured, "the lease of the outer run has ended");
   }
   return result;
 }
@@ -484,27 +472,25 @@ ParsedReply confirm_replication(const ParsedReply& granted, std::int64_t require
 ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role) {
   const std::string_view name = redis::role_name(role);
   if (name == "slave" || name == "replica") {
-    return {with_reason(ReplyCode::failed,
-                        fmt::format("the server is a replica ({})", redis::kReplicaRemedy)),
+    return {make_outcome(ReplyCode::failed,
+                         fmt::format("the server is a replica ({})", redis::kReplicaRemedy)),
             FollowUp::reconnect};
   }
   if (name == "sentinel") {
-    return {with_reason(ReplyCode::failed, "the server is now a Sentinel"), FollowUp::reconnect};
+    return {make_outcome(ReplyCode::failed, "the server is now a Sentinel"), FollowUp::reconnect};
   }
-  return {tentative.outcome, FollowUp::none};
+  return {tentative.outcome};
 }
 
 ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
-  if (redis::role_name(role) != "sentinel") return {tentative.outcome, FollowUp::none};
-  return {
-      with_reason(
-          ReplyCode::is_sentinel,
-          "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER"),
-      FollowUp::none};
+  if (redis::role_name(role) != "sentinel") return {tentative.outcome};
+  return {make_outcome(
+      ReplyCode::is_sentinel,
+      "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER")};
 }
 
 Outcome to_outcome(Failure failure) {
-  Outcome outcome = with_reason(reply_code_of(failure.kind), std::move(failure.reason));
+  Outcome outcome = make_outcome(reply_code_of(failure.kind), std::move(failure.reason));
   outcome.transient = failure.transient;
   return outcome;
 }
