@@ -11,6 +11,7 @@
 #include "store/lock_status.h"
 
 namespace redlock::client {
+namespace {
 
 using redis::Endpoint;
 using redis::Query;
@@ -18,7 +19,7 @@ using redis::Reply;
 using redis::Sentinels;
 using redis::Url;
 
-/// Runs a query handler against one server, and resends each redirected command where the Router
+/// Runs a query handler against one node, and resends each redirected command where the Router
 /// directs it. It has one connection at a time.
 class RoutedQuery {
  public:
@@ -40,7 +41,7 @@ class RoutedQuery {
     int redirects = 0;
   };
 
-  void connect(const Endpoint& server);
+  void connect(const Endpoint& node);
   Query::Batch next(const std::vector<Reply>& replies, Duration elapsed);
   void on_replies(const std::vector<Reply>& replies);
   void resend(Pending request);
@@ -70,13 +71,13 @@ void RoutedQuery::limit_to(Duration timeout) {
   if (query_) query_->limit_to(timeout_);
 }
 
-void RoutedQuery::connect(const Endpoint& server) {
-  query_ = std::make_unique<Query>(io_, server, options_, std::bind_front(&RoutedQuery::next, this),
+void RoutedQuery::connect(const Endpoint& node) {
+  query_ = std::make_unique<Query>(io_, node, options_, std::bind_front(&RoutedQuery::next, this),
                                    [this] { on_closed(); });
   query_->start(timeout_);
 }
 
-/// Returns the commands for the connected server. If there are none, the connection closes.
+/// Returns the commands for the connected node. If there are none, the connection closes.
 Query::Batch RoutedQuery::next(const std::vector<Reply>& replies, Duration elapsed) {
   if (handler_.routing == QueryHandler::Routing::none) return handler_.next(replies, elapsed);
   on_replies(replies);
@@ -89,7 +90,7 @@ Query::Batch RoutedQuery::next(const std::vector<Reply>& replies, Duration elaps
   for (const Pending& request : std::exchange(unsent_, {})) {
     if (request.route.unresolved_slot) {
       batch.push_back(redis::address_request(request.route));
-    } else if (request.route.to == query_->server()) {
+    } else if (request.route.to == query_->node()) {
       if (request.route.is_ask) batch.push_back({"ASKING"});
       batch.push_back(commands_[request.index]);
     } else {
@@ -106,14 +107,14 @@ void RoutedQuery::on_replies(const std::vector<Reply>& replies) {
   for (Pending& request : std::exchange(sent_, {})) {
     const Reply& first = *reply++;
     if (request.route.unresolved_slot) {
-      redis::resolve_address(request.route, first, query_->server());
+      redis::resolve_address(request.route, first, query_->node());
       request.route.unresolved_slot.reset();
       resend(request);
       continue;
     }
     Reply& result = replies_[request.index];
     result = request.route.is_ask ? *reply++ : first;
-    const std::optional<redis::Redirect> redirect = router_.redirect_for(result, query_->server());
+    const std::optional<redis::Redirect> redirect = router_.redirect_for(result, query_->node());
     if (!redirect) continue;
     if (request.route.is_ask && first.kind == Reply::Kind::error) {
       result = first;  // the rejected ASKING is the root cause
@@ -144,24 +145,28 @@ void RoutedQuery::on_closed() {
   handler_.server = handler_.endpoint.display();
   handler_.certificate_expiry = closed->certificate_expiry();
   if (!failure) return;
-  if (closed->server() != handler_.endpoint) {
+  if (closed->node() != handler_.endpoint) {
     failure->reason =
-        fmt::format("redirected to {}: {}", closed->server().display(), failure->reason);
+        fmt::format("redirected to {}: {}", closed->node().display(), failure->reason);
   }
   handler_.failure = std::move(failure);
 }
 
-/// Runs the queries for the servers of one URL.
-class BatchClient::Deployment {
+/// Finds the nodes of one server that are in `scope`, and runs a query on each.
+class ServerQueries {
  public:
-  Deployment(BatchClient& client, std::size_t index, Scope scope, const AddHandler& add_handler)
-      : client_(client),
-        url_(client.servers_.urls[index]),
+  ServerQueries(const redis::IoContext& io, const redis::ServerConfig& servers,
+                const core::Timing& timing, std::size_t index, Scope scope,
+                const AddHandler& add_handler)
+      : io_(io),
+        url_(servers.urls[index]),
+        credentials_(servers.sentinel),
+        timing_(timing),
         index_(index),
         scope_(scope),
         add_handler_(add_handler),
-        timeout_(client.timing_.connect_timeout),
-        sentinels_(client.io(), url_, client.servers_.sentinel,
+        timeout_(timing.connect_timeout),
+        sentinels_(io, url_, servers.sentinel,
                    [this](const Sentinels::Found& found) { on_found(found); }),
         router_(url_) {}
 
@@ -177,14 +182,13 @@ class BatchClient::Deployment {
   }
 
   void query(const std::vector<Endpoint>& nodes) {
-    const redis::SessionOptions options =
-        scope_ == Scope::sentinels
-            ? redis::sentinel_session_options(url_, client_.servers_.sentinel)
-            : redis::session_options(url_);
+    const redis::SessionOptions options = scope_ == Scope::sentinels
+                                              ? redis::sentinel_session_options(url_, credentials_)
+                                              : redis::session_options(url_);
     for (const Endpoint& node : nodes) {
       QueryHandler& handler = new_handler();
       handler.endpoint = node;
-      queries_.emplace_back(client_.io(), router_, options, handler, timeout_);
+      queries_.emplace_back(io_, router_, options, handler, timeout_);
     }
   }
 
@@ -240,9 +244,9 @@ class BatchClient::Deployment {
       on_slots(replies.front(), seed);
       return Query::Batch();
     };
-    seed_query_ = std::make_unique<Query>(client_.io(), seed, redis::session_options(url_), next,
+    seed_query_ = std::make_unique<Query>(io_, seed, redis::session_options(url_), next,
                                           [this] { on_seed_closed(); });
-    const Duration share = std::min(timeout_, client_.timing_.initial_connect_limit());
+    const Duration share = std::min(timeout_, timing_.initial_connect_limit());
     seed_query_->start(seeds_.empty() ? timeout_ : share);
   }
 
@@ -266,8 +270,10 @@ class BatchClient::Deployment {
     new_handler().failure = first_failure_;
   }
 
-  BatchClient& client_;
+  const redis::IoContext io_;
   const Url& url_;
+  const redis::SentinelCredentials& credentials_;
+  const core::Timing& timing_;
   const std::size_t index_;
   const Scope scope_;
   const AddHandler& add_handler_;
@@ -280,6 +286,8 @@ class BatchClient::Deployment {
   std::list<RoutedQuery> queries_;
 };
 
+}  // namespace
+
 BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing& timing,
                          redis::Tls* tls, const os::InheritedSignals& signals)
     : servers_(servers),
@@ -291,30 +299,29 @@ BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing&
 BatchClient::~BatchClient() = default;
 
 void BatchClient::run(Scope scope, const AddHandler& add_handler) {
-  std::list<Deployment> deployments;
+  std::list<ServerQueries> all;
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
-    deployments.emplace_back(*this, i, scope, add_handler).start();
+    all.emplace_back(io(), servers_, timing_, i, scope, add_handler).start();
   }
   const TimePoint started = os::EventLoop::now();
-  while (!std::ranges::all_of(deployments, &Deployment::finished)) {
+  while (!std::ranges::all_of(all, &ServerQueries::finished)) {
     loop_.wait_until(TimePoint::never());
-    const auto succeeded = std::ranges::count_if(deployments, &Deployment::succeeded);
-    if (static_cast<std::size_t>(succeeded) < core::quorum_of(deployments.size())) continue;
+    const auto succeeded = std::ranges::count_if(all, &ServerQueries::succeeded);
+    if (static_cast<std::size_t>(succeeded) < core::quorum_of(all.size())) continue;
     // A quorum is enough for a result, so an unresponsive minority gets a shorter timeout.
     const Duration timeout = os::EventLoop::now() - started + timing_.connect_limit();
-    for (Deployment& deployment : deployments) deployment.limit_to(timeout);
+    for (ServerQueries& server : all) server.limit_to(timeout);
   }
   if (scope != Scope::update) return;
-  for (Deployment& deployment : deployments) deployment.confirm_master();
-  while (!std::ranges::all_of(deployments, &Deployment::finished))
-    loop_.wait_until(TimePoint::never());
+  for (ServerQueries& server : all) server.confirm_master();
+  while (!std::ranges::all_of(all, &ServerQueries::finished)) loop_.wait_until(TimePoint::never());
 }
 
 void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
                       const AddHandler& add_handler) {
-  Deployment deployment(*this, index, Scope::masters, add_handler);
-  deployment.query(nodes);
-  while (!deployment.finished()) loop_.wait_until(TimePoint::never());
+  ServerQueries server(io(), servers_, timing_, index, Scope::masters, add_handler);
+  server.query(nodes);
+  while (!server.finished()) loop_.wait_until(TimePoint::never());
 }
 
 Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {

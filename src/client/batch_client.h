@@ -1,4 +1,5 @@
-// A blocking client for inspection: queries all deployments in parallel.
+// The blocking client for inspection: sends batches of commands to all servers in parallel, and
+// resends the commands that a cluster redirects.
 #pragma once
 
 #include <cstddef>
@@ -25,7 +26,7 @@ struct ServerResult {
   /// The index of the URL in ServerConfig::urls.
   std::size_t server_index = 0;
   redis::Endpoint endpoint;
-  /// The name for messages; that of the URL if no server was found.
+  /// The name for messages; that of the URL if no node was found.
   std::string server;
   /// Why the query did not complete.
   std::optional<redis::Failure> failure;
@@ -33,13 +34,13 @@ struct ServerResult {
   std::optional<std::int64_t> certificate_expiry;
 };
 
-/// Produces the commands for one server and stores the results.
+/// Produces the commands for one node and stores the results.
 class QueryHandler : public ServerResult {
  public:
   enum class Routing {
     none,    ///< the handler receives redirects as errors
-    follow,  ///< redirects are followed, but each batch starts at the original server
-    sticky,  ///< in addition, MOVED for the last command of a batch changes the server
+    follow,  ///< redirects are followed, but each batch starts at the original node
+    sticky,  ///< in addition, MOVED for the last command of a batch changes the node
   };
 
   explicit QueryHandler(Routing policy = Routing::none) : routing(policy) {}
@@ -82,11 +83,14 @@ class Pipeline : public QueryHandler {
 };
 
 enum class Scope {
-  one,        ///< one server of each deployment; in a cluster, the first seed that replies
+  one,        ///< one node of each server; in a cluster, the first seed that replies
   update,     ///< like `one`, but fails unless any Sentinels still report that master afterwards
   masters,    ///< like `one`, but all masters of a cluster that own a hash slot
   sentinels,  ///< only the Sentinels
 };
+
+/// Creates a handler, which the caller keeps owning.
+using AddHandler = std::function<QueryHandler*(std::size_t server_index)>;
 
 class BatchClient {
  public:
@@ -95,8 +99,8 @@ class BatchClient {
               const os::InheritedSignals& signals);
   ~BatchClient();
 
-  /// Runs a `Handler(args..., deployment)` for each server in `scope` and returns them in the order
-  /// of the URLs. If discovery fails, the deployment has one failed handler. An unresponsive server
+  /// Runs a `Handler(args..., server_index)` for each node in `scope` and returns them in the order
+  /// of the URLs. If discovery fails, the server has one failed handler. An unresponsive node
   /// takes at most twice --connect-timeout; cluster seeds are tried in turn. If CLUSTER SLOTS is
   /// denied or not supported, only the seed is queried, and the handler must report that.
   template <class Handler, class... Args>
@@ -108,7 +112,7 @@ class BatchClient {
     return results;
   }
 
-  /// Like query(), for the given nodes of one deployment.
+  /// Like query(), for the given nodes of one server.
   template <class Handler, class... Args>
   std::list<Handler> query_nodes(std::size_t server_index,
                                  const std::vector<redis::Endpoint>& nodes, const Args&... args) {
@@ -119,10 +123,6 @@ class BatchClient {
   }
 
  private:
-  class Deployment;
-  /// The caller owns the handler.
-  using AddHandler = std::function<QueryHandler*(std::size_t server_index)>;
-
   void run(Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<redis::Endpoint>& nodes,
            const AddHandler& add_handler);

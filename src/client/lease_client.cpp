@@ -48,7 +48,7 @@ bool is_listed(const Url& url, const redis::Endpoint& endpoint) {
 
 /// The delay between discovery attempts. It is short, because the connect timeout is only seconds.
 constexpr Duration kRetryDelay = Duration::milliseconds(100);
-/// No failover is faster, so a server that became ready within this time is still the master.
+/// No failover is faster, so a node that became ready within this time is still the master.
 constexpr Duration kMinFailoverTime = Duration::milliseconds(250);
 
 constexpr Duration kFirstWait = Duration::milliseconds(50);
@@ -100,7 +100,8 @@ void LeaseClient::send(const core::Request& request) {
     confirm_until_ = now + lease_.replica_timeout / 2;
     if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
-  // If we exit during a WAIT, the server drops the requests behind it, so a release cannot wait.
+  // A release is not sent behind a WAIT: if we exit meanwhile, the server drops it. The WAIT is
+  // abandoned instead, and the release uses a new connection.
   const bool blocked =
       !pending_replies_.empty() && pending_replies_.front().command == CommandKind::wait;
   if (blocked && request.kind == core::RequestKind::release) {
@@ -120,6 +121,7 @@ void LeaseClient::send(const core::Request& request) {
   if (state_ == State::idle) discover();
 }
 
+/// Queues the script for `request` on the ready session, with the commands that must accompany it.
 void LeaseClient::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
     session_->command({"UNSUBSCRIBE", commands_.channel()});
@@ -129,7 +131,7 @@ void LeaseClient::send_script(const Request& request) {
   const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
   if (url_.kind == Url::Kind::cluster && long_lived && !std::exchange(knows_hash_slots_, true)) {
-    // Learn fallback nodes in case this one and the seeds fail. Short jobs skip the request.
+    // Learn fallback nodes in case this one and the seeds fail. Short runs skip the request.
     session_->command({"CLUSTER", "SLOTS"});
     expect(CommandKind::cluster_slots, {});
   }
@@ -155,7 +157,8 @@ void LeaseClient::send_script(const Request& request) {
   subscribed_ = true;
 }
 
-/// A separate command, because a command with two channels has two replies, but only one error.
+/// Subscribes to the channel of the occurrence, or unsubscribes. One command for both channels
+/// would have two replies on success but only one on error, so the replies could not be counted.
 void LeaseClient::send_for_occurrence_channel(const char* command) {
   if (lease_.occurrence.empty()) return;
   session_->command({command, commands_.occurrence_channel()});
@@ -263,6 +266,7 @@ void LeaseClient::on_reply(const Reply& reply) {
   }
 }
 
+/// Reports the outcome of `request`, or defers it until the Sentinels have confirmed the master.
 void LeaseClient::complete(const Request& request, ParsedReply parsed) {
   redirects_ = 0;
   unreachable_ = {};
@@ -378,8 +382,9 @@ Sentinels::Need LeaseClient::required_sentinels() const {
   return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
 }
 
-/// A renewal is invalid only if a majority reports another master. A release is repeated at any
-/// sign of a failover, because no later request would detect it.
+/// Reports the deferred outcomes, or fails them if the master has changed. A renewal fails only if
+/// a majority reports another master. A release fails at any sign of a failover, so that the lease
+/// repeats it, because no later request would detect the loss.
 void LeaseClient::confirm_master(const Sentinels::Found& found) {
   const redis::Endpoint& current = session_->endpoint();
   const bool counts =
@@ -497,8 +502,9 @@ void LeaseClient::become_ready() {
 
 // --- the reply to a script: complete the request, simplify it, or follow it with WAIT or ROLE ----
 
-/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. The timeouts
-/// double: up to Redis 7.0 each WAIT starts over, and distant replicas need a long one.
+/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. Their timeouts
+/// double: up to Redis 7.0 each WAIT asks the replicas anew, so one must outlast a round trip to
+/// them.
 void LeaseClient::send_wait(PendingReply pending_reply) {
   pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
   session_->command({"WAIT", std::to_string(lease_.wait_replicas),

@@ -1,7 +1,6 @@
-// The lock client for one deployment, which has one vote. It reports exactly one outcome for each
-// request, keeps one connection while it works, and uses the Sentinels or the Router to find the
-// server again. It makes no locking decisions and never repeats a request that may have been
-// executed.
+// Sends the requests of a lease to one server, and reports exactly one outcome for each. It keeps
+// one connection while that works, and then finds the master again through the Sentinels or the
+// Router. It makes no locking decisions and never repeats a request that may have been executed.
 #pragma once
 
 #include <deque>
@@ -37,7 +36,7 @@ struct LeaseTimeouts {
 class LeaseClient {
  public:
   /// Receives the outcome of a request. All sinks are called from send() or the event loop, and
-  /// must not call back into the node.
+  /// must not call back into the client.
   using Sink = std::function<void(core::RequestId, core::Outcome)>;
 
   /// The connection state. While it is up, every pending request counts as sent.
@@ -65,7 +64,7 @@ class LeaseClient {
     NoticeSink notice = {};
   };
 
-  /// `lease` must outlive the node. The destructor flushes a ready connection without blocking,
+  /// `lease` must outlive the client. The destructor flushes a ready connection without blocking,
   /// closes it and calls no sink.
   LeaseClient(redis::Url url, redis::SentinelCredentials sentinel_credentials,
               LeaseTimeouts timeouts, const redis::IoContext& io,
@@ -92,7 +91,7 @@ class LeaseClient {
     discovering,  ///< waiting for the Sentinels
     backoff,      ///< waiting before the next connection attempt
     connecting,   ///< waiting for the session to become ready
-    verifying,    ///< waiting for the Sentinels to confirm that the server is still the master
+    verifying,    ///< waiting for the Sentinels to confirm that the node is still the master
     ready,        ///< requests are sent immediately
   };
   enum class CommandKind {
@@ -168,7 +167,7 @@ class LeaseClient {
   redis::Router router_;
 
   State state_ = State::idle;
-  /// The servers not yet tried, and the first failure.
+  /// The nodes not yet tried, and the first failure.
   std::deque<redis::Endpoint> candidates_;
   redis::Failure failure_;
   /// Why the target of a redirect was unreachable; cleared when a request completes.
@@ -185,7 +184,7 @@ class LeaseClient {
   /// Requests that wait for a connection, then replies that are due on it, both oldest first.
   std::deque<store::Request> waiting_;
   std::deque<PendingReply> pending_replies_;
-  /// Sentinel: outcomes of renewals and releases whose server may no longer be the master. They are
+  /// Sentinel: outcomes of renewals and releases whose node may no longer be the master. They are
   /// deferred until the Sentinels reply, or until `confirm_until_`.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;

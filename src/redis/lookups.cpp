@@ -161,7 +161,7 @@ Result<std::string> parse_password(const std::string& text) {
 
 /// A faster lookup is repeated for each connection.
 constexpr Duration kSlowLookup = Duration::milliseconds(100);
-/// A slow one is reused for twice its duration, and at least across the pause before a retry.
+/// A slow one is reused for twice its duration, and at least across the backoff before a retry.
 constexpr Duration kMinReuse = Duration::seconds(1);
 
 }  // namespace

@@ -8,13 +8,13 @@
 
 namespace redlock::redis {
 
-Query::Query(const IoContext& io, const Endpoint& server, SessionOptions options, Next next,
+Query::Query(const IoContext& io, const Endpoint& node, SessionOptions options, Next next,
              Done done)
-    : server_(server),
+    : node_(node),
       next_(std::move(next)),
       done_(std::move(done)),
       session_(
-          std::make_unique<Session>(io, server, std::move(options),
+          std::make_unique<Session>(io, node, std::move(options),
                                     [this](const Session::Events& events) { on_events(events); })),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 

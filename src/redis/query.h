@@ -1,4 +1,4 @@
-// Sends batches of commands to one server, each depending on the replies to the previous one. Used
+// Sends batches of commands to one node, each depending on the replies to the previous one. Used
 // for discovery and inspection, not for locking.
 #pragma once
 
@@ -26,7 +26,7 @@ class Query {
   /// Called once, from the event loop, when the query has ended. May destroy the query.
   using Done = std::function<void()>;
 
-  Query(const IoContext& io, const Endpoint& server, SessionOptions options, Next next, Done done);
+  Query(const IoContext& io, const Endpoint& node, SessionOptions options, Next next, Done done);
 
   /// `timeout` applies to connecting, and to each batch. For `allows_stale` see Session::start().
   void start(Duration timeout, bool allows_stale = false);
@@ -36,7 +36,7 @@ class Query {
   std::string pending() const;
   /// Why it ended early, if it did.
   const std::optional<Failure>& failure() const { return failure_; }
-  const Endpoint& server() const { return server_; }
+  const Endpoint& node() const { return node_; }
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
 
@@ -47,7 +47,7 @@ class Query {
   void send_batch();
   void end(std::optional<Failure> failure);
 
-  const Endpoint server_;
+  const Endpoint node_;
   const Next next_;
   const Done done_;
   /// Null once the query has ended.

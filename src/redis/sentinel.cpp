@@ -150,7 +150,7 @@ Sentinels::Found Sentinels::found() const {
       if (vote->failure.transient) found.failure.transient = true;
       const std::string& reason = vote->failure.reason;
       all +=
-          fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote->query->server().display(),
+          fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote->query->node().display(),
                       reason.empty() ? vote->query->pending() : reason);
       continue;
     }

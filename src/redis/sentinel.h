@@ -49,7 +49,8 @@ class Sentinels {
     std::vector<Endpoint> masters = {};
     /// A majority of all Sentinels reports the first one.
     bool agreed = false;
-    /// Some Sentinel is replacing the first one, or has replaced it. Not read for Need::any.
+    /// Some Sentinel is replacing the first one, or has replaced it. Need::any does not ask
+    /// for the state that shows this.
     bool superseded = false;
     Failure failure = {};
   };
@@ -62,7 +63,7 @@ class Sentinels {
 
   /// Starts a new query. The timeout applies to each step.
   void start(Duration timeout, Need need);
-  /// Of the last start().
+  /// The `need` of the last start().
   Need need() const { return need_; }
   /// Cancels the query without calling `done`.
   void stop();

@@ -40,7 +40,7 @@ struct SessionOptions {
   /// The password comes from a file or a command, and `password` is only its initial value. It is
   /// fetched if there is none yet, or if the server rejects it.
   bool password_changes = false;
-  /// It is also fetched before the first AUTH.
+  /// With `password_changes`: a new password is fetched before the first AUTH, too.
   bool refreshes_password = false;
   /// See Url::password_withheld.
   bool password_withheld = false;

@@ -1,4 +1,4 @@
-// Parses the URL of a Redis deployment strictly. Errors include a valid example and nothing that
+// Parses the URL of a server strictly. Errors include a valid example and nothing that
 // could be a password.
 #pragma once
 
