@@ -11,7 +11,6 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "check/check_report.h"
-#include "check/failover.h"
 #include "check/findings.h"
 #include "check/pause_check.h"
 #include "check/trial_run.h"

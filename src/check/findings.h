@@ -80,6 +80,13 @@ bool is_required(std::string_view command);
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now);
 
+/// Whether a running job outlasts a failover. `down_after`: the Sentinel's down-after-milliseconds;
+/// nullopt if it could not be read.
+Finding check_sentinel_failover(std::optional<Duration> down_after, const core::Timing& timing);
+/// The same for a cluster. `node_timeout`: the node's cluster-node-timeout; nullopt if it could not
+/// be read.
+Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing);
+
 /// `redis 7.0.15, master, up for 12d01h`, as far as known.
 std::string summary_of(const ServerFacts& facts);
 
