@@ -331,7 +331,7 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   if (node.failure) {
     const bool refused = node.failure->kind == redis::Failure::Kind::refused;
     entry.findings.push_back(
-        {report::Severity::bad, refused ? "access" : "reachable", node.failure->reason});
+        {Severity::bad, refused ? "access" : "reachable", node.failure->reason});
     return entry;
   }
   ServerFacts facts = node.facts;
@@ -349,31 +349,30 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
 /// After another failure the scripts would only repeat it, and might leave their keys behind.
 void check_scripts(const config::Config& config, const MasterCheck& node,
                    client::BatchClient& client, std::vector<Finding>& findings) {
-  if (!node.facts.tried || std::ranges::count(findings, report::Severity::bad, &Finding::tone) > 0)
+  if (!node.facts.tried || std::ranges::count(findings, Severity::bad, &Finding::severity) > 0)
     return;
-  findings.push_back(
-      run_trial(config, client, node, node.trial_options())
-          .value_or(Finding{report::Severity::good, "scripts", "trial runs succeeded"}));
+  findings.push_back(run_trial(config, client, node, node.trial_options())
+                         .value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 
 ServerFindings evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
   ServerFindings entry{.server = node.server, .summary = "Sentinel"};
   if (node.failure) {
-    entry.findings.push_back({report::Severity::warning, "reachable", node.failure->reason});
+    entry.findings.push_back({Severity::warning, "reachable", node.failure->reason});
     return entry;
   }
   const Reply& address = node.address;
   if (address.elements.size() != 2) {
     const std::string& error_text = address.text;
-    entry.findings.push_back({report::Severity::warning, "master",
+    entry.findings.push_back({Severity::warning, "master",
                               error_text.empty()
                                   ? "unknown master name; check the Sentinel's configuration"
                                   : printable(error_text)});
   } else {
     const std::string master = address.elements[0].text + ":" + address.elements[1].text;
-    entry.findings.push_back({report::Severity::good, "master", printable(master)});
+    entry.findings.push_back({Severity::good, "master", printable(master)});
     if (is_request_failure(node.state.text)) {
-      entry.findings.push_back({report::Severity::warning, kIncomplete,
+      entry.findings.push_back({Severity::warning, kIncomplete,
                                 fmt::format("SENTINEL MASTER failed: {}; repeat --check",
                                             redis::server_error_text(node.state.text))});
     }
@@ -388,7 +387,7 @@ std::vector<Finding> evaluate_list(const config::Config& config,
                                    const std::list<MasterCheck>& masters) {
   std::vector<Finding> findings;
   const std::string advice = report::server_count_warning(config.servers.urls.size());
-  if (!advice.empty()) findings.push_back({report::Severity::warning, "servers", advice});
+  if (!advice.empty()) findings.push_back({Severity::warning, "servers", advice});
   std::map<std::string, const MasterCheck*> known;
   for (const MasterCheck& node : masters) {
     if (node.failure) continue;
@@ -396,7 +395,7 @@ std::vector<Finding> evaluate_list(const config::Config& config,
     if (id.empty()) continue;
     const auto [duplicate, is_new] = known.emplace(id, &node);
     if (is_new) continue;
-    findings.push_back({report::Severity::bad, "servers",
+    findings.push_back({Severity::bad, "servers",
                         fmt::format("{} and {} are the same server, which counts once in the "
                                     "quorum; list each server once",
                                     duplicate->second->server, node.server)});
@@ -415,7 +414,7 @@ void check_sentinel_majority(const config::Config& config,
     const redis::Url& url = config.servers.urls[deployment];
     if (count >= core::quorum_of(url.endpoints.size())) continue;
     findings.push_back(
-        {report::Severity::bad, "servers",
+        {Severity::bad, "servers",
          fmt::format("{}: {} of {} Sentinels report a master, but a new lock requires "
                      "a majority; repair the others, or remove them from the URL",
                      url.display(), count, url.endpoints.size())});
@@ -439,7 +438,7 @@ int findings_status(const std::vector<ServerFindings>& servers, std::vector<Find
   }
   int code = 0;
   for (const Finding& finding : findings) {
-    if (finding.tone != report::Severity::bad) continue;
+    if (finding.severity != Severity::bad) continue;
     if (finding.category != kIncomplete) return config::kExitConfig;
     code = config::kExitUnavailable;
   }

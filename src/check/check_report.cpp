@@ -20,11 +20,11 @@ std::string text_of(const std::vector<Finding>& findings) {
   const bool coloured = report::use_colours();
   std::string text;
   for (const Finding& finding : findings) {
-    const char* const grade = kGrades[static_cast<std::size_t>(finding.tone)];
+    const char* const grade = kGrades[static_cast<std::size_t>(finding.severity)];
     const std::string first = fmt::format("  {:<4}  {:<11}  ", grade, finding.category);
     std::string lines = report::wrap(first, finding.text);
     lines.replace(2, std::string_view(grade).size(),
-                  report::colourize(grade, finding.tone, coloured));
+                  report::colourize(grade, finding.severity, coloured));
     text += lines;
   }
   return text;
@@ -35,7 +35,7 @@ std::string json_of(const std::vector<Finding>& findings) {
   all.reserve(findings.size());
   for (const Finding& finding : findings) {
     all.push_back(JsonObject()
-                      .text("grade", kGrades[static_cast<std::size_t>(finding.tone)])
+                      .text("grade", kGrades[static_cast<std::size_t>(finding.severity)])
                       .text("about", finding.category)
                       .text("text", finding.text)
                       .done());

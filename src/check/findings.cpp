@@ -57,8 +57,7 @@ class ServerChecks {
 
   std::vector<Finding> all() {
     if (facts_.not_redis) {
-      add(report::Severity::bad, "answers",
-          "invalid Redis protocol reply; check the host and port");
+      add(Severity::bad, "answers", "invalid Redis protocol reply; check the host and port");
       return std::move(findings_);
     }
     check_role();
@@ -87,8 +86,8 @@ class ServerChecks {
   }
 
  private:
-  void add(report::Severity tone, std::string category, std::string text) {
-    findings_.push_back({tone, std::move(category), std::move(text)});
+  void add(Severity severity, std::string category, std::string text) {
+    findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
   std::string user() const { return facts_.user.empty() ? "default" : facts_.user; }
@@ -108,7 +107,7 @@ class ServerChecks {
       cause = "is denied";
       remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
     }
-    add(report::Severity::warning, category,
+    add(Severity::warning, category,
         fmt::format("{} {}: cannot check {}; {}", command_name(command), cause, subject, remedy));
   }
 
@@ -120,7 +119,7 @@ class ServerChecks {
     }
     const auto check = [&](const std::string& command, const std::string& error) {
       if (!is_request_failure(error) || !reported.insert(error).second) return;
-      add(report::Severity::bad, kIncomplete,
+      add(Severity::bad, kIncomplete,
           fmt::format("{} failed: {}; repeat --check", command_name(command),
                       redis::server_error_text(error)));
     };
@@ -136,27 +135,26 @@ class ServerChecks {
 
   void check_role() {
     if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
-      add(report::Severity::bad, "role",
+      add(Severity::bad, "role",
           "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
     }
     const std::string role = facts_.role.empty() ? facts_.info.field("role") : facts_.role;
     if (role == "slave") {
-      add(report::Severity::bad, "role",
+      add(Severity::bad, "role",
           "the server is a replica; use the address of its master, or redis+sentinel://");
     } else if (role == "active-replica") {
-      add(report::Severity::bad, "role",
+      add(Severity::bad, "role",
           "several masters accept writes, and each can grant the lock; disable active-replica, or "
           "use the same master on all hosts");
     } else if (role == "sentinel") {
-      add(report::Severity::bad, "role",
-          "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
+      add(Severity::bad, "role", "the server is a Sentinel; use redis+sentinel://HOST:PORT/MASTER");
     }
   }
 
   /// If each host uses its own server, nothing fails but there is no mutual exclusion.
   void check_address() {
     if (!facts_.is_local) return;
-    add(report::Severity::warning, "address",
+    add(Severity::warning, "address",
         "local address; other hosts must connect to this same server by its host name");
   }
 
@@ -181,7 +179,7 @@ class ServerChecks {
       const auto failure = facts_.failures.find(std::string(command));
       if (failure == facts_.failures.end()) continue;
       if (redis::is_script_rejected(failure->second)) {
-        add(report::Severity::warning, "scripts",
+        add(Severity::warning, "scripts",
             fmt::format("--slots does not work on this server, and waiters poll: {}",
                         redis::classify_error(failure->second).reason));
         return;
@@ -189,13 +187,13 @@ class ServerChecks {
       if (redis::is_denied_by_acl(failure->second)) {
         add_rule(missing, acl_rule_for(failure->first, failure->second));
       } else {
-        add(report::Severity::bad, "locks",
+        add(Severity::bad, "locks",
             fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
         return;
       }
     }
     if (!missing.empty()) {
-      add(report::Severity::bad, "rights",
+      add(Severity::bad, "rights",
           fmt::format("missing permissions: ACL SETUSER {}{}", user(), missing));
     }
     bool has_optional = true;
@@ -206,15 +204,15 @@ class ServerChecks {
     const bool complete = facts_.unusable_replicas.empty() && facts_.unchecked_replicas.empty() &&
                           facts_.replicas_without_pause.empty() &&
                           std::ranges::none_of(key_errors(), redis::is_key_denied);
-    add(report::Severity::good, "rights", complete ? "complete" : "sufficient on this node");
+    add(Severity::good, "rights", complete ? "complete" : "sufficient on this node");
   }
 
   void check_keys() {
     if (std::ranges::any_of(key_errors(), is_request_failure)) return;
     if (!facts_.keys_error.empty()) {
-      add(report::Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
+      add(Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
     } else if (!facts_.history_error.empty()) {
-      add(report::Severity::warning, "history",
+      add(Severity::warning, "history",
           fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
                       redis::server_error_text(facts_.history_error)));
     }
@@ -222,7 +220,7 @@ class ServerChecks {
     if (!facts_.record_error.empty()) {
       report_record_error();
     } else if (!facts_.archive_error.empty()) {
-      add(report::Severity::warning, "occurrences",
+      add(Severity::warning, "occurrences",
           fmt::format("only the last 128 IDs of a job stay done: {}; allow its archives with ACL "
                       "SETUSER {} ~{{{}}}:archive/*",
                       redis::classify_error(facts_.archive_error).reason, user(),
@@ -238,12 +236,12 @@ class ServerChecks {
     const std::string remedy =
         fmt::format("; allow it with ACL SETUSER {} ~{}", user(), store::pause_key(lock_pattern()));
     if (!facts_.pause_error.empty()) {
-      add(report::Severity::warning, "pause",
+      add(Severity::warning, "pause",
           fmt::format("{}: {}{}", effect, redis::classify_error(facts_.pause_error).reason,
                       redis::is_denied_by_acl(facts_.pause_error) ? remedy : ""));
     }
     for (const std::string& replica : facts_.replicas_without_pause) {
-      add(report::Severity::warning, "pause",
+      add(Severity::warning, "pause",
           fmt::format("replica {} denies access to the pause key: after a failover to it, {}{}",
                       replica, effect, remedy));
     }
@@ -256,8 +254,8 @@ class ServerChecks {
       text += fmt::format("; allow it with ACL SETUSER {} ~{}", user(),
                           store::occurrence_key(lock_pattern()));
     }
-    add(config_.lock.occurrence.exists() ? report::Severity::bad : report::Severity::warning,
-        "occurrences", std::move(text));
+    add(config_.lock.occurrence.exists() ? Severity::bad : Severity::warning, "occurrences",
+        std::move(text));
   }
 
   /// Returns whether all of the commands have succeeded.
@@ -277,12 +275,11 @@ class ServerChecks {
       }
     }
     if (!unsupported.empty()) {
-      add(report::Severity::warning, "rights",
+      add(Severity::warning, "rights",
           fmt::format("the server does not support {}: {}", report::comma_separated(unsupported),
                       permission.effect));
     } else if (!missing.empty()) {
-      add(report::Severity::warning, "rights",
-          fmt::format("without{}: {}", missing, permission.effect));
+      add(Severity::warning, "rights", fmt::format("without{}: {}", missing, permission.effect));
     }
     return succeeded;
   }
@@ -323,7 +320,7 @@ class ServerChecks {
     const std::string policy = facts_.info.field("maxmemory_policy");
     const std::int64_t max_memory = facts_.info.number("maxmemory");
     if (facts_.info.may_evict()) {
-      return add(report::Severity::warning, "eviction",
+      return add(Severity::warning, "eviction",
                  fmt::format("{}: the server may evict locks when its memory is full{}; {}", policy,
                              config_.lock.occurrence.exists()
                                  ? ", and a job can run again if its occurrence record is evicted"
@@ -332,16 +329,15 @@ class ServerChecks {
     }
     if (policy.empty()) {
       return add(
-          report::Severity::warning, "eviction",
+          Severity::warning, "eviction",
           "unknown: INFO has no maxmemory_policy; make sure that the server does not evict keys");
     }
     if (max_memory == 0 && policy != "noeviction") {
-      return add(report::Severity::good, "eviction",
-                 policy + ", but memory is not limited (maxmemory)");
+      return add(Severity::good, "eviction", policy + ", but memory is not limited (maxmemory)");
     }
     const bool nearly_full =
         max_memory > 0 && facts_.info.number("used_memory") > max_memory / 10 * 9;
-    add(nearly_full ? report::Severity::warning : report::Severity::good, "eviction",
+    add(nearly_full ? Severity::warning : Severity::good, "eviction",
         nearly_full ? "none, but memory is nearly full, and a full server cannot grant locks; "
                       "raise maxmemory"
                     : "none");
@@ -349,7 +345,7 @@ class ServerChecks {
 
   void check_persistence() {
     if (facts_.info.field("aof_enabled") == "1") {
-      return add(report::Severity::good, "persistence", "AOF is enabled (appendonly)");
+      return add(Severity::good, "persistence", "AOF is enabled (appendonly)");
     }
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
     const char* const setting = snapshots          ? "snapshots only"
@@ -358,20 +354,20 @@ class ServerChecks {
     const bool covers_ttl = config_.lock.min_uptime >= config_.lock.timing.ttl;
     // --min-uptime protects a lease, but not a record.
     if (config_.lock.occurrence.exists()) {
-      return add(report::Severity::warning, "persistence",
+      return add(Severity::warning, "persistence",
                  fmt::format("{}: after a crash, {}a job can run again if no server still has its "
                              "occurrence record; run {}",
                              setting, covers_ttl ? "" : "a held lock can be acquired again, and ",
                              aof_remedy()));
     }
     if (covers_ttl) {
-      return add(report::Severity::good, "persistence",
+      return add(Severity::good, "persistence",
                  "not needed for running jobs, because a restarted server is excluded from the "
                  "quorum for one ttl; for --schedule, --once-for, --once-per and --min-hold, "
                  "enable it in redis-cli, not in the "
                  "configuration file: see PERSISTENCE in redlock-run-limits(7)");
     }
-    add(report::Severity::warning, "persistence",
+    add(Severity::warning, "persistence",
         fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
                     "all hosts, or run {}",
                     setting, printable(config_.lock.timing.ttl), aof_remedy()));
@@ -380,7 +376,7 @@ class ServerChecks {
   void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
     if (up >= config_.lock.min_uptime) return;
-    add(report::Severity::warning, "uptime",
+    add(Severity::warning, "uptime",
         fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
                     "(--min-uptime)",
                     format_duration(up), format_duration(config_.lock.min_uptime)));
@@ -389,7 +385,7 @@ class ServerChecks {
   void check_replica_count() {
     const std::int64_t replicas = facts_.info.number("connected_slaves");
     if (replicas < config_.servers.wait_replicas) {
-      add(report::Severity::bad, "replicas",
+      add(Severity::bad, "replicas",
           fmt::format(
               "{} of the {} that --wait-replicas requires; start more replicas, or lower the value",
               replicas, config_.servers.wait_replicas));
@@ -398,7 +394,7 @@ class ServerChecks {
 
   void check_replica_access() {
     for (const auto& [replica, reason] : facts_.unchecked_replicas) {
-      add(report::Severity::warning, kIncomplete,
+      add(Severity::warning, kIncomplete,
           fmt::format("replica {}: {}; check its clock and permissions manually", replica,
                       report::strip_trailing_period(reason)));
     }
@@ -407,7 +403,7 @@ class ServerChecks {
                                      ? "ACLs are not replicated, so set up the user, password and "
                                        "certificates on every node"
                                      : "make it reachable from this host";
-      add(report::Severity::warning, "replica",
+      add(Severity::warning, "replica",
           fmt::format("{}: {}; a failover to it would stop running jobs; {}", replica,
                       report::strip_trailing_period(failure.reason), remedy));
     }
@@ -418,7 +414,7 @@ class ServerChecks {
     for (const auto& [replica, ahead] : facts_.replica_offsets) {
       const Duration offset = std::max(ahead, Duration() - ahead);
       if (offset < Duration::seconds(1)) continue;
-      add(report::Severity::warning, "clock",
+      add(Severity::warning, "clock",
           fmt::format("replica {} is {} {}: after a failover to it, locks expire {} by that "
                       "amount; use NTP on both",
                       replica, format_duration(offset), ahead > Duration() ? "ahead" : "behind",
@@ -432,8 +428,8 @@ class ServerChecks {
     }
     const Duration offset = *facts_.ahead < Duration() ? Duration() - *facts_.ahead : *facts_.ahead;
     if (offset < Duration::seconds(1))
-      return add(report::Severity::good, "clock", "in sync with this host");
-    add(report::Severity::warning, "clock",
+      return add(Severity::good, "clock", "in sync with this host");
+    add(Severity::warning, "clock",
         fmt::format("{} {} this host: harmless for locks, but a run with --schedule reports an "
                     "offset above 60s; use NTP on both",
                     format_duration(offset), *facts_.ahead < Duration() ? "behind" : "ahead of"));
@@ -447,9 +443,8 @@ class ServerChecks {
     const Duration worst = sorted.back();
     const std::string text = fmt::format("round trip: median {:.2f} ms, max {:.2f} ms ({} samples)",
                                          ms(sorted[sorted.size() / 2]), ms(worst), sorted.size());
-    if (worst * 2 < config_.lock.timing.node_timeout)
-      return add(report::Severity::good, "distance", text);
-    add(report::Severity::warning, "distance",
+    if (worst * 2 < config_.lock.timing.node_timeout) return add(Severity::good, "distance", text);
+    add(Severity::warning, "distance",
         fmt::format("{}: near the node timeout of {}; raise --ttl or --node-timeout", text,
                     format_duration(config_.lock.timing.node_timeout)));
   }
@@ -458,7 +453,7 @@ class ServerChecks {
     if (!facts_.certificate_expiry) return;
     constexpr std::int64_t kDay = 86'400;
     const std::int64_t days = (*facts_.certificate_expiry - now_) / kDay;
-    add(days < 14 ? report::Severity::warning : report::Severity::good, "certificate",
+    add(days < 14 ? Severity::warning : Severity::good, "certificate",
         fmt::format("expires in {} days{}", days, days < 14 ? ": renew it" : ""));
   }
 
@@ -499,10 +494,10 @@ Finding check_failover(const char* setting, bool known, Duration detection,
       fmt::format("takes up to about {} ({}{})", format_duration(failover), setting,
                   known ? "" : " cannot be read; assuming its default");
   if (outlasts(timing, failover)) {
-    return {known ? report::Severity::good : report::Severity::warning, "failover",
+    return {known ? Severity::good : Severity::warning, "failover",
             estimate + "; the lease outlasts it"};
   }
-  return {report::Severity::warning, "failover",
+  return {Severity::warning, "failover",
           fmt::format("{}, which can stop a running job; use --ttl {} or lower that setting",
                       estimate, printable(ttl_that_outlasts(timing, failover)))};
 }

@@ -15,6 +15,8 @@
 
 namespace redlock::check {
 
+using report::Severity;
+
 struct ServerFacts {
   /// Empty if INFO has failed.
   redis::ServerInfo info;
@@ -59,7 +61,7 @@ struct ServerFacts {
 };
 
 struct Finding {
-  report::Severity tone = report::Severity::good;
+  Severity severity = Severity::good;
   /// The category. These values are part of the JSON output.
   std::string category;
   /// The result and, for a warning or failure, the remedy.

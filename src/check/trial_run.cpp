@@ -246,13 +246,13 @@ class Trial : public KeyRemoval {
     const std::string text = step + " failed: " + (is_error ? error.reason : "unexpected result");
     if (is_error && redis::is_key_denied(reply.text)) {
       // The ACL covers the name kScratchName, so it lists the locks one by one.
-      finding = {report::Severity::warning, kIncomplete,
+      finding = {Severity::warning, kIncomplete,
                  fmt::format("{}; to test the scripts, allow all keys of the locks '{}*'", text,
                              store::kScratchName)};
     } else if (error.transient) {
-      finding = {report::Severity::bad, kIncomplete, text + "; repeat --check"};
+      finding = {Severity::bad, kIncomplete, text + "; repeat --check"};
     } else {
-      finding = {report::Severity::bad, "scripts",
+      finding = {Severity::bad, "scripts",
                  text + "; runs would fail too, see redlock-run-servers(7) for compatible servers"};
     }
   }
@@ -276,14 +276,14 @@ std::optional<Finding> run_trial(const config::Config& config, client::BatchClie
   const Trial& trial = trials.front();
   std::optional<Finding> finding = trial.finding;
   if (trial.failure) {
-    finding = {report::Severity::bad, kIncomplete,
+    finding = {Severity::bad, kIncomplete,
                fmt::format("cannot test the scripts: {}; repeat --check", trial.failure->reason)};
   }
   if (trial.has_removed_all()) return finding;
   const auto again =
       client.query_nodes<KeyRemoval>(master.server_index, {master.endpoint}, trial.keys);
   if (again.front().has_removed_all()) return finding;
-  if (!finding) finding = {report::Severity::bad, kIncomplete, "cannot delete the scratch keys"};
+  if (!finding) finding = {Severity::bad, kIncomplete, "cannot delete the scratch keys"};
   finding->text += fmt::format("; delete any keys that contain '{}'", printable(own.key.get()));
   return finding;
 }
