@@ -48,18 +48,27 @@ std::string scratch_channel(const LockKey& key) {
 }
 
 redis::Command try_commands(const LockKey& key) {
-  return {"EVAL",
-          store::scripts::kCheckCommands,
-          "3",
-          key.get(),
-          store::fence_key(key),
-          store::waiters_key(key),
-          scratch_channel(key)};
+  return redis::eval_command(store::scripts::kCheckCommands,
+                             {key.get(), store::fence_key(key), store::waiters_key(key)},
+                             {scratch_channel(key)});
+}
+
+/// The error for each command that has failed, from the reply to try_commands().
+std::vector<std::pair<std::string, Reply>> failed_commands(const Reply& reply) {
+  std::vector<std::pair<std::string, Reply>> errors;
+  for (std::size_t i = 1; i + 1 < reply.elements.size(); i += 2)
+    errors.emplace_back(reply.elements[i].text,
+                        Reply{.kind = Reply::Kind::error, .text = reply.elements[i + 1].text});
+  return errors;
 }
 
 /// A script that declares an auxiliary key together with its lock and does nothing.
-redis::Command declare_key(const LockKey& key, std::string (*auxiliary_key)(const LockKey&)) {
-  return redis::eval_command("return 1", {key.get(), auxiliary_key(key)});
+redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key) {
+  return redis::eval_command("return 1", {key.get(), auxiliary_key});
+}
+
+bool is_migrating(const Reply& reply) {
+  return reply.text.starts_with("ASK ") || redis::needs_fewer_keys(reply);
 }
 
 std::optional<Duration> parse_milliseconds(std::string_view text) {
@@ -69,34 +78,27 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
 
 /// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
 /// its clock: the first reply may be delayed while other connections are made.
-class ReplicaCheck : public client::QueryHandler {
+class ReplicaCheck : public client::Pipeline {
  public:
-  ReplicaCheck(LockKey scratch_key, bool needs_record, std::size_t /*deployment*/)
-      : key_(std::move(scratch_key)), needs_record_(needs_record) {}
-
-  redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    if (replies.empty()) {
-      return {try_commands(key_), declare_key(key_, store::pause_key),
-              declare_key(key_, store::occurrence_key)};
-    }
-    for (const Reply& each : replies) {
-      if (is_request_failure(each.text) && !each.text.starts_with("READONLY"))
-        request_error = redis::server_error_text(each.text);
-    }
-    const Reply& reply = replies.front();
-    if (std::exchange(tried_, true)) {
-      ahead = parse_clock_offset(reply, took);
-      if (!ahead) clock_error = "TIME failed: " + redis::server_error_text(reply.text);
-      return {};
-    }
-    denies_pause = redis::is_key_denied(replies[1].text);
-    if (needs_record_) check_error(replies.back().text);
-    check_error(reply.text);
-    for (std::size_t i = 1; i + 1 < reply.elements.size(); i += 2) {
-      if (is_required(reply.elements[i].text)) check_error(reply.elements[i + 1].text);
-    }
-    return {{"TIME"}};
+  ReplicaCheck(const LockKey& key, bool needs_record, std::size_t /*server_index*/) {
+    send(try_commands(key), [this](const Reply& reply) {
+      note_request_error(reply);
+      note_denial(reply);
+      for (const auto& [command, error] : failed_commands(reply)) {
+        if (is_required(command)) note_denial(error);
+      }
+    });
+    send(declare_key(key, store::pause_key(key)), [this](const Reply& reply) {
+      note_request_error(reply);
+      denies_pause = redis::is_key_denied(reply.text);
+    });
+    send(declare_key(key, store::occurrence_key(key)), [this, needs_record](const Reply& reply) {
+      note_request_error(reply);
+      if (needs_record && !denial) note_denial(reply);
+      send({"TIME"}, [this](const Reply& time) { on_time(time); });
+    });
   }
+
   std::optional<Duration> ahead;
   std::optional<redis::Failure> denial;
   bool denies_pause = false;
@@ -104,15 +106,21 @@ class ReplicaCheck : public client::QueryHandler {
   std::string clock_error;
 
  private:
-  void check_error(const std::string& error) {
-    if (redis::is_denied_by_acl(error) || redis::requires_authentication(error)) {
-      denial = redis::classify_error(error);
-    }
+  void on_time(const Reply& reply) {
+    note_request_error(reply);
+    ahead = parse_clock_offset(reply, elapsed());
+    if (!ahead) clock_error = "TIME failed: " + redis::server_error_text(reply.text);
   }
 
-  const LockKey key_;
-  const bool needs_record_;
-  bool tried_ = false;
+  void note_request_error(const Reply& reply) {
+    if (is_request_failure(reply.text) && !reply.text.starts_with("READONLY"))
+      request_error = redis::server_error_text(reply.text);
+  }
+
+  void note_denial(const Reply& reply) {
+    if (redis::is_denied_by_acl(reply.text) || redis::requires_authentication(reply.text))
+      denial = redis::classify_unexpected(reply);
+  }
 };
 
 class SentinelCheck : public client::Pipeline {
@@ -128,7 +136,7 @@ class SentinelCheck : public client::Pipeline {
 };
 
 /// Collects the ServerFacts of one master. `scratch_key` must not belong to a lock.
-class MasterCheck : public client::QueryHandler {
+class MasterCheck : public client::Pipeline {
  public:
   MasterCheck(const config::Config& config, LockKey scratch_key, std::size_t index)
       : key(std::move(scratch_key)),
@@ -136,28 +144,31 @@ class MasterCheck : public client::QueryHandler {
         in_cluster_(config.servers.urls[index].kind == redis::Url::Kind::cluster),
         db_(config.servers.urls[index].db) {
     facts.in_cluster = in_cluster_;
-  }
-
-  redis::Query::Batch next(const std::vector<Reply>& replies, Duration took) override {
-    const std::size_t step = step_++;
-    const std::string channel = scratch_channel(key);
-    if (step == 0) return first_batch();
-    if (step == 1) {
-      parse_first_batch(replies);
-      facts.not_redis = facts.failures.count("eval") == 0 && facts.tried &&
-                        (replies[3].elements.empty() || replies[3].elements[0].text != channel);
-      if (facts.not_redis) return {};
-      return {{"TIME"}};
+    probe("info", {"INFO"}, [this](const Reply& reply) { facts.info = redis::ServerInfo(reply); });
+    probe("role", {"ROLE"}, [this](const Reply& reply) { on_role(reply); });
+    probe("config", {"CONFIG", "GET", "save"}, [this](const Reply& reply) {
+      if (reply.elements.size() == 2) facts.snapshots = reply.elements[1].text;
+    });
+    probe("eval", try_commands(key), [this](const Reply& reply) { on_commands(reply); });
+    probe_keys(declare_keys(store::HistoryKey::none), facts.keys_error);
+    probe_keys(declare_keys(store::HistoryKey::standard), facts.history_error);
+    probe_keys(declare_keys(store::HistoryKey::tagged), tagged_history_error_);
+    probe_keys(declare_key(key, store::occurrence_key(key)), facts.record_error);
+    probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
+    probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
+    if (in_cluster_) {
+      probe("cluster", {"CLUSTER", "SLOTS"});
+      probe("config", {"CONFIG", "GET", "cluster-node-timeout"}, [this](const Reply& reply) {
+        if (reply.elements.size() == 2)
+          cluster_node_timeout = parse_milliseconds(reply.elements[1].text);
+      });
     }
-    if (step == 2) facts.ahead = parse_clock_offset(replies.front(), took);
-    if (step < kRoundTrips + 3) record_failure(step == 2 ? "time" : "ping", replies.front());
-    if (step > 2 && step < kRoundTrips + 3) facts.round_trips.push_back(took);
-    if (step < kRoundTrips + 2) return {{"PING"}};
-    // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
-    if (step == kRoundTrips + 2) return {{"SUBSCRIBE", channel}, {"UNSUBSCRIBE", channel}};
-    record_failure("subscribe", replies.front());
-    record_failure("unsubscribe", replies.back());
-    return {};
+    if (config.servers.wait_replicas > 0) probe("wait", {"WAIT", "0", "0"});
+    // Sample the keys. SCAN comes last: KeyDB does not reply to commands after it.
+    probe("scan", {"SCAN", "0", "COUNT", "1000"}, [this](const Reply& reply) {
+      parse_key_sample(reply);
+      on_first_batch_done();
+    });
   }
 
   /// The fallbacks that a run would arrive at; see LeaseClient::simplify().
@@ -178,86 +189,76 @@ class MasterCheck : public client::QueryHandler {
   std::optional<Duration> cluster_node_timeout;
 
  private:
-  /// Parses the replicas in a ROLE reply: address, port, offset.
-  void parse_replicas(const Reply& all) {
-    for (const Reply& entry : all.elements) {
-      const int port = entry.elements.size() > 1 ? std::atoi(entry.elements[1].text.c_str()) : 0;
-      if (port <= 0 || port > 65'535) continue;
-      replicas.push_back(
-          {.host = entry.elements[0].text, .port = static_cast<std::uint16_t>(port)});
-    }
+  /// Sends `command`, and records an error reply under `name` in ServerFacts::failures.
+  void probe(const char* name, redis::Command command, OnReply on_reply = {}) {
+    send(std::move(command), [this, name, on_reply = std::move(on_reply)](const Reply& reply) {
+      if (reply.kind == Reply::Kind::error) facts.failures[name] = reply.text;
+      if (on_reply) on_reply(reply);
+    });
+  }
+
+  /// Sends a script that only declares keys, and stores its error, if any, in the member `error`.
+  void probe_keys(redis::Command script, std::string& error) {
+    send(std::move(script), [this, &error](const Reply& reply) {
+      error = reply.text;
+      migrating = migrating || is_migrating(reply);
+    });
   }
 
   /// A script that declares the keys of an acquire and does nothing.
   redis::Command declare_keys(store::HistoryKey history) const {
     const std::vector<LockKey> slots = store::slot_keys(
         key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), in_cluster_);
-    redis::Command command{"EVAL", "return 1", "", store::fence_key(slots.front())};
-    for (const LockKey& slot : slots) command.push_back(slot.get());
-    if (history != store::HistoryKey::none) command.push_back(store::history_key(key, history));
-    command[2] = std::to_string(command.size() - 3);
-    return command;
+    std::vector keys{store::fence_key(slots.front())};
+    for (const LockKey& slot : slots) keys.push_back(slot.get());
+    if (history != store::HistoryKey::none) keys.push_back(store::history_key(key, history));
+    return redis::eval_command("return 1", keys);
   }
 
-  redis::Query::Batch first_batch() const {
-    redis::Query::Batch batch{
-        {"INFO"},
-        {"ROLE"},
-        {"CONFIG", "GET", "save"},
-        try_commands(key),
-        declare_keys(store::HistoryKey::none),
-        declare_keys(store::HistoryKey::standard),
-        declare_keys(store::HistoryKey::tagged),
-        declare_key(key, store::occurrence_key),
-        declare_key(key, store::pause_key),
-        declare_key(key, [](const LockKey& lock) { return store::archive_key(lock, 0); })};
-    if (in_cluster_) batch.push_back({"CLUSTER", "SLOTS"});
-    if (in_cluster_) batch.push_back({"CONFIG", "GET", "cluster-node-timeout"});
-    if (config_.servers.wait_replicas > 0) batch.push_back({"WAIT", "0", "0"});
-    // Sample the keys. SCAN comes last: KeyDB does not reply to commands after it.
-    batch.push_back({"SCAN", "0", "COUNT", "1000"});
-    return batch;
+  void on_role(const Reply& reply) {
+    facts.role = printable(redis::role_name(reply));
+    if (facts.role != "master" || reply.elements.size() < 3) return;
+    // Each replica is listed as address, port, offset.
+    for (const Reply& entry : reply.elements[2].elements) {
+      if (entry.elements.size() < 2) continue;
+      if (const auto port = redis::parse_port(entry.elements[1].text))
+        replicas.push_back({.host = entry.elements[0].text, .port = *port});
+    }
   }
 
-  void record_failure(const std::string& command, const Reply& reply) {
-    if (reply.kind == Reply::Kind::error) facts.failures[command] = reply.text;
-  }
-
-  void parse_first_batch(const std::vector<Reply>& replies) {
-    record_failure("info", replies[0]);
-    record_failure("role", replies[1]);
-    record_failure("config", replies[2]);
-    record_failure("scan", replies.back());
-    facts.tried = !replies[3].text.starts_with("MOVED");
-    record_failure("eval", replies[3]);
-    migrating = std::ranges::any_of(replies, [](const Reply& reply) {
-      return reply.text.starts_with("ASK ") || redis::needs_fewer_keys(reply);
-    });
-    if (migrating) facts.failures["eval"] = "the hash slot is being migrated; retry afterwards";
+  void on_commands(const Reply& reply) {
+    migrating = is_migrating(reply);
+    facts.tried = !reply.text.starts_with("MOVED");
     // Without a required password every command fails, so report only that.
-    if (replies[3].text.starts_with("NOAUTH")) failure = redis::classify_unexpected(replies[3]);
-    facts.keys_error = replies[4].text;
-    if (redis::is_cross_slot(replies[5].text)) history_ = store::HistoryKey::tagged;
-    facts.history_error = replies[history_ == store::HistoryKey::tagged ? 6 : 5].text;
-    facts.record_error = replies[7].text;
-    facts.pause_error = replies[8].text;
-    facts.archive_error = replies[9].text;
-    if (in_cluster_) record_failure("cluster", replies[10]);
-    if (in_cluster_) record_failure("config", replies[11]);
-    if (in_cluster_ && replies[11].elements.size() == 2) {
-      cluster_node_timeout = parse_milliseconds(replies[11].elements[1].text);
+    if (reply.text.starts_with("NOAUTH")) failure = redis::classify_unexpected(reply);
+    for (const auto& [command, error] : failed_commands(reply))
+      facts.failures[command] = error.text;
+    // The script's reply starts with its argument.
+    const bool echoed = !reply.elements.empty() && reply.elements[0].text == scratch_channel(key);
+    facts.not_redis = reply.kind != Reply::Kind::error && !echoed;
+  }
+
+  void on_first_batch_done() {
+    if (migrating) facts.failures["eval"] = "the hash slot is being migrated; retry afterwards";
+    if (redis::is_cross_slot(facts.history_error)) {
+      history_ = store::HistoryKey::tagged;
+      facts.history_error = tagged_history_error_;
     }
-    if (config_.servers.wait_replicas > 0) record_failure("wait", replies[replies.size() - 2]);
-    facts.info = redis::ServerInfo(replies[0]);
-    if (!replies[1].elements.empty()) facts.role = printable(replies[1].elements[0].text);
-    if (facts.role == "master" && replies[1].elements.size() > 2)
-      parse_replicas(replies[1].elements[2]);
-    if (replies[2].elements.size() == 2) facts.snapshots = replies[2].elements[1].text;
-    parse_key_sample(replies.back());
-    const std::vector<Reply>& failed = replies[3].elements;
-    for (std::size_t i = 1; i + 1 < failed.size(); i += 2) {
-      facts.failures[failed[i].text] = failed[i + 1].text;
-    }
+    if (facts.not_redis) return;
+    probe("time", {"TIME"}, [this](const Reply& reply) {
+      facts.ahead = parse_clock_offset(reply, elapsed());
+      measure_round_trip();
+    });
+  }
+
+  void measure_round_trip() {
+    probe("ping", {"PING"}, [this](const Reply&) {
+      facts.round_trips.push_back(elapsed());
+      if (facts.round_trips.size() < kRoundTrips) return measure_round_trip();
+      // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
+      probe("subscribe", {"SUBSCRIBE", scratch_channel(key)});
+      probe("unsubscribe", {"UNSUBSCRIBE", scratch_channel(key)});
+    });
   }
 
   /// Without a prefix, locks cannot be distinguished from other keys.
@@ -276,7 +277,7 @@ class MasterCheck : public client::QueryHandler {
   const config::Config& config_;
   const bool in_cluster_;
   const std::uint32_t db_;
-  std::size_t step_ = 0;
+  std::string tagged_history_error_;
   store::HistoryKey history_ = store::HistoryKey::standard;
 };
 
@@ -410,8 +411,8 @@ void check_sentinel_majority(const config::Config& config,
   std::map<std::size_t, std::size_t> replies;
   for (const SentinelCheck& node : sentinels)
     replies[node.server_index] += node.address.elements.size() == 2 ? 1U : 0U;
-  for (const auto& [deployment, count] : replies) {
-    const redis::Url& url = config.servers.urls[deployment];
+  for (const auto& [index, count] : replies) {
+    const redis::Url& url = config.servers.urls[index];
     if (count >= core::quorum_of(url.endpoints.size())) continue;
     findings.push_back(
         {Severity::bad, "servers",
@@ -421,7 +422,7 @@ void check_sentinel_majority(const config::Config& config,
   }
 }
 
-/// For each URL.
+/// The masters that can be queried further, for each server.
 std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& config,
                                                          const std::list<MasterCheck>& masters) {
   std::vector<std::vector<redis::Endpoint>> usable(config.servers.urls.size());

@@ -43,7 +43,7 @@ class PauseScan : public inspect::KeyScan {
   const std::string prefix_;
 };
 
-/// A scan may be incomplete, so only reading a key shows that a deployment does not have it.
+/// A scan may be incomplete, so only reading a key shows that a server does not have it.
 class PauseRead : public client::Pipeline {
  public:
   PauseRead(const PauseKeys& keys, std::size_t /*index*/) : Pipeline(Routing::follow) {
