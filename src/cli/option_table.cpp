@@ -8,6 +8,7 @@
 #include "base/files.h"
 #include "base/text.h"
 #include "redis/url.h"
+#include "store/keys.h"
 
 namespace redlock::cli {
 namespace {
@@ -158,7 +159,7 @@ constexpr Option kOptions[] = {
     {kLock, "--ttl", "DUR", "lease duration; renewed every ttl/3 [30s]",
      [](Settings& s, Value v) { s.ttl = lease_duration(v, core::kMinTtl); }, kCommon},
     {kLock, "--slots", "N", "allow up to N concurrent holders [1]",
-     [](Settings& s, Value v) { s.slots = v.integer(1, 1000); }},
+     [](Settings& s, Value v) { s.slots = v.integer(1, store::kMaxSlots); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
      [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
     {kLock, "--note", "TEXT", "publish TEXT and the user name with a run or pause", store_note,

@@ -83,9 +83,9 @@ bool fits_cluster(const LockKey& key) {
 LockKey key_in_cluster(const LockKey& key) {
   const std::string& text = key.get();
   const std::size_t mark = text.rfind('#');
-  const bool is_slot = mark != std::string::npos && mark > 0 && mark + 1 < text.size() &&
-                       text.find_first_not_of("0123456789", mark + 1) == std::string::npos;
-  if (!is_slot || !fits_cluster(key) || has_hash_tag(text)) return key;
+  const bool is_numbered = mark != std::string::npos && mark > 0 && mark + 1 < text.size() &&
+                           text.find_first_not_of("0123456789", mark + 1) == std::string::npos;
+  if (!is_numbered || !fits_cluster(key) || has_hash_tag(text)) return key;
   return LockKey("{" + text.substr(0, mark) + "}" + text.substr(mark));
 }
 
@@ -113,8 +113,9 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   const std::string_view text = key.get();
   const std::size_t mark = text.rfind('#');
   if (mark == std::string_view::npos || mark == 0) return std::nullopt;
-  const auto slot = parse_integer<std::uint32_t>(text.substr(mark + 1));
-  if (!slot || *slot == 0) return std::nullopt;
+  const std::string_view digits = text.substr(mark + 1);
+  const auto slot = parse_integer<std::uint32_t>(digits);
+  if (!slot || digits.starts_with('0') || *slot > kMaxSlots) return std::nullopt;
   return std::pair(LockKey(std::string(without_braces(text.substr(0, mark)))), *slot);
 }
 

@@ -26,14 +26,18 @@ Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 bool fits_cluster(const LockKey& key);
 
 /// The key of the same lock in a Redis Cluster. NAME#N denotes a slot of the lock NAME, so it gets
-/// the hash tag that all of those slots share.
+/// the hash tag that all of those slots share. As in the released versions, with which the lock is
+/// shared, that applies to any digits, even if split_slot() rejects them.
 LockKey key_in_cluster(const LockKey& key);
 /// The lock name for `key`; nullopt if the key does not start with `prefix` or is auxiliary.
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix);
 
+/// The largest value of --slots.
+inline constexpr std::uint32_t kMaxSlots = 1000;
 /// The key of a slot, counted from 1: KEY#1, or {KEY}#1 if `same_hash_slot` is set.
 LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot);
-/// The inverse of slot_key(); nullopt if `key` has no slot suffix.
+/// The inverse of slot_key(); nullopt if no slot has this key. NAME#0, NAME#01 and numbers above
+/// kMaxSlots are therefore separate jobs.
 std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key);
 /// The keys of all slots, each an independent lock; only `key` itself if `count` is 1.
 std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot);

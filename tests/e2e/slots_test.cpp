@@ -120,6 +120,20 @@ TEST_CASE("if no slot expires, the message names a key that exists") {
   }
 }
 
+TEST_CASE("a name with a number that no slot can have is a job of its own") {
+  RedisServer server;
+  for (const char* slot : {"lock:job#2", "lock:job#3"}) server.set_px(slot, "somebody", 60'000);
+  CHECK_EXIT(redlock(server, {"--slots", "3", "job", "true"}).run(), exit_with(0));
+  const auto has_success = [&server](const char* name) {
+    return contains(redlock(server, {"--history", "--json", name}).run().out, "\"success\"");
+  };
+  CHECK(has_success("job#1"));
+  CHECK(!has_success("job#01"));
+  CHECK_EXIT(redlock(server, {"--pause", "1h", "job#01"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"job#01", "true"}).run(), exit_with(75));
+  CHECK_EXIT(redlock(server, {"--slots", "3", "job", "true"}).run(), exit_with(0));
+}
+
 TEST_CASE("finding all slots held takes one request, regardless of the number of slots") {
   RedisServer server;
   for (int slot = 1; slot <= 20; ++slot) {

@@ -73,6 +73,26 @@ TEST_CASE("a slot key splits into the lock key and the slot number") {
   CHECK(!split_slot(LockKey("lock:a#")));
 }
 
+TEST_CASE("a number that no slot can have is part of the name") {
+  CHECK(split_slot(LockKey("lock:a#1")));
+  CHECK(split_slot(LockKey("lock:a#1000")));
+  for (const char* number :
+       {"0", "00", "01", "010", "+1", "-1", " 1", "1 ", "1001", "4294967297"}) {
+    CAPTURE(std::string(number));
+    CHECK(!split_slot(LockKey("lock:a#"s + number)));
+    CHECK(!split_slot(key_in_cluster(LockKey("lock:a#"s + number))));
+  }
+}
+
+TEST_CASE("in a cluster, such a name keeps the key that the released versions use") {
+  for (const std::string number : {"0", "01", "1001", "4294967297"}) {
+    const LockKey key = key_in_cluster(LockKey("lock:a#" + number));
+    CHECK(key.get() == "{lock:a}#" + number);
+    CHECK(name_of(key.get(), "lock:") == "a#" + number);
+  }
+  CHECK(key_in_cluster(LockKey("lock:a#+1")).get() == "lock:a#+1");
+}
+
 TEST_CASE("a name that could collide with an auxiliary key is rejected") {
   CHECK(refused("", "{lock:job}:fence"));
   CHECK(refused("", "{lock:job}:waiters"));
