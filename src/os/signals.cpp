@@ -22,6 +22,16 @@ void set_disposition(int signal, void (*handler)(int)) {
   ::sigaction(signal, &action, nullptr);
 }
 
+/// Creates a signalfd for the signals blocked by block_signals(), except SIGXFSZ. On failure,
+/// returns an invalid descriptor and sets errno.
+UniqueFd watch_blocked_signals() {
+  sigset_t read;
+  ::sigfillset(&read);
+  for (const int signal : kProgramErrorSignals) ::sigdelset(&read, signal);
+  ::sigdelset(&read, kUnreadSignal);
+  return UniqueFd(::signalfd(-1, &read, SFD_CLOEXEC | SFD_NONBLOCK));
+}
+
 }  // namespace
 
 bool is_ignored(int signal) {
@@ -53,14 +63,6 @@ InheritedSignals block_signals() {
 void restore_signals(const InheritedSignals& inherited) {
   if (inherited.sigchld_ignored) set_disposition(SIGCHLD, SIG_IGN);
   ::sigprocmask(SIG_SETMASK, &inherited.mask, nullptr);
-}
-
-UniqueFd watch_blocked_signals() {
-  sigset_t read;
-  ::sigfillset(&read);
-  for (const int signal : kProgramErrorSignals) ::sigdelset(&read, signal);
-  ::sigdelset(&read, kUnreadSignal);
-  return UniqueFd(::signalfd(-1, &read, SFD_CLOEXEC | SFD_NONBLOCK));
 }
 
 SignalReader::SignalReader() : fd_(watch_blocked_signals()) {

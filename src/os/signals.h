@@ -25,10 +25,6 @@ InheritedSignals block_signals();
 /// Whether this process ignores `signal`. COMMAND inherits the disposition.
 bool is_ignored(int signal);
 
-/// Creates a signalfd for the signals blocked by block_signals(), except SIGXFSZ. On failure,
-/// returns an invalid descriptor and sets errno.
-UniqueFd watch_blocked_signals();
-
 /// The pending non-real-time signals as a bit mask (1 << number).
 std::uint64_t pending_signals();
 
