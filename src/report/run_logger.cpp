@@ -13,7 +13,6 @@
 #include <string_view>
 #include <utility>
 
-#include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
 #include "core/incident.h"
@@ -46,6 +45,13 @@ constexpr Duration kStatusInterval = Duration::seconds(1);
 bool is_full_screen() {
   termios modes{};
   return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_lflag & ICANON) == 0;
+}
+
+/// `why` is `foreign` or `gone`.
+std::string lost_key_text(core::Loss why, const LockKey& key) {
+  if (why == core::Loss::foreign)
+    return fmt::format("another client holds the key '{}' now", key.get());
+  return fmt::format("the key '{}' was deleted, or the server restarted without it", key.get());
 }
 
 }  // namespace
@@ -81,10 +87,8 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   } else if (const auto* lost = std::get_if<core::Lost>(&effect)) {
     log_lost(lost->why, now);
   } else if (const auto* retaken = std::get_if<core::Retaken>(&effect)) {
-    log_.error(
-        fmt::format("the key '{}' was deleted, or the server restarted without it; reacquired with "
-                    "fencing token {} (--on-lost retake)",
-                    key_.get(), retaken->fence.get()));
+    log_.error(fmt::format("{}; reacquired with fencing token {} (--on-lost retake)",
+                           lost_key_text(core::Loss::gone, key_), retaken->fence.get()));
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
     log_released(*released, now);
   } else if (const auto* finish = std::get_if<core::Finish>(&effect)) {
@@ -473,20 +477,12 @@ void RunLogger::log_lost(core::Loss why, TimePoint now) {
 
 std::string RunLogger::loss_text(core::Loss why, TimePoint now) const {
   const std::string reasons = reasons_.of_renewal(now);
-  const std::string details = reasons.empty() ? "" : " (" + reasons + ")";
-  switch (why) {
-    case core::Loss::expired:
-      if (suspended_) return "it expired while COMMAND was suspended";
-      return fmt::format(
-          "it could not be renewed in time ({})",
-          reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
-    case core::Loss::foreign:
-      return fmt::format("another client holds the key '{}' now{}", key_.get(), details);
-    case core::Loss::gone:
-      return fmt::format("the key '{}' was deleted, or the server restarted without it{}",
-                         key_.get(), details);
-  }
-  RR_UNREACHABLE();
+  if (why != core::Loss::expired)
+    return lost_key_text(why, key_) + (reasons.empty() ? "" : " (" + reasons + ")");
+  if (suspended_) return "it expired while COMMAND was suspended";
+  return fmt::format(
+      "it could not be renewed in time ({})",
+      reasons.empty() ? "redlock-run was suspended or this host is overloaded" : reasons);
 }
 
 void RunLogger::log_or_defer(std::string text) {
@@ -503,11 +499,7 @@ void RunLogger::log_released(const core::Released& released, TimePoint now) {
   if (released.free && granted_) log_server_warnings(now, true);
   if (released.loss) {
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
-                           released.loss == core::Loss::foreign
-                               ? fmt::format("another client holds the key '{}' now", key_.get())
-                               : fmt::format("the key '{}' was deleted, or the server restarted "
-                                             "without it",
-                                             key_.get()),
+                           lost_key_text(*released.loss, key_),
                            retention_ > Duration() ? "; the lock is not retained" : ""));
   } else if (!released.untouched) {
     log_.warning(fmt::format(
