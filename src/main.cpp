@@ -29,14 +29,9 @@
 #include "client/batch_client.h"
 #include "guard/environment.h"
 #include "guard/nesting.h"
-#include "inspect/break.h"
-#include "inspect/forget.h"
-#include "inspect/history.h"
-#include "inspect/list.h"
-#include "inspect/occurrence_success.h"
-#include "inspect/pause.h"
+#include "inspect/actions.h"
+#include "inspect/read_job.h"
 #include "inspect/report_once.h"
-#include "inspect/status.h"
 #include "os/cgroup.h"
 #include "os/descriptors.h"
 #include "os/own_cgroup.h"
@@ -180,7 +175,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
     context.tls = tls.value().get();
     const auto find_success = [&] {
       client::BatchClient client(config.servers, config.lock.timing, context.tls, context.signals);
-      return inspect::query_success(config, client);
+      return inspect::read_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
     const auto cgroup = make_cgroup(config.job.cgroup, log);

@@ -17,6 +17,7 @@
 #include "client/batch_client.h"
 #include "config/exit_code.h"
 #include "core/deadlines.h"
+#include "inspect/problem.h"
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "report/server_warnings.h"
@@ -465,17 +466,16 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
       check_pauses(config, client, usable_masters(config, masters), log);
   list.insert(list.end(), pauses.begin(), pauses.end());
   print_findings(config, servers, list);
-  std::vector<bool> reached(config.servers.urls.size(), false);
+  // A cluster counts if any of its masters has replied.
+  inspect::Problems problems = inspect::problems_of(masters);
   for (const MasterCheck& node : masters) {
-    if (!node.failure) reached[node.server_index] = true;
+    if (node.failure) continue;
+    std::erase_if(problems,
+                  [&node](const auto& one) { return one.server_index == node.server_index; });
   }
-  const auto count = static_cast<std::size_t>(std::count(reached.begin(), reached.end(), true));
-  if (count < core::quorum_of(reached.size())) {
-    const bool refused = std::any_of(masters.begin(), masters.end(), [](const MasterCheck& node) {
-      return node.failure && node.failure->kind == redis::Failure::Kind::refused;
-    });
+  if (!inspect::has_quorum(problems, config.servers.urls.size())) {
     log.error("too few servers are usable to acquire a lock");
-    return refused ? config::kExitDenied : config::kExitUnavailable;
+    return inspect::exit_status(problems, inspect::blocking_count(config.servers.urls.size()));
   }
   return findings_status(servers, list);
 }

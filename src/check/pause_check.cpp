@@ -7,8 +7,8 @@
 #include <string>
 
 #include "base/printable.h"
-#include "inspect/key_scan.h"
-#include "inspect/lock_report.h"
+#include "inspect/job_text.h"
+#include "inspect/scan_keys.h"
 #include "report/format.h"
 #include "store/keys.h"
 #include "store/lock_status.h"

@@ -231,7 +231,8 @@ class Trial : public KeyRemoval {
     const std::optional<store::History> history = store::parse_history(reply);
     const auto is_recorded = [&history](const auto& result) {
       const auto run = std::ranges::find(history->runs, result.first, &store::HistoryEntry::id);
-      return run != history->runs.end() && run->outcome == result.second && run->age < kTrialTtl;
+      return run != history->runs.end() && run->state_name() == result.second &&
+             run->age < kTrialTtl;
     };
     const bool intact = history && std::cmp_greater_equal(history->fence, started_ms_) &&
                         history->success_age && std::ranges::all_of(results_, is_recorded);
@@ -261,7 +262,7 @@ class Trial : public KeyRemoval {
   const std::vector<LockKey> slots_;
   const bool reads_info_;
   const std::int64_t started_ms_ = os::wall_ms();
-  /// HistoryEntry::id and HistoryEntry::outcome of each run that has ended.
+  /// HistoryEntry::id and HistoryEntry::state_name() of each run that has ended.
   std::vector<std::pair<std::string, std::string>> results_;
 };
 

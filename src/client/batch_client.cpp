@@ -281,6 +281,11 @@ class ServerQueries {
   std::list<RoutedQuery> queries_;
 };
 
+bool is_unknown_command(const Reply& reply) {
+  return reply.kind == Reply::Kind::error &&
+         redis::classify_error(reply.text).cause == redis::Failure::Cause::unknown_command;
+}
+
 }  // namespace
 
 BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing& timing,
@@ -322,11 +327,22 @@ void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
 Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
   elapsed_ = took;
   if (!replies.empty()) {
+    const std::vector<OnReply> callbacks = std::exchange(callbacks_, {});
+    if (routing != Routing::none && std::ranges::any_of(replies, is_unknown_command)) check_role();
     auto reply = replies.begin();
-    for (const OnReply& callback : std::exchange(callbacks_, {})) callback(*reply++);
+    for (const OnReply& callback : callbacks) callback(*reply++);
   }
   finish_batch();
   return std::exchange(batch_, {});
+}
+
+/// As in a run, a Sentinel in place of a master is a configuration error, not a denied command.
+void Pipeline::check_role() {
+  if (std::exchange(has_checked_role_, true)) return;
+  send({"ROLE"}, [this](const Reply& role) {
+    if (redis::role_name(role) == "sentinel")
+      failure = redis::misconfigured(redis::kSentinelStoresNoData);
+  });
 }
 
 void Pipeline::send(redis::Command command, OnReply on_reply) {

@@ -77,8 +77,11 @@ class Pipeline : public QueryHandler {
   Duration elapsed() const { return elapsed_; }
 
  private:
+  void check_role();
+
   redis::Query::Batch batch_;
   std::vector<OnReply> callbacks_;
+  bool has_checked_role_ = false;
   Duration elapsed_;
 };
 

@@ -1,17 +1,16 @@
-#include "inspect/forget.h"
-
+// --forget: removes a job from all listings.
 #include <algorithm>
-#include <string>
-#include <vector>
 
-#include "base/json.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
+#include "inspect/actions.h"
 #include "inspect/confirm.h"
-#include "inspect/history_report.h"
-#include "inspect/lock_query.h"
+#include "inspect/job_json.h"
+#include "inspect/job_text.h"
+#include "inspect/output.h"
+#include "inspect/read_job.h"
 #include "inspect/update.h"
-#include "os/clock.h"
+#include "store/keys.h"
 #include "store/pause.h"
 
 namespace redlock::inspect {
@@ -19,16 +18,14 @@ namespace {
 
 class ForgetUpdate : public Update {
  public:
-  /// `slots` must have a status for this server, and no running holder.
-  ForgetUpdate(const config::Config& config, const std::vector<NamedView>& slots, std::size_t index)
-      : Update(config) {
-    const LockKey& key = config.lock.key;
+  /// `job` must have been read from this server, and have no running holder.
+  ForgetUpdate(const config::Config& config, const Job& job, std::size_t index) : Update(config) {
     update(redis::eval_command(store::scripts::kForgetOccurrences,
-                               {key.get(), store::occurrence_key(key)}),
-           [this, &slots, index](store::scripts::Code code) {
+                               {job.key.get(), store::occurrence_key(job.key)}),
+           [this, &job, index](store::scripts::Code code) {
              started = code == store::scripts::Code::held;
              had_record = code == store::scripts::Code::ok;
-             if (!started) forget_runs(slots, index);
+             if (!started) forget_runs(job, index);
            });
   }
 
@@ -37,81 +34,77 @@ class ForgetUpdate : public Update {
   bool had_record = false;
 
  private:
-  void forget_runs(const std::vector<NamedView>& slots, std::size_t index) {
+  void forget_runs(const Job& job, std::size_t index) {
     std::uint64_t fence = 0;
-    for (const NamedView& slot : slots) {
-      const store::LockStatus& status = slot.lock.servers[index].status.value();
-      const std::string& key = slot.lock.key.get();
+    for (const Lock* lock : job.all_locks()) {
+      const store::LockStatus& status = lock->servers[index].status.value();
       fence = std::max(fence, status.fence);
-      if (status.exists)
-        update(redis::eval_command(store::scripts::kRelease, {key, key}, {status.holder, "", ""}));
+      if (status.exists) update(store::delete_command(lock->key, status.holder));
     }
-    forget_archives();
-    forget_history(store::HistoryKey::standard, fence);
-    forget_history(store::HistoryKey::tagged, 0);
-    update(store::resume_command(store::pause_key(config().lock.key)));
-    update(store::resume_command(config().lock.key.get()));
+    forget_archives(job.key);
+    forget_history(store::history_key(job.key, store::HistoryKey::standard), fence);
+    forget_history(store::history_key(job.key, store::HistoryKey::tagged), 0);
+    update(store::resume_command(store::pause_key(job.key)));
+    update(store::resume_command(job.key.get()));
   }
 
   /// One script for each key, so that a slot migration cannot separate them.
-  void forget_archives() {
+  void forget_archives(const LockKey& key) {
     for (std::uint32_t number = 0; number < store::kArchives; ++number) {
-      const std::string key = store::archive_key(config().lock.key, number);
       // A user whose ACL lists individual keys has neither written nor read them.
       update(
-          redis::eval_command(store::scripts::kForgetArchive, {key}),
+          redis::eval_command(store::scripts::kForgetArchive, {store::archive_key(key, number)}),
           [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },
           Access::optional);
     }
   }
 
-  void forget_history(store::HistoryKey which, std::uint64_t fence) {
-    update(redis::eval_command(store::scripts::kForgetHistory,
-                               {store::history_key(config().lock.key, which)},
-                               {std::to_string(fence)}));
+  void forget_history(const std::string& key, std::uint64_t fence) {
+    update(redis::eval_command(store::scripts::kForgetHistory, {key}, {std::to_string(fence)}));
   }
 };
 
-/// Returns the exit status: 0 if every server has replied and no run is active.
-int check_forgettable(const LockSnapshot& snapshot, Log& log) {
-  if (!snapshot.problems.empty()) {
-    for (const Problem& problem : snapshot.problems) log.error(problem.text);
+/// The exit status after `problems` on any number of servers. If a quorum is left, a run would not
+/// fail, and the cause that all of them share decides.
+int forget_status(const Problems& problems, std::size_t servers) {
+  return exit_status(problems, std::min(problems.size(), blocking_count(servers)));
+}
+
+/// Returns the exit status: 0 if every server has replied and no run is active or about to be.
+int check_forgettable(const Job& job, Log& log) {
+  if (!job.problems.empty()) {
+    for (const Problem& problem : job.problems) log.error(problem.text());
     log.error("nothing was deleted, because --forget must be able to read every server");
-    return exit_status_of(snapshot.problems);
+    return forget_status(job.problems, job.server_count());
   }
-  if (snapshot.is_slot) {
+  if (job.is_slot) {
     log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
     return config::kExitUsage;
   }
-  for (const NamedView& slot : snapshot.slots) {
-    for (const LockView::Server& server : slot.lock.servers) {
-      if (!server.status->exists) continue;
-      const auto holder = store::parse_holder(server.status->holder);
-      if (holder && holder->finished) continue;
-      log.error("the lock is held, so nothing was deleted; retry when the job has ended");
-      return config::kExitHeld;
-    }
+  const std::vector<const Lock*> locks = job.all_locks();
+  if (std::ranges::any_of(locks, &Lock::may_have_command)) {
+    log.error("the lock is held, so nothing was deleted; retry when the job has ended");
+    return config::kExitHeld;
   }
-  if (snapshot.pause && snapshot.slots.front().lock.waiting() > 0) {
-    log.error(
-        "runs are waiting and would start without the pause, so nothing was deleted; stop them "
-        "first");
+  const bool is_retained = std::ranges::any_of(locks, &Lock::is_taken);
+  const bool has_queue = std::ranges::any_of(
+      job.lock().servers, [](const Lock::Server& server) { return server.status->has_queue; });
+  if (has_queue && (job.pause || is_retained)) {
+    log.error(std::string("runs are waiting and would start without the ") +
+              (job.pause ? "pause" : "cooldown") + ", so nothing was deleted; stop them first");
     return config::kExitHeld;
   }
   return 0;
 }
 
 int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
-  int code = 0;
+  const Problems problems = problems_of(updates);
+  for (const Problem& problem : problems) log.error(problem.text());
+  int code = problems.empty() ? 0 : forget_status(problems, updates.size());
   for (const ForgetUpdate& update : updates) {
-    if (update.failure) {
-      log.error(update.server + ": " + update.failure->reason);
-      code = update.failure->kind == redis::Failure::Kind::refused ? config::kExitDenied
-                                                                   : config::kExitUnavailable;
-    } else if (update.started) {
-      log.error(update.server + ": the job has just started");
-      code = config::kExitHeld;
-    }
+    if (!update.started) continue;
+    log.error(update.server + ": the job has just started");
+    code = config::kExitHeld;
   }
   if (code != 0) log.error("some of the job's data may have been deleted; repeat --forget");
   return code;
@@ -120,14 +113,14 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
 }  // namespace
 
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  const std::string name = printable(config.lock.name.get());
-  LockSnapshot snapshot = query_lock(config, client);
+  Job job = read_job(config, client);
+  const std::string label = printable(job.name) + ": ";
   if (!config.output.json) {
-    print(status_text(config.lock.name.get(), snapshot.slots, os::boot_now()));
-    if (const std::string last = last_end_text(snapshot.job); !last.empty())
-      print(name + ": " + last + '\n');
+    print(status_text(job));
+    if (const std::string last = last_run_text(job.history); !last.empty())
+      print(label + last + '\n');
   }
-  int code = check_forgettable(snapshot, log);
+  int code = check_forgettable(job, log);
   if (code == 0) {
     code = confirm(config, "forget the job",
                    "Delete the history, the occurrences and any cooldown or pause? Completed "
@@ -136,27 +129,23 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   }
   if (code == 0 && !config.inspect.assume_yes) {
     // A run may have started during the prompt.
-    snapshot = query_lock(config, client);
-    code = check_forgettable(snapshot, log);
+    job = read_job(config, client);
+    code = check_forgettable(job, log);
   }
+  const std::vector<Run>& runs = job.history.runs;
   bool forgotten = false;
   if (code == 0) {
-    const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, snapshot.slots);
+    const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, job);
     code = report_forget_errors(updates, log);
-    forgotten = code == 0 && (!snapshot.job.runs.empty() || snapshot.pause ||
+    forgotten = code == 0 && (!runs.empty() || job.pause ||
                               std::ranges::any_of(updates, &ForgetUpdate::had_record));
   }
-  if (forgotten && !snapshot.job.runs.empty() && snapshot.job.runs.front().outcome == "broken")
+  if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
   if (config.output.json) {
-    print(JsonObject()
-              .text("name", config.lock.name.get())
-              .text("key", config.lock.key.get())
-              .flag("forgotten", forgotten)
-              .done() +
-          '\n');
+    print(job_json(job.name, job.key).flag("forgotten", forgotten).done() + '\n');
   } else if (code == 0) {
-    print(name + (forgotten ? ": forgotten\n" : ": nothing to forget\n"));
+    print(label + (forgotten ? "forgotten\n" : "nothing to forget\n"));
   }
   return code;
 }

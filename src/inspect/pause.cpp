@@ -1,15 +1,16 @@
-#include "inspect/pause.h"
-
+// --pause and --resume.
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <string>
 
-#include "base/json.h"
 #include "base/printable.h"
 #include "config/exit_code.h"
-#include "inspect/lock_query.h"
+#include "inspect/actions.h"
+#include "inspect/job_json.h"
+#include "inspect/output.h"
+#include "inspect/read_job.h"
 #include "inspect/update.h"
 #include "os/clock.h"
 #include "os/identity.h"
@@ -57,26 +58,28 @@ class ResumeUpdate : public Update {
   bool was_paused = false;
 };
 
-JsonObject job_json(const config::LockConfig& lock) {
-  return JsonObject().text("name", lock.name.get()).text("key", lock.key.get());
+/// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
+int require_quorum(const Problems& problems, const config::Config& config, Log& log) {
+  const std::size_t servers = config.servers.urls.size();
+  return report_problems(problems, servers, has_quorum(problems, servers), log);
 }
 
 /// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
 bool reject_slot_name(const config::Config& config, client::BatchClient& client, Log& log) {
-  if (!store::split_slot(config.lock.key) || !query_lock(config, client).is_slot) return false;
+  if (!store::split_slot(config.lock.key) || !read_job(config, client).is_slot) return false;
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
   return true;
 }
 
 /// Warns if the job is still running, or if NAME may be mistyped.
 void warn_about_paused_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  const LockSnapshot snapshot = query_lock(config, client);
-  if (!snapshot.history_problem.empty())
+  const RunHistory history = read_job(config, client).history;
+  if (!history.is_complete)
     return log.warning("cannot determine whether the job is still running; see --status");
-  if (snapshot.job.runs.empty())
+  if (history.runs.empty())
     log.warning("no runs are recorded under this name; check NAME with --history");
-  for (const JobRun& run : snapshot.job.runs) {
-    if (run.outcome != "running") continue;
+  for (const Run& run : history.runs) {
+    if (!run.is_running()) continue;
     log.warning(fmt::format("still running on {} (pid {}); the pause does not stop that run",
                             run.origin.host, run.origin.pid));
   }
@@ -95,7 +98,7 @@ int pause_job(const config::Config& config, client::BatchClient& client, Log& lo
                                                 .note = config.lock.note.value_or("")}))
           .value();
   const auto updates = client.query<PauseUpdate>(client::Scope::update, config, origin);
-  if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
+  if (const int code = require_quorum(problems_of(updates), config, log); code != 0) {
     log.error(
         "the pause is not confirmed, so the job may still start; repeat --pause, or use --resume "
         "to undo it");
@@ -103,7 +106,10 @@ int pause_job(const config::Config& config, client::BatchClient& client, Log& lo
   }
   const Duration duration = config.inspect.pause;
   if (config.output.json) {
-    print(job_json(config.lock).json("pause", report::pause_json(origin, duration)).done() + '\n');
+    print(job_json(config.lock.name.get(), config.lock.key)
+              .json("pause", report::pause_json(origin, duration))
+              .done() +
+          '\n');
   } else if (log.is_enabled(LogLevel::warning)) {
     print(printable(config.lock.name.get()) + ": " + report::pause_text(origin, duration) + '\n');
   }
@@ -115,18 +121,19 @@ int pause_job(const config::Config& config, client::BatchClient& client, Log& lo
 
 int resume_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const auto updates = client.query<ResumeUpdate>(client::Scope::update, config);
-  if (const int code = report_failures(config, {updates.begin(), updates.end()}, log); code != 0) {
+  if (const int code = require_quorum(problems_of(updates), config, log); code != 0) {
     log.error("the job may still be paused; repeat --resume");
     return code;
   }
-  if (std::ranges::any_of(updates, [](const Update& update) { return update.failure.has_value(); }))
+  if (!problems_of(updates).empty())
     log.error(
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
   const bool was_paused = std::ranges::any_of(updates, &ResumeUpdate::was_paused);
   if (!was_paused && reject_slot_name(config, client, log)) return config::kExitUsage;
   if (config.output.json) {
-    print(job_json(config.lock).flag("resumed", was_paused).done() + '\n');
+    print(job_json(config.lock.name.get(), config.lock.key).flag("resumed", was_paused).done() +
+          '\n');
   } else if (log.is_enabled(LogLevel::warning)) {
     print(printable(config.lock.name.get()) + (was_paused ? ": resumed\n" : ": not paused\n"));
   }

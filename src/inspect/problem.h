@@ -1,23 +1,53 @@
-// Why a server could not be read.
+// Servers that have failed, and the exit status of an action that fails because of them.
 #pragma once
 
+#include <cstddef>
+#include <list>
 #include <string>
 #include <vector>
 
+#include "base/log.h"
 #include "redis/errors.h"
 
 namespace redlock::inspect {
 
+/// Why a server could not be read or updated.
 struct Problem {
-  Problem(const std::string& server, const redis::Failure& error)
-      : text(server + ": " + error.reason), code(error.kind) {}
+  /// The position in ServerConfig::urls. A cluster can have a problem on each of its nodes.
+  std::size_t server_index = 0;
+  /// The name for messages.
+  std::string server;
+  redis::Failure failure;
 
   /// "SERVER: REASON", printable.
-  std::string text;
-  redis::Failure::Kind code;
+  std::string text() const { return server + ": " + failure.reason; }
+  bool is_denial() const { return failure.kind == redis::Failure::Kind::refused; }
 };
+using Problems = std::vector<Problem>;
 
-/// The exit status of a result that is incomplete because of `problems`: 69, 77 or 78.
-int exit_status_of(const std::vector<Problem>& problems);
+/// The failures of the handlers that client::BatchClient has returned.
+template <class Handler>
+Problems problems_of(const std::list<Handler>& handlers) {
+  Problems problems;
+  for (const Handler& handler : handlers) {
+    if (handler.failure)
+      problems.push_back({handler.server_index, handler.server, *handler.failure});
+  }
+  return problems;
+}
+
+/// The smallest number of `servers` without which the others are not a quorum.
+std::size_t blocking_count(std::size_t servers);
+/// Whether a quorum of the `servers` has no problem.
+bool has_quorum(const Problems& problems, std::size_t servers);
+
+/// The exit status of an action that has failed because of `problems`. It is the status of a run:
+/// 78 or 77 if that cause alone affects `blocking` servers, otherwise 69, because a retry may
+/// succeed. `blocking` is the blocking_count(), except for an action that needs every server.
+int exit_status(const Problems& problems, std::size_t blocking);
+
+/// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as
+/// errors. Returns 0 or the exit_status().
+int report_problems(const Problems& problems, std::size_t servers, bool succeeded, Log& log);
 
 }  // namespace redlock::inspect

@@ -1,16 +1,12 @@
-#include "inspect/status.h"
-
-#include <algorithm>
-#include <string>
-#include <vector>
-
+// --status: the state, the holder and the occurrence of a lock.
 #include "base/printable.h"
 #include "config/exit_code.h"
-#include "inspect/history_report.h"
-#include "inspect/lock_query.h"
-#include "inspect/lock_report.h"
-#include "inspect/occurrence_report.h"
-#include "os/clock.h"
+#include "inspect/actions.h"
+#include "inspect/job_json.h"
+#include "inspect/job_text.h"
+#include "inspect/output.h"
+#include "inspect/read_job.h"
+#include "report/occurrence_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -18,59 +14,64 @@ namespace {
 constexpr const char* kPauseDenied =
     "the ACL denies the pause key; see PERMISSIONS in redlock-run-servers(7)";
 
-void print_status_json(const std::string& name, const LockSnapshot& snapshot) {
-  JsonObject object = status_json(name, snapshot.slots);
-  if (snapshot.occurrence) add_occurrence(object, *snapshot.occurrence);
-  object.json("last_run", last_end_json(snapshot.job));
-  if (!snapshot.history_problem.empty()) object.text("history_problem", snapshot.history_problem);
-  if (snapshot.pause_denied) object.text("pause_problem", kPauseDenied);
-  if (!snapshot.complete) object.flag("incomplete", true);
+/// Why the history is incomplete.
+std::string history_problem(const Job& job) {
+  std::string text;
+  for (const Problems* problems : {&job.problems, &job.history_denials}) {
+    for (const Problem& problem : *problems) text += (text.empty() ? "" : "; ") + problem.text();
+  }
+  return text;
+}
+
+void add_occurrence(JsonObject& object, const Occurrence& occurrence) {
+  static constexpr const char* kStates[] = {"not_started", "running",   "done",   "failed",
+                                            "unfinished",  "exhausted", "unknown"};
+  if (!occurrence.id.empty()) object.text("occurrence", occurrence.id);
+  object.text("occurrence_state", kStates[static_cast<std::size_t>(occurrence.state)]);
+  if (occurrence.state == Occurrence::State::unknown) {
+    object.text("occurrence_problem", occurrence.problem);
+    return;
+  }
+  std::vector<std::string> attempts;
+  attempts.reserve(occurrence.starts.size());
+  for (const core::Start& start : occurrence.starts) attempts.push_back(report::start_json(start));
+  object.json("attempts", json_array(attempts));
+}
+
+void print_status_json(const Job& job) {
+  JsonObject object = status_json(job);
+  if (job.occurrence) add_occurrence(object, *job.occurrence);
+  const Run* const last = job.history.last_ended();
+  object.json("last_run", last == nullptr ? "null" : run_json(*last).done());
+  if (!job.history.is_complete) object.text("history_problem", history_problem(job));
+  if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
+  if (!job.is_complete()) object.flag("incomplete", true);
   print(object.done() + '\n');
 }
 
-void print_status_text(const std::string& name, const LockSnapshot& snapshot) {
-  const auto print_line = [&name](const std::string& text) {
-    if (!text.empty()) print(printable(name) + ": " + text + '\n');
+void print_status_text(const Job& job) {
+  const auto print_line = [&job](const std::string& text) {
+    if (!text.empty()) print(printable(job.name) + ": " + text + '\n');
   };
-  print(status_text(name, snapshot.slots, os::boot_now()));
-  if (const PauseSpread spread = snapshot.slots.front().lock.pause_spread(); spread.is_partial())
-    print_line(partial_pause_text(spread));
-  if (snapshot.pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
-  if (snapshot.occurrence && snapshot.occurrence->is_relevant)
-    print_line(occurrence_text(*snapshot.occurrence));
-  if (snapshot.history_problem.empty()) return print_line(last_end_text(snapshot.job));
+  print(status_text(job));
+  if (job.pause_spread.is_partial()) print_line(partial_pause_text(job.pause_spread));
+  if (job.is_pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
+  if (job.occurrence && job.occurrence->is_relevant) print_line(occurrence_text(*job.occurrence));
+  if (job.history.is_complete) return print_line(last_run_text(job.history));
   // In that case the table of servers has the errors.
-  if (has_state(snapshot.slots, LockView::State::unknown)) return;
-  print_line("last run unknown; " + snapshot.history_problem);
-  if (!snapshot.complete) print_line("the result is incomplete");
-}
-
-/// Whether a run could start, if the undecided locks count as free or as taken.
-bool is_available(const config::Config& config, const LockSnapshot& snapshot,
-                  bool undecided_is_free) {
-  const auto is_free = [undecided_is_free](const NamedView& slot) {
-    return slot.lock.is_undecided() ? undecided_is_free : slot.lock.state == LockView::State::free;
-  };
-  if (snapshot.pause) return false;
-  // Without --slots their number is unknown, so no slot can be assumed to be available.
-  return config.lock.slot_keys.size() > 1 ? std::ranges::any_of(snapshot.slots, is_free)
-                                          : std::ranges::all_of(snapshot.slots, is_free);
+  if (job.is_available == Answer::unknown) return;
+  print_line("last run unknown; " + history_problem(job));
+  if (!job.is_complete()) print_line("the result is incomplete");
 }
 
 }  // namespace
 
 int show_status(const config::Config& config, client::BatchClient& client) {
-  LockSnapshot snapshot = query_lock(config, client);
-  const bool available = is_available(config, snapshot, false);
-  // The answer depends on the servers that have failed.
-  if (available != is_available(config, snapshot, true)) {
-    for (NamedView& slot : snapshot.slots) slot.lock.state = LockView::State::unknown;
-  }
-  (config.output.json ? print_status_json : print_status_text)(config.lock.name.get(), snapshot);
-  const std::vector<NamedView>& slots = snapshot.slots;
-  if (has_state(slots, LockView::State::unknown)) return unknown_code(slots);
-  if (!snapshot.complete) return exit_status_of(snapshot.problems);
-  return available ? 0 : config::kExitHeld;
+  const Job job = read_job(config, client);
+  (config.output.json ? print_status_json : print_status_text)(job);
+  if (job.is_available == Answer::unknown || !job.is_complete())
+    return exit_status(job.problems, blocking_count(job.server_count()));
+  return job.is_available == Answer::yes ? 0 : config::kExitHeld;
 }
 
 }  // namespace redlock::inspect

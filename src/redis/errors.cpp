@@ -256,6 +256,10 @@ bool is_cross_slot(std::string_view error) {
   return cause_of(error) == Cause::cross_slot;
 }
 
+bool is_wrong_type(std::string_view error) {
+  return error.find("WRONGTYPE") != std::string_view::npos;
+}
+
 bool is_script_rejected(std::string_view error) {
   return cause_of(error) == Cause::script_rejected;
 }

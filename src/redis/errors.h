@@ -14,6 +14,10 @@ namespace redlock::redis {
 inline constexpr std::string_view kReplicaRemedy =
     "unless a failover is in progress, use the address of its master";
 
+/// The reason for a server whose ROLE is `sentinel`.
+inline constexpr const char* kSentinelStoresNoData =
+    "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER";
+
 /// Why a request has failed. After `no_reply` and `failed` it may still have been executed, because
 /// an error can come from a proxy rather than from the server.
 struct Failure {
@@ -101,6 +105,8 @@ bool is_key_denied(std::string_view error);
 bool requires_authentication(std::string_view error);
 /// Whether the keys of the request are in different hash slots: nothing was executed.
 bool is_cross_slot(std::string_view error);
+/// Whether a key has a type that the command does not accept.
+bool is_wrong_type(std::string_view error);
 /// Whether a proxy has rejected the text of a script, so that only a simpler one can succeed.
 bool is_script_rejected(std::string_view error);
 

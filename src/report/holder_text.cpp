@@ -53,20 +53,17 @@ std::string pause_json(const store::Holder& origin, Duration remaining) {
       .done();
 }
 
-std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now) {
-  if (store::is_reservation(report.holder.token))
-    return "just released and reserved for the next waiter";
-  const Duration left = std::max(report.received_at + report.holder.remaining - now, Duration());
-  if (const auto origin = store::parse_pause(report.holder.token))
-    return pause_text(*origin,
-                      report.holder.remaining.is_infinite() ? report.holder.remaining : left);
+std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
+                        Duration left, const LockKey& key) {
+  if (store::is_reservation(token)) return "just released and reserved for the next waiter";
+  if (const auto origin = store::parse_pause(token)) return pause_text(*origin, left);
   std::string note;
   std::string text = "held by another program";
-  if (report.holder.token.empty()) {
+  if (token.empty()) {
     text = "held by another program (unknown format)";
-  } else if (const std::optional<store::Holder> holder = store::parse_holder(report.holder.token)) {
+  } else if (holder) {
     note = note_suffix(*holder);
-    if (holder->finished && !report.holder.remaining.is_infinite()) {
+    if (holder->finished && !left.is_infinite()) {
       return fmt::format("ran on {}{} at {}, free again in {}{}", holder->host,
                          holder->user.empty() ? "" : " (user " + holder->user + ")",
                          local_time(holder->since), format_duration(left), note);
@@ -76,7 +73,7 @@ std::string holder_text(const core::ServerReport& report, const LockKey& key, Ti
     text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }
-  if (report.holder.remaining.is_infinite()) {
+  if (left.is_infinite()) {
     return text +
            fmt::format(
                "; it never expires: the key '{}' has no TTL; delete it manually if its "
@@ -92,10 +89,15 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
   const std::optional<core::ServerReport>& report = lease.last_held();
   if (!report) return "held elsewhere";
   const std::uint32_t slots = lease.config().slots;
+  const core::KeyHolder& holder = report->holder;
+  const Duration left = holder.remaining.is_infinite()
+                            ? holder.remaining
+                            : std::max(report->received_at + holder.remaining - now, Duration());
   // The key is named only if it has no TTL. The report is then about the requested slot, because
   // any other slot replaces that one only if it expires earlier.
-  const std::string text = holder_text(*report, slot_keys.at(report->slot), now);
-  return slots == 1 || report->holder.is_pause
+  const std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
+                                       slot_keys.at(report->slot));
+  return slots == 1 || holder.is_pause
              ? text
              : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }

@@ -1,6 +1,7 @@
 // Describes the holder of a lock.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,8 +16,10 @@ namespace redlock::report {
 /// lease ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
                         TimePoint now);
-/// The same for the reply of one server.
-std::string holder_text(const core::ServerReport& report, const LockKey& key, TimePoint now);
+/// The same for the value `token` of `key`, which expires in `left`. `holder` is the parsed token,
+/// in which the caller may have corrected the time; nullopt for any other value.
+std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
+                        Duration left, const LockKey& key);
 
 /// "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 /// `remaining` may be infinite.

@@ -1,6 +1,7 @@
 #include "store/history.h"
 
 #include <algorithm>
+#include <array>
 #include <string_view>
 #include <utility>
 
@@ -14,6 +15,15 @@ namespace {
 
 /// In place of the value of a success. Older versions read it as no value.
 constexpr std::string_view kSignalMark = "signal=";
+
+/// MAX_ENTRIES_BYTES in the script.
+constexpr std::size_t kMaxEntriesBytes = 1984;
+
+/// In the order of RunState.
+constexpr std::array<std::string_view, 11> kStateNames = {
+    "success",   "failure", "killed", "not_started", "max_run",   "lost",
+    "survivors", "running", "broken", "unknown",     "unrecorded"};
+static_assert(kStateNames.size() == static_cast<std::size_t>(RunState::other));
 
 std::optional<Duration> take_ms(std::string_view& text) {
   const auto ms = parse_integer<std::int64_t>(take_field(text, " "));
@@ -32,13 +42,15 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (!at) return std::nullopt;
   run.age = std::max(clock - *at, Duration());
   run.took = take_ms(line);
-  std::string_view outcome = take_field(line, " ");
-  run.lost_lock = outcome.ends_with('!');
-  if (run.lost_lock) outcome.remove_suffix(1);
-  run.outcome = printable(take_field(outcome, ":"));
-  run.value = parse_integer<int>(outcome);
-  if (outcome.starts_with(kSignalMark))
-    run.forwarded_signal = parse_integer<int>(outcome.substr(kSignalMark.size())).value_or(0);
+  std::string_view result = take_field(line, " ");
+  run.lost_lock = result.ends_with('!');
+  if (run.lost_lock) result.remove_suffix(1);
+  const std::string_view name = take_field(result, ":");
+  run.state = static_cast<RunState>(std::ranges::find(kStateNames, name) - kStateNames.begin());
+  if (run.state == RunState::other) run.other_name = printable(name);
+  run.value = parse_integer<int>(result);
+  if (result.starts_with(kSignalMark))
+    run.forwarded_signal = parse_integer<int>(result.substr(kSignalMark.size())).value_or(0);
   std::optional<Holder> origin = parse_origin(line);
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
@@ -58,7 +70,13 @@ Duration current_clock(Duration updated_at, Duration ttl, std::string_view entri
 
 }  // namespace
 
+std::string HistoryEntry::state_name() const {
+  if (state == RunState::other) return other_name;
+  return std::string(kStateNames.at(static_cast<std::size_t>(state)));
+}
+
 void History::merge(const History& other) {
+  is_full = is_full || other.is_full;
   fence = std::max(fence, other.fence);
   if (other.success_age && (!success_age || other.success_age < success_age)) {
     success_age = other.success_age;
@@ -90,7 +108,7 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
   if (!run) return std::nullopt;
   return core::PastRun{.id = run->id,
                        .age = run->age + run->took.value_or(Duration()),
-                       .unfinished = run->outcome == "running",
+                       .unfinished = run->state == RunState::running,
                        .origin = format_origin(run->origin)};
 }
 
@@ -101,19 +119,24 @@ redis::Command history_command(const LockKey& key, HistoryKey which) {
 std::optional<History> parse_history(const redis::Reply& reply) {
   const auto& parts = reply.elements;
   if (reply.kind != redis::Reply::Kind::array || parts.size() != 2) return std::nullopt;
-  History history;
+  if (parts[1].integer == scripts::kPttlNoKey) return History();
   std::string_view text = parts[0].text;
+  if (!text.ends_with('\n')) return std::nullopt;
   std::string_view header = take_field(text, "\n");
   const std::optional<Duration> updated_at = take_ms(header);
   const auto fence = parse_integer<std::uint64_t>(take_field(header, " "));
   const std::optional<Duration> success = take_ms(header);
-  if (!updated_at || !fence || !success) return history;
+  const auto count = parse_integer<std::uint64_t>(take_field(header, " "));
+  if (!updated_at || !fence || !success || !count) return std::nullopt;
   const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
-  history.fence = *fence;
+  History history{
+      .fence = *fence,
+      .is_full = *count > kMaxHistoryEntries * 3 / 4 || text.size() > kMaxEntriesBytes * 3 / 4};
   if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
   while (!text.empty()) {
     std::optional<HistoryEntry> run = parse_run(take_field(text, "\n"), clock);
-    if (run) history.runs.push_back(std::move(*run));
+    if (!run) return std::nullopt;
+    history.runs.push_back(std::move(*run));
   }
   return history;
 }

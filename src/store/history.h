@@ -21,34 +21,59 @@ inline constexpr Duration kHistoryTtl = Duration::milliseconds(7'776'000'000);
 /// The length of HistoryEntry::id.
 inline constexpr std::size_t kIdDigits = 8;
 
+/// The most entries that a history keeps. Must equal MAX_ENTRIES in the script.
+inline constexpr std::size_t kMaxHistoryEntries = 20;
+
+/// The state of a run that has acquired the lock. The first seven are a core::result_name().
+enum class RunState {
+  success,
+  failure,
+  killed,
+  not_started,
+  max_run,
+  lost,
+  survivors,
+  running,     ///< no end is recorded
+  broken,      ///< no end is recorded, and --break has removed the lock
+  unknown,     ///< no end is recorded, and the run no longer holds the lock
+  unrecorded,  ///< never stored: a reader has found a run that has no entry
+  other,       ///< a name that a later version has added
+};
+
 /// One history entry from one server.
 struct HistoryEntry {
   /// A prefix of the run ID.
-  std::string id;
+  std::string id = {};
   /// Counted from 1; 0 for a lock without slots.
   std::uint32_t slot = 0;
-  Holder origin;
+  Holder origin = {};
   /// Time since the run ended or, if no end is recorded, since it started.
-  Duration age;
+  Duration age = {};
   /// nullopt if no end is recorded.
-  std::optional<Duration> took;
-  /// A value of core::result_name(), or if no end is recorded, `running`, `broken` (by --break) or
-  /// `unknown` (reported by another run). Later versions may add more.
-  std::string outcome;
+  std::optional<Duration> took = {};
+  RunState state = RunState::running;
+  /// other: the stored name, printable.
+  std::string other_name = {};
   /// failure: the exit status; killed: the signal; not_started: the errno.
-  std::optional<int> value;
+  std::optional<int> value = {};
   /// COMMAND continued after the lock was lost.
   bool lost_lock = false;
   /// success: see core::Verdict::forwarded_signal.
   int forwarded_signal = 0;
+
+  /// The name of `state`, as it is stored and as JSON shows it.
+  std::string state_name() const;
 };
 
 struct History {
   /// The largest recorded fencing token; 0 if there is none.
   std::uint64_t fence = 0;
   /// Time since the last successful run, which may no longer be in `runs`.
-  std::optional<Duration> success_age;
-  std::vector<HistoryEntry> runs;
+  std::optional<Duration> success_age = {};
+  std::vector<HistoryEntry> runs = {};
+  /// Entries may have been evicted. A failed attempt evicts one and then removes its own, so this
+  /// applies from three quarters of the capacity.
+  bool is_full = false;
 
   /// Adds what the same server stores under the other HistoryKey.
   void merge(const History& other);
@@ -69,9 +94,9 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text);
 
 /// The command that reads the history of the lock `key`, which has no slot suffix.
 redis::Command history_command(const LockKey& key, HistoryKey which);
-/// Returns an empty history if none is stored, and nullopt for an error or an unexpected reply.
-/// Malformed entries are skipped. If the key's TTL was removed or extended, the ages depend on the
-/// clocks of this host and of the latest run's.
+/// Returns an empty history if none is stored. Returns nullopt for an error, an unexpected reply or
+/// a malformed line, which may have been a run. If the key's TTL was removed or extended, the ages
+/// depend on the clocks of this host and of the latest run's.
 std::optional<History> parse_history(const redis::Reply& reply);
 
 }  // namespace redlock::store

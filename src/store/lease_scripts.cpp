@@ -484,9 +484,7 @@ ParsedReply confirm_absence(const ParsedReply& tentative, const Reply& role) {
 
 ParsedReply explain_no_eval(const ParsedReply& tentative, const Reply& role) {
   if (redis::role_name(role) != "sentinel") return {tentative.outcome};
-  return {make_outcome(
-      ReplyCode::is_sentinel,
-      "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER")};
+  return {make_outcome(ReplyCode::is_sentinel, redis::kSentinelStoresNoData)};
 }
 
 Outcome to_outcome(Failure failure) {

@@ -11,6 +11,12 @@ namespace redlock::store {
 
 using redis::Reply;
 
+bool LockStatus::is_running(std::string_view run) const {
+  const std::optional<Holder> origin =
+      holder.starts_with(run) ? parse_holder(holder) : std::nullopt;
+  return origin && !origin->finished;
+}
+
 redis::Command status_command(const LockKey& key, const std::optional<LockKey>& base_key) {
   const std::string queue = base_key ? waiters_key(*base_key) : key.get();
   return redis::eval_command(scripts::kStatus, {key.get(), fence_key(key), queue});
@@ -39,6 +45,8 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
       std::errc();
   status.waiting = parts[3].integer;
   if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
+  // The script returns an error as a string only if it has found the queue.
+  status.has_queue = status.waiting > 0 || parts[3].kind == redis::Reply::Kind::text;
   status.queue_error = parts[3].text;
   return status;
 }
@@ -49,6 +57,10 @@ redis::Command break_command(const LockKey& key, const LockKey& base_key, const 
   return redis::eval_command(scripts::kReleaseAndNotify,
                              {key.get(), key.get(), waiters_key(base_key)},
                              {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});
+}
+
+redis::Command delete_command(const LockKey& key, const std::string& holder) {
+  return redis::eval_command(scripts::kRelease, {key.get(), key.get()}, {holder, "", ""});
 }
 
 std::optional<BreakResult> parse_break_result(const Reply& reply) {

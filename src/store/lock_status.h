@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/strong.h"
 #include "base/time.h"
@@ -36,11 +37,14 @@ struct LockStatus {
   bool has_valid_counter = true;
   /// The length of the wait queue, including waiters that have died; nullopt after `queue_error`.
   std::optional<std::int64_t> waiting = 0;
+  /// The wait queue exists. That is known even if the ACL denies the command that counts it.
+  bool has_queue = false;
   /// The server's error reply, not sanitized.
   std::string queue_error;
   std::optional<Pause> pause;
-  /// Set by the caller. Counted from 1; 0 for a lock without slots.
-  std::uint32_t slot = 0;
+
+  /// Whether the holder is `run`, a run ID or its prefix, and its COMMAND has not ended.
+  bool is_running(std::string_view run) const;
 };
 
 /// The command that reads a LockStatus. `base_key` is `key` without its slot suffix and identifies
@@ -55,6 +59,8 @@ std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 /// `slot` is the index of `key` if the lock has several slots.
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot);
+/// The same without a notification, and without access to any other key.
+redis::Command delete_command(const LockKey& key, const std::string& holder);
 
 enum class BreakResult {
   removed,

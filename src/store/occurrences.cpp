@@ -52,7 +52,7 @@ std::optional<std::int64_t> parse_stored_number(std::string_view text) {
 }
 
 OccurrenceRecord invalid_record(std::string_view key) {
-  return {.error = RecordError{.reason = invalid_record_text(key), .invalid = true}};
+  return {.error = redis::failed(invalid_record_text(key)), .is_invalid = true};
 }
 
 }  // namespace
@@ -182,11 +182,8 @@ redis::Command record_command(const std::string& key) {
 
 OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
                               std::string_view id) {
-  if (reply.text.find("WRONGTYPE") != std::string::npos) return invalid_record(key);
-  if (reply.elements.size() != 2) {
-    const redis::Failure error = redis::classify_unexpected(reply);
-    return {.error = RecordError{error.reason, error.kind == redis::Failure::Kind::refused}};
-  }
+  if (redis::is_wrong_type(reply.text)) return invalid_record(key);
+  if (reply.elements.size() != 2) return {.error = redis::classify_unexpected(reply)};
   if (reply.elements[1].integer == scripts::kPttlNoKey) return {};
   std::string_view text = reply.elements[0].text;
   if (!text.starts_with(kRecordHeader) || !text.ends_with('\n')) return invalid_record(key);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "core/requests.h"
+#include "redis/errors.h"
 #include "redis/reply.h"
 #include "store/notices.h"
 
@@ -59,15 +60,6 @@ struct Occurrence {
 /// Parses one line of a record; nullopt if it is malformed or has no starts.
 std::optional<Occurrence> parse_occurrence(std::string_view line);
 
-struct RecordError {
-  /// Printable.
-  std::string reason;
-  /// An authentication or permission error.
-  bool refused = false;
-  /// The key contains other data.
-  bool invalid = false;
-};
-
 /// The record of a lock on one server.
 struct OccurrenceRecord {
   /// The last updated first. Empty if the key does not exist, or after an error.
@@ -75,7 +67,9 @@ struct OccurrenceRecord {
   /// The latest first.
   std::vector<Notice> notices = {};
   /// Set if the record is unreadable or invalid.
-  std::optional<RecordError> error = {};
+  std::optional<redis::Failure> error = {};
+  /// The `error` is that the key contains other data.
+  bool is_invalid = false;
 
   /// The occurrence ID of the run with this ID; empty if there is none.
   std::string id_of_run(std::string_view run) const;

@@ -48,7 +48,8 @@ TEST_CASE("--break fails if one of three servers cannot be read and another cann
     return std::ranges::count(command, "other") > 0 ? std::nullopt : std::optional(command);
   });
   quorum.set_url(1, gateway.url());
-  CHECK_EXIT(redlock(quorum, kBreak).run(), exit_with(77));
+  // As for a run, one denial among three servers does not determine the status.
+  CHECK_EXIT(redlock(quorum, kBreak).run(), exit_with(69));
   CHECK(quorum.count(kJobKey) == 2);
 }
 

@@ -48,7 +48,7 @@ TEST_CASE("ages are computed from the history's clock and its remaining TTL") {
   CHECK(run.slot == 4);
   CHECK(run.age == Duration::milliseconds(1500));
   CHECK(run.took == Duration::seconds(4));
-  CHECK(run.outcome == "failure");
+  CHECK(run.state == RunState::failure);
   CHECK(run.value == 3);
   CHECK(run.lost_lock);
   CHECK(run.origin.host == "web 07");
@@ -61,16 +61,29 @@ TEST_CASE("a run without an end has no duration") {
   const auto history = parse_history(history_reply("9 17 0 1\n0a1b2c3d.1 9 - running web:1:2\n"));
   REQUIRE(history->runs.size() == 1);
   CHECK(!history->runs[0].took);
-  CHECK(history->runs[0].outcome == "running");
+  CHECK(history->runs[0].state == RunState::running);
   CHECK(!history->success_age);
 }
 
-TEST_CASE("a missing or invalid history is empty, and malformed entries are skipped") {
-  CHECK(parse_history(history_reply(""))->runs.empty());
-  CHECK(parse_history(history_reply("somebody else's"))->runs.empty());
-  CHECK(parse_history(history_reply("9 17 0 3\nx\n\n0a1b2c3d.1 x - running web:1:2\n"
-                                    "0a1b2c3d.1 9 - running web:0:2\n"))
-            ->runs.empty());
+TEST_CASE("a history is full if it has most of the permitted entries or bytes") {
+  const auto is_full = [](int count, const std::string& host) {
+    std::string text = "9 17 0 " + std::to_string(count) + "\n";
+    for (int i = 0; i < count; ++i) text += "0a1b2c3d.1 9 5 success " + host + ":1:2\n";
+    return parse_history(history_reply(text)).value().is_full;
+  };
+  CHECK(!is_full(15, "web"));
+  CHECK(is_full(16, "web"));
+  CHECK(is_full(15, std::string(80, 'h')));
+}
+
+TEST_CASE("a missing history is empty, and one with a malformed line is rejected") {
+  Reply missing = history_reply("");
+  missing.elements[1].integer = -2;
+  CHECK(parse_history(missing).value().runs.empty());
+  for (const char* text :
+       {"", "somebody else's", "9 17 0\n", "9 17 0 1\nx\n", "9 17 0 1\n\n",
+        "9 17 0 1\n0a1b2c3d.1 x - running web:1:2\n", "9 17 0 1\n0a1b2c3d.1 9 - running web:0:2\n"})
+    CHECK_MESSAGE(!parse_history(history_reply(text)), std::string(text));
   CHECK(!parse_history({.kind = Reply::Kind::error, .text = "NOPERM"}));
 }
 
@@ -80,7 +93,7 @@ TEST_CASE("control characters and invalid UTF-8 in a history are escaped") {
                                   "b\xff:1:2\n"));
   REQUIRE(history->runs.size() == 1);
   CHECK(history->runs[0].id == "a\\x1b[2J");
-  CHECK(history->runs[0].outcome == "\\x1b]0;x");
+  CHECK(history->runs[0].state_name() == "\\x1b]0;x");
   CHECK(history->runs[0].origin.host == "we\\x07b\\xff");
 }
 

@@ -1,0 +1,43 @@
+// The actions that inspect or administer jobs; each has its own source file. All work in three
+// steps:
+//   1. read each server's copy of the job (read_job.h; find_jobs.h for a listing);
+//   2. merge the copies into one Job (merge.h, job.h);
+//   3. print it (job_text.h, job_json.h), or change it on the servers (update.h).
+// Each function prints to stdout and returns the exit status. If too many servers fail, that is 69,
+// 77 or 78; see problem.h.
+#pragma once
+
+#include "base/log.h"
+#include "client/batch_client.h"
+#include "config/config.h"
+
+namespace redlock::inspect {
+
+/// --status: 0 if the lock or one of its slots is free; 75 if it is held or paused.
+int show_status(const config::Config& config, client::BatchClient& client);
+
+/// --list: the locks that are held or paused. 0 if the list is complete, even if empty.
+int list_locks(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --history: the runs of one job, or the last run of each job that matches the glob. With
+/// --within: 0 if every job has succeeded in that time, 1 if one has not, 69 if that is unknown.
+int show_history(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --break: prompts unless --yes was given, and deletes the key wherever its holder is unchanged.
+/// 0 if the lock was broken or free; 75 if the holder has changed, the user declined, or there is
+/// only a pause or a slot that was not specified; 64 without a terminal for the prompt.
+int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --pause: stores a pause, replacing any other. 0 if a quorum has stored it; 64 for the name of a
+/// single slot.
+int pause_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --resume: deletes the pause and notifies the waiters. The statuses are those of pause_job().
+int resume_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --forget: prompts unless --yes was given, and deletes all data except the fencing counter. It
+/// requires every server. 0 if nothing is left; 75 if the job is running, runs are waiting or the
+/// user declined; 64 without a terminal for the prompt.
+int forget_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+}  // namespace redlock::inspect

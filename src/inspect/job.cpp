@@ -1,0 +1,58 @@
+#include "inspect/job.h"
+
+#include <algorithm>
+
+namespace redlock::inspect {
+
+bool Lock::may_have_command() const {
+  return std::ranges::any_of(servers, [](const Server& server) {
+    if (!server.has_key()) return false;
+    const std::optional<store::Holder> origin = store::parse_holder(server.status->holder);
+    return !origin || !origin->finished;
+  });
+}
+
+std::optional<std::int64_t> Lock::waiting() const {
+  std::optional<std::int64_t> count;
+  for (const Server& server : servers) {
+    if (server.status) count = std::max(count, server.status->waiting);
+  }
+  return count;
+}
+
+bool Lock::is_running(std::string_view run) const {
+  if (state == State::free) return false;
+  if (state == State::held) return holder->is_running(run);
+  return std::ranges::any_of(servers, [run](const Server& server) {
+    return server.status && server.status->is_running(run);
+  });
+}
+
+const Run* RunHistory::find(std::string_view run) const {
+  const auto found = std::ranges::find(runs, run.substr(0, store::kIdDigits), &Run::id);
+  return found == runs.end() ? nullptr : &*found;
+}
+
+const Run* RunHistory::last_ended() const {
+  const auto found = std::ranges::find_if_not(runs, &Run::is_running);
+  return found == runs.end() ? nullptr : &*found;
+}
+
+Answer RunHistory::has_succeeded(Duration span) const {
+  if (success_age && *success_age <= span) return Answer::yes;
+  if (unconfirmed_success_age && *unconfirmed_success_age <= span) return Answer::unknown;
+  const bool is_hidden = std::ranges::any_of(runs, [span](const Run& run) {
+    return run.state == store::RunState::unrecorded && run.age <= span;
+  });
+  return is_hidden ? Answer::unknown : Answer::no;
+}
+
+std::vector<const Lock*> Job::all_locks() const {
+  std::vector<const Lock*> all;
+  for (const std::vector<Lock>* some : {&locks, &other_slots}) {
+    for (const Lock& one : *some) all.push_back(&one);
+  }
+  return all;
+}
+
+}  // namespace redlock::inspect

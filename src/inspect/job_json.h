@@ -1,0 +1,21 @@
+// The parts of a job that several actions print as JSON. Members are a stable interface. The caller
+// can add more to each result.
+#pragma once
+
+#include "base/json.h"
+#include "inspect/job.h"
+
+namespace redlock::inspect {
+
+/// The name and the key.
+JsonObject job_json(const std::string& name, const LockKey& key);
+/// The name, the key, the state and any holder of `lock`, which belongs to `job`.
+JsonObject lock_json(const Job& job, const Lock& lock);
+/// The data of status_text().
+JsonObject status_json(const Job& job);
+JsonObject run_json(const Run& run);
+
+/// Adds `pause` if the job is paused.
+void add_pause(JsonObject& object, const Job& job);
+
+}  // namespace redlock::inspect

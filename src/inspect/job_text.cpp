@@ -1,0 +1,187 @@
+#include "inspect/job_text.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstring>
+
+#include "base/assert.h"
+#include "base/duration.h"
+#include "base/printable.h"
+#include "os/signal_name.h"
+#include "report/format.h"
+#include "report/holder_text.h"
+#include "report/occurrence_text.h"
+#include "report/table.h"
+
+namespace redlock::inspect {
+namespace {
+
+std::string key_text(const Job& job, const Lock& lock, const store::LockStatus& status) {
+  if (!status.exists) return status.pause ? "paused" : "free";
+  return report::holder_text(status.holder, holder_of(job, status), status.remaining, lock.key);
+}
+
+std::string state_text(const Job& job, const Lock& lock) {
+  switch (lock.state) {
+    case Lock::State::free:
+      return lock.holder ? "free; some servers still have an old key" : "free";
+    case Lock::State::held:
+      return key_text(job, lock, *lock.holder);
+    case Lock::State::split:
+      return "neither held nor free: the servers do not agree";
+    case Lock::State::unknown:
+      return "unknown: too few servers could be read";
+  }
+  RR_UNREACHABLE();
+}
+
+std::string details_text(const Job& job, const store::LockStatus& status) {
+  std::vector<std::string> facts;
+  if (const auto holder = holder_of(job, status); holder && !holder->finished)
+    facts.push_back("since " + report::local_time(holder->since));
+  if (status.fence > 0) facts.push_back(fmt::format("fencing token {}", status.fence));
+  if (status.waiting > 0) facts.push_back(fmt::format("{} waiting", *status.waiting));
+  if (!status.waiting) facts.emplace_back("waiters unknown");
+  return report::comma_separated(facts);
+}
+
+std::string servers_text(const Job& job, const Lock& lock) {
+  std::vector<std::vector<std::string>> rows{{"SERVER", "STATE"}};
+  for (const Lock::Server& server : lock.servers) {
+    rows.push_back(
+        {server.name, server.status ? key_text(job, lock, *server.status) : server.error});
+  }
+  return report::format_table(rows, 2);
+}
+
+std::string slots_text(const Job& job, const std::vector<const Lock*>& slots) {
+  const auto taken = std::ranges::count_if(slots, &Lock::is_taken);
+  std::vector<std::vector<std::string>> rows;
+  rows.reserve(slots.size());
+  for (const Lock* slot : slots) {
+    rows.push_back(
+        {printable(slot->name), job.is_only_paused(*slot) ? "paused" : state_text(job, *slot)});
+  }
+  return (job.has_slots_option() ? fmt::format("{} of {} slots held\n", taken, slots.size())
+                                 : fmt::format("{} slot{} held\n", taken, taken == 1 ? "" : "s")) +
+         report::format_table(rows, 2);
+}
+
+/// Describes the first of the starts, which must exist.
+std::string attempt_text(const Occurrence& occurrence) {
+  const std::size_t count = occurrence.starts.size();
+  std::string text = fmt::format("attempt {}", count);
+  if (count <= occurrence.max_starts) text += fmt::format(" of {}", occurrence.max_starts);
+  // Older starts have been dropped from the record.
+  if (count > core::kMaxStarts) text += " or later";
+  text += " started " + report::origin_text(occurrence.starts.front());
+  if (occurrence.state == Occurrence::State::running) return text;
+  return text + " and " + report::ending_text(occurrence.starts.front());
+}
+
+}  // namespace
+
+std::string status_text(const Job& job) {
+  const std::string label = printable(job.name) + ": ";
+  const Lock& lock = job.lock();
+  const bool is_unknown = lock.state == Lock::State::unknown;
+  std::string text = job.pause ? label + pause_text(job) + '\n' : "";
+  if (job.is_only_paused(lock) && lock.waiting() > 0)
+    text += fmt::format("  {} waiting\n", *lock.waiting());
+  if (const std::vector<const Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
+    text += label + slots_text(job, slots);
+    if (job.has_slots_option() || !lock.is_taken()) return text;
+  }
+  if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
+  if (lock.state == Lock::State::held) {
+    if (const std::string details = details_text(job, *lock.holder); !details.empty())
+      text += "  " + details + '\n';
+  }
+  if (job.server_count() > 1 || is_unknown) text += servers_text(job, lock);
+  return text;
+}
+
+std::vector<const Lock*> shown_slots(const Job& job) {
+  std::vector<const Lock*> slots;
+  for (const Lock& slot : job.has_slots_option() ? job.locks : job.other_slots) {
+    if (job.has_slots_option() || slot.is_taken()) slots.push_back(&slot);
+  }
+  return slots;
+}
+
+std::optional<store::Holder> holder_of(const Job& job, const store::LockStatus& status) {
+  std::optional<store::Holder> holder = store::parse_holder(status.holder);
+  const Run* const run = job.history.find(status.holder);
+  if (holder && run != nullptr) holder->since = run->started;
+  return holder;
+}
+
+std::string pause_text(const Job& job) {
+  return report::pause_text(job.pause->origin, job.pause->remaining);
+}
+
+std::string partial_pause_text(const PauseSpread& spread) {
+  return fmt::format(
+      "a pause is stored on {} but not on {}; repeat --resume or --pause when all servers are "
+      "available",
+      report::comma_separated(spread.with), report::comma_separated(spread.without));
+}
+
+std::string result_text(const Run& run) {
+  const int value = run.value.value_or(0);
+  const std::string lost = run.lost_lock ? ", after the lock was lost" : "";
+  switch (run.state) {
+    case store::RunState::success:
+      if (run.forwarded_signal == 0) return "ok" + lost;
+      return fmt::format("ok, after {}{}", os::signal_name(run.forwarded_signal), lost);
+    case store::RunState::failure:
+      return fmt::format("exit status {}{}", value, lost);
+    case store::RunState::killed:
+      return fmt::format("killed by {}{}", os::signal_name(value), lost);
+    case store::RunState::not_started:
+      return fmt::format("not started: {}", std::strerror(value));
+    case store::RunState::max_run:
+      return "stopped by --max-run" + lost;
+    case store::RunState::lost:
+      return "stopped: lease lost, or guard killed";
+    case store::RunState::survivors:
+      return "stopped, but some processes could not be killed";
+    case store::RunState::broken:
+      return "lock removed with --break; no end recorded";
+    case store::RunState::unknown:
+      return "no end recorded: possible host or network failure";
+    case store::RunState::unrecorded:
+      return "not recorded";
+    case store::RunState::running:
+    case store::RunState::other:
+      return run.state_name();
+  }
+  RR_UNREACHABLE();
+}
+
+std::string last_run_text(const RunHistory& history) {
+  const Run* const run = history.last_ended();
+  if (run == nullptr) return "";
+  const std::string where = run->origin.host.empty() ? "" : " on " + run->origin.host;
+  const std::string took = run->took ? " for " + format_duration(*run->took) : "";
+  return fmt::format("last run {}{}{}: {}", report::local_time(run->started), where, took,
+                     result_text(*run));
+}
+
+std::string occurrence_text(const Occurrence& occurrence) {
+  static constexpr const char* kStates[] = {"not started", "running",          "done",   "failed",
+                                            "unfinished",  "no attempts left", "unknown"};
+  std::string text = occurrence.id.empty() ? "occurrence" : report::occurrence_name(occurrence.id);
+  text += fmt::format(": {}", kStates[static_cast<std::size_t>(occurrence.state)]);
+  if (occurrence.state == Occurrence::State::unknown) return text + "; " + occurrence.problem;
+  return occurrence.starts.empty() ? text : text + "; " + attempt_text(occurrence);
+}
+
+void warn_about_record(const Job& job, Log& log) {
+  if (!job.record_problem || job.record_problem->is_denial()) return;
+  log.warning(fmt::format("the occurrences of '{}' are unknown on {}", printable(job.name),
+                          job.record_problem->text()));
+}
+
+}  // namespace redlock::inspect

@@ -1,0 +1,34 @@
+// The parts of a job that several actions print as text. All results are printable.
+#pragma once
+
+#include <string>
+
+#include "base/log.h"
+#include "inspect/job.h"
+
+namespace redlock::inspect {
+
+/// Lines with the pause, the state of the lock and, with several servers, its state on each. For
+/// several slots, a summary and one line per slot.
+std::string status_text(const Job& job);
+/// The slots that the status of a job consists of: all of --slots, or else those that are taken.
+std::vector<const Lock*> shown_slots(const Job& job);
+/// The holder in `status` as recorded in its token, with the start time of the job's history.
+std::optional<store::Holder> holder_of(const Job& job, const store::LockStatus& status);
+
+/// Who has paused `job`, which must have a pause, and until when.
+std::string pause_text(const Job& job);
+/// The servers of a partial pause, and the remedy.
+std::string partial_pause_text(const PauseSpread& spread);
+
+/// "ok", "exit status 3", "running".
+std::string result_text(const Run& run);
+/// The time, host and result of the last finished run; empty if there is none.
+std::string last_run_text(const RunHistory& history);
+
+/// `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
+std::string occurrence_text(const Occurrence& occurrence);
+/// Logs a warning if an occurrence record is unreadable, unless the ACL is the cause.
+void warn_about_record(const Job& job, Log& log);
+
+}  // namespace redlock::inspect
