@@ -10,9 +10,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "check/check_report.h"
 #include "check/findings.h"
-#include "check/pause_check.h"
 #include "check/trial_run.h"
 #include "client/batch_client.h"
 #include "config/exit_code.h"

@@ -1,7 +1,11 @@
 // --check: checks each configured server, and the server list as a whole.
 #pragma once
 
+#include <string>
+#include <vector>
+
 #include "base/log.h"
+#include "check/findings.h"
 #include "client/batch_client.h"
 #include "config/config.h"
 
@@ -11,5 +15,23 @@ namespace redlock::check {
 /// quorum, 69 if the only failure is an incomplete check, otherwise 78. Leaves no keys on the
 /// servers.
 int check_servers(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// Searches `masters`, a list of reachable masters for each URL, with a bounded number of requests.
+/// Returns a warning for each job that is paused on only some servers, and for each master whose
+/// search is incomplete.
+std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
+                                  const std::vector<std::vector<redis::Endpoint>>& masters,
+                                  Log& log);
+
+/// The findings about one server.
+struct ServerFindings {
+  std::string server;
+  std::string summary = {};
+  std::vector<Finding> findings = {};
+};
+
+/// Writes to stdout. `list`: the findings about the list of servers as a whole.
+void print_findings(const config::Config& config, const std::vector<ServerFindings>& servers,
+                    const std::vector<Finding>& list);
 
 }  // namespace redlock::check

@@ -1,5 +1,4 @@
-#include "check/check_report.h"
-
+// The output of --check, as text or JSON.
 #include <fmt/format.h>
 
 #include <array>
@@ -9,6 +8,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "check/check.h"
 #include "report/table.h"
 
 namespace redlock::check {

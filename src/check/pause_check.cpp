@@ -1,5 +1,4 @@
-#include "check/pause_check.h"
-
+// For --check: finds the jobs that are paused on only some servers of a quorum.
 #include <fmt/format.h>
 
 #include <map>
@@ -7,6 +6,7 @@
 #include <string>
 
 #include "base/printable.h"
+#include "check/check.h"
 #include "inspect/job_text.h"
 #include "inspect/scan_keys.h"
 #include "report/format.h"

@@ -9,7 +9,6 @@
 #include <string_view>
 
 #include "base/text.h"
-#include "cli/suggestions.h"
 
 namespace redlock::cli {
 namespace {

@@ -14,7 +14,6 @@
 #include "base/printable.h"
 #include "base/result.h"
 #include "base/text.h"
-#include "cli/suggestions.h"
 
 namespace redlock::cli {
 namespace {

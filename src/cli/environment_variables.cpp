@@ -8,7 +8,6 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "cli/config_file.h"
-#include "cli/suggestions.h"
 
 namespace redlock::cli {
 namespace {

@@ -1,5 +1,4 @@
-#include "cli/operand_checks.h"
-
+// Detects operands that were probably not meant as NAME and COMMAND.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -10,6 +9,8 @@
 
 #include "base/files.h"
 #include "base/text.h"
+#include "cli/command_line.h"
+#include "cli/settings.h"
 #include "redis/url.h"
 
 namespace redlock::cli {

@@ -11,7 +11,6 @@
 #include "cli/command_line.h"
 #include "cli/config_file.h"
 #include "cli/environment_variables.h"
-#include "cli/operand_checks.h"
 #include "cli/settings.h"
 #include "os/clock.h"
 #include "redis/url.h"

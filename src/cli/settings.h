@@ -11,6 +11,8 @@
 
 namespace redlock::cli {
 
+struct CommandLine;
+
 /// Most options are stored directly in the Config. The additional fields are for those that
 /// have to be combined with other options.
 struct Settings : config::Config {
@@ -52,5 +54,9 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
 /// Sets the timing and the minimum uptime; the servers must be resolved. Calls fail() if the
 /// options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
+
+/// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be
+/// executed anyway, and otherwise adds to `settings.warnings`.
+void check_operands(Settings& settings, const CommandLine& line, config::GetEnv get_env);
 
 }  // namespace redlock::cli

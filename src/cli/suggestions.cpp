@@ -1,5 +1,4 @@
-#include "cli/suggestions.h"
-
+// Hints for unknown options, variables and configuration keys.
 #include <algorithm>
 #include <cstddef>
 #include <numeric>
