@@ -211,7 +211,7 @@ class Trial : public KeyRemoval {
   }
 
   void execute(const store::LeaseParameters& run, const store::Request& request, OnReply on_reply) {
-    redis::Command command = store::Commands(run).script(request);
+    redis::Command command = store::script_command(run, request);
     const auto first_key = command.begin() + 3;
     keys.insert(first_key, first_key + std::stoi(command[2]));
     send(std::move(command), std::move(on_reply));

@@ -73,7 +73,6 @@ LeaseClient::LeaseClient(Url url, redis::SentinelCredentials sentinel_credential
       lease_(lease),
       sinks_(std::move(sinks)),
       name_(url_.display()),
-      commands_(lease),
       sentinels_(io, url_, std::move(sentinel_credentials),
                  [this](const Sentinels::Found& found) { on_found(found); }),
       router_(url_),
@@ -124,7 +123,7 @@ void LeaseClient::send(const core::Request& request) {
 /// Queues the script for `request` on the ready session, with the commands that must accompany it.
 void LeaseClient::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
-    session_->command({"UNSUBSCRIBE", commands_.channel()});
+    session_->command({"UNSUBSCRIBE", store::waiter_channel(lease_)});
     expect(CommandKind::ignored, {});
     send_for_occurrence_channel("UNSUBSCRIBE");
   }
@@ -147,11 +146,11 @@ void LeaseClient::send_script(const Request& request) {
   sent.history = std::max(request.history, history_);
   sent.pause = std::max(request.pause, pause_check_);
   sent.archives = request.archives && archives_;
-  session_->command(commands_.script(sent));
+  session_->command(store::script_command(lease_, sent));
   expect(CommandKind::script, sent);
   if (request.kind != core::RequestKind::queue) return;
   // Pipelined with the script, to minimize the window in which a notification is missed.
-  session_->command({"SUBSCRIBE", commands_.channel()});
+  session_->command({"SUBSCRIBE", store::waiter_channel(lease_)});
   expect(CommandKind::subscribe, request);
   send_for_occurrence_channel("SUBSCRIBE");
   subscribed_ = true;
@@ -161,7 +160,7 @@ void LeaseClient::send_script(const Request& request) {
 /// would have two replies on success but only one on error, so the replies could not be counted.
 void LeaseClient::send_for_occurrence_channel(const char* command) {
   if (lease_.occurrence.empty()) return;
-  session_->command({command, commands_.occurrence_channel()});
+  session_->command({command, store::occurrence_channel(lease_)});
   expect(CommandKind::ignored, {});
 }
 

@@ -162,7 +162,6 @@ class LeaseClient {
   const store::LeaseParameters& lease_;
   const Sinks sinks_;
   const std::string name_;
-  const store::Commands commands_;
   redis::Sentinels sentinels_;
   redis::Router router_;
 

@@ -44,6 +44,112 @@ std::string keep_argument(const core::Request& request) {
   return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
 }
 
+/// Without a history, the lock key is the placeholder, because the user is permitted to access it.
+std::string history_argument(const LeaseParameters& lease, const Request& request) {
+  if (request.history == HistoryKey::none) return lease.key_of(request.attempt).get();
+  return history_key(lease.key, request.history);
+}
+
+std::string ttl_argument(const LeaseParameters& lease, const Request& request) {
+  return std::to_string(std::max(lease.ttl, request.keep).ms());
+}
+
+/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
+Command with_occurrence(const LeaseParameters& lease, const char* script,
+                        std::vector<std::string> keys, std::vector<std::string> arguments,
+                        const Request& request, const std::string& last = "") {
+  std::optional<core::Start> start = request.start;
+  if (start && start->token.empty()) {
+    StartDetails details = lease.details;
+    if (request.end) {
+      details.took_ms = request.end->took.ms();
+      details.forwarded_signal = request.end->verdict.forwarded_signal;
+    }
+    start->token = with_details(lease.token(start->attempt).get(), details);
+  }
+  keys.resize(5, occurrence_key(lease.key));
+  keys.push_back(request.archives ? archive_key(lease.key, lease.occurrence) : keys.back());
+  arguments.resize(4);
+  arguments.insert(arguments.end(),
+                   {encode_occurrence(lease.occurrence), start ? format_start(*start) : "", last});
+  return redis::eval_command(script, keys, arguments);
+}
+
+Command acquire_command(const LeaseParameters& lease, const Request& request) {
+  const LockKey& key = lease.key_of(request.attempt);
+  // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
+  const bool heals = request.kind == RequestKind::heal;
+  const std::string min_fence =
+      heals ? std::to_string(request.fence.get()) : std::to_string(lease.wall_ms(request.attempt));
+  std::vector keys{key.get(), history_argument(lease, request), fence_key(key),
+                   request.reads_pause() ? pause_key(lease.key) : key.get()};
+  std::vector arguments{
+      lease.token(request.attempt).get(), ttl_argument(lease, request),
+      min_fence + ":" + min_uptime_argument(lease, heals) + ":" + pause_argument(request)};
+  const bool alone = request.pause == PauseCheck::alone;
+  if (alone) keys.assign(keys.size(), pause_key(lease.key));
+  if (request.reads_starts) {
+    Command command = with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
+                                      std::to_string(request.max_starts));
+    if (!lease.details.schedule.empty()) command.emplace_back("time");
+    return command;
+  }
+  if (!lease.has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);
+  for (const LockKey& slot : lease.slots) keys.push_back(alone ? keys.front() : slot.get());
+  arguments.push_back("#" + std::to_string(lease.slot_of(request.attempt) + 1));
+  return redis::eval_command(scripts::kAcquireSlot, keys, arguments);
+}
+
+Command renew_command(const LeaseParameters& lease, const Request& request, FencingToken fence) {
+  const LockKey& key = lease.key_of(request.attempt);
+  std::vector keys{key.get()};
+  if (fence != FencingToken()) keys.push_back(fence_key(key));
+  std::vector arguments{lease.token(request.attempt).get(), ttl_argument(lease, request),
+                        std::to_string(fence.get())};
+  if (request.start) return with_occurrence(lease, scripts::kRenewOnce, keys, arguments, request);
+  if (lease.outer_fence) arguments.emplace_back("joined");
+  return redis::eval_command(scripts::kRenew, keys, arguments);
+}
+
+Command release_command(const LeaseParameters& lease, const Request& request) {
+  if (request.start_only) return with_occurrence(lease, scripts::kRecordStart, {}, {}, request);
+  const std::string& key = lease.key_of(request.attempt).get();
+  const std::string history = history_argument(lease, request);
+  const std::string token = lease.token(request.attempt).get();
+  const std::string result = request.end ? format_run_end(*request.end) : "";
+  if (request.history_only) {
+    std::vector arguments{token};
+    if (request.history != HistoryKey::none) arguments.push_back(result);
+    return redis::eval_command(scripts::kRecordEnd, {history, history}, arguments);
+  }
+  std::vector keys{key, history};
+  std::vector arguments{token, keep_argument(request), result};
+  if (!request.hand_over) {
+    if (request.start)
+      return with_occurrence(lease, scripts::kReleaseOnce, keys, arguments, request);
+    return redis::eval_command(scripts::kRelease, keys, arguments);
+  }
+  keys.push_back(waiters_key(lease.key));
+  const std::uint32_t slot = lease.slot_of(request.attempt);
+  arguments.push_back(lease.has_slots() ? ":" + std::to_string(slot) : "");
+  if (!request.start && !request.notifies_all)
+    return redis::eval_command(scripts::kReleaseAndNotify, keys, arguments);
+  return with_occurrence(lease, scripts::kReleaseOnceAndNotify, keys, arguments, request,
+                         request.notifies_all ? occurrence_channel(lease) : "");
+}
+
+Command queue_command(const LeaseParameters& lease, const Request& request) {
+  // All waiters derive their score from the first slot's counter, so that scores are comparable.
+  const LockKey& first = lease.slots.front();
+  std::vector keys{first.get(), fence_key(first), waiters_key(lease.key)};
+  const std::vector arguments{lease.run_id, std::to_string(request.ticket)};
+  if (request.reads_pause()) keys.front() = pause_key(lease.key);
+  if (!lease.has_slots() || request.reads_pause())
+    return redis::eval_command(scripts::kQueue, keys, arguments);
+  for (const LockKey& slot : lease.slots) keys.push_back(slot.get());
+  return redis::eval_command(scripts::kQueueForSlots, keys, arguments);
+}
+
 Outcome make_outcome(ReplyCode reply_code, std::string reason = {}) {
   Outcome outcome;
   outcome.reply_code = reply_code;
@@ -236,136 +342,29 @@ ParsedReply parse_queue(const Reply& reply) {
 
 }  // namespace
 
-Commands::Commands(const LeaseParameters& lease)
-    : lease_(lease), channel_(notification_channel(lease.key) + lease.run_id) {}
-
-Command Commands::script(const Request& request) const {
+Command script_command(const LeaseParameters& lease, const Request& request) {
   switch (request.kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
-      return lease_.outer_fence ? renew(request, FencingToken()) : acquire(request);
+      return lease.outer_fence ? renew_command(lease, request, FencingToken())
+                               : acquire_command(lease, request);
     case RequestKind::renew:
-      return renew(request, request.fence);
+      return renew_command(lease, request, request.fence);
     case RequestKind::release:
-      return release(request);
+      return release_command(lease, request);
     case RequestKind::queue:
-      return queue(request);
+      return queue_command(lease, request);
   }
   RR_UNREACHABLE();
 }
 
-Command Commands::acquire(const Request& request) const {
-  const LockKey& key = lease_.key_of(request.attempt);
-  // A heal raises the counter to at least COMMAND's fencing token, regardless of the clock.
-  const bool heals = request.kind == RequestKind::heal;
-  const std::string min_fence =
-      heals ? std::to_string(request.fence.get()) : std::to_string(lease_.wall_ms(request.attempt));
-  std::vector keys{key.get(), history_argument(request), fence_key(key),
-                   request.reads_pause() ? pause_key(lease_.key) : key.get()};
-  std::vector arguments{
-      lease_.token(request.attempt).get(), ttl_argument(request),
-      min_fence + ":" + min_uptime_argument(lease_, heals) + ":" + pause_argument(request)};
-  const bool alone = request.pause == PauseCheck::alone;
-  if (alone) keys.assign(keys.size(), pause_key(lease_.key));
-  if (request.reads_starts) {
-    Command command = with_occurrence(scripts::kAcquireOnce, keys, arguments, request,
-                                      std::to_string(request.max_starts));
-    if (!lease_.details.schedule.empty()) command.emplace_back("time");
-    return command;
-  }
-  if (!has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);
-  for (const LockKey& slot : lease_.slots) keys.push_back(alone ? keys.front() : slot.get());
-  arguments.push_back("#" + std::to_string(slot_of(request) + 1));
-  return redis::eval_command(scripts::kAcquireSlot, keys, arguments);
+std::string waiter_channel(const LeaseParameters& lease) {
+  return notification_channel(lease.key) + lease.run_id;
 }
 
-Command Commands::renew(const Request& request, FencingToken fence) const {
-  const LockKey& key = lease_.key_of(request.attempt);
-  std::vector keys{key.get()};
-  if (fence != FencingToken()) keys.push_back(fence_key(key));
-  std::vector arguments{lease_.token(request.attempt).get(), ttl_argument(request),
-                        std::to_string(fence.get())};
-  if (request.start) return with_occurrence(scripts::kRenewOnce, keys, arguments, request);
-  if (lease_.outer_fence) arguments.emplace_back("joined");
-  return redis::eval_command(scripts::kRenew, keys, arguments);
-}
-
-Command Commands::release(const Request& request) const {
-  if (request.start_only) return with_occurrence(scripts::kRecordStart, {}, {}, request);
-  const std::string& key = lease_.key_of(request.attempt).get();
-  const std::string history = history_argument(request);
-  const std::string token = lease_.token(request.attempt).get();
-  const std::string result = request.end ? format_run_end(*request.end) : "";
-  if (request.history_only) {
-    std::vector arguments{token};
-    if (request.history != HistoryKey::none) arguments.push_back(result);
-    return redis::eval_command(scripts::kRecordEnd, {history, history}, arguments);
-  }
-  std::vector keys{key, history};
-  std::vector arguments{token, keep_argument(request), result};
-  if (!request.hand_over) {
-    if (request.start) return with_occurrence(scripts::kReleaseOnce, keys, arguments, request);
-    return redis::eval_command(scripts::kRelease, keys, arguments);
-  }
-  keys.push_back(waiters_key(lease_.key));
-  arguments.push_back(has_slots() ? ":" + std::to_string(slot_of(request)) : "");
-  if (!request.start && !request.notifies_all)
-    return redis::eval_command(scripts::kReleaseAndNotify, keys, arguments);
-  return with_occurrence(scripts::kReleaseOnceAndNotify, keys, arguments, request,
-                         request.notifies_all ? occurrence_channel() : "");
-}
-
-Command Commands::queue(const Request& request) const {
-  // All waiters derive their score from the first slot's counter, so that scores are comparable.
-  const LockKey& first = lease_.slots.front();
-  std::vector keys{first.get(), fence_key(first), waiters_key(lease_.key)};
-  const std::vector arguments{lease_.run_id, std::to_string(request.ticket)};
-  if (request.reads_pause()) keys.front() = pause_key(lease_.key);
-  if (!has_slots() || request.reads_pause())
-    return redis::eval_command(scripts::kQueue, keys, arguments);
-  for (const LockKey& slot : lease_.slots) keys.push_back(slot.get());
-  return redis::eval_command(scripts::kQueueForSlots, keys, arguments);
-}
-
-/// Appends the keys and the arguments of lua/lib/occurrence.lua, and then `last`.
-Command Commands::with_occurrence(const char* script, std::vector<std::string> keys,
-                                  std::vector<std::string> arguments, const Request& request,
-                                  const std::string& last) const {
-  std::optional<core::Start> start = request.start;
-  if (start && start->token.empty()) {
-    StartDetails details = lease_.details;
-    if (request.end) {
-      details.took_ms = request.end->took.ms();
-      details.forwarded_signal = request.end->verdict.forwarded_signal;
-    }
-    start->token = with_details(lease_.token(start->attempt).get(), details);
-  }
-  keys.resize(5, occurrence_key(lease_.key));
-  keys.push_back(request.archives ? archive_key(lease_.key, lease_.occurrence) : keys.back());
-  arguments.resize(4);
-  arguments.insert(arguments.end(),
-                   {encode_occurrence(lease_.occurrence), start ? format_start(*start) : "", last});
-  return redis::eval_command(script, keys, arguments);
-}
-
-std::string Commands::occurrence_channel() const {
-  if (lease_.occurrence.empty()) return {};
-  return notification_channel(lease_.key) + "once:" + encode_occurrence(lease_.occurrence);
-}
-
-/// Without a history, the lock key is the placeholder, because the user is permitted to access it.
-std::string Commands::history_argument(const Request& request) const {
-  if (request.history == HistoryKey::none) return lease_.key_of(request.attempt).get();
-  return history_key(lease_.key, request.history);
-}
-
-std::string Commands::ttl_argument(const Request& request) const {
-  return std::to_string(std::max(lease_.ttl, request.keep).ms());
-}
-
-/// Counted from 0.
-std::uint32_t Commands::slot_of(const Request& request) const {
-  return core::slot_of(request.attempt, static_cast<std::uint32_t>(lease_.slots.size()));
+std::string occurrence_channel(const LeaseParameters& lease) {
+  if (lease.occurrence.empty()) return {};
+  return notification_channel(lease.key) + "once:" + encode_occurrence(lease.occurrence);
 }
 
 bool drop_optional_key(Request& request) {

@@ -51,9 +51,12 @@ struct LeaseParameters {
   /// With a schedule, each acquire also requests the server's time.
   StartDetails details;
 
-  const LockKey& key_of(core::Attempt attempt) const {
-    return slots[core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()))];
+  bool has_slots() const { return slots.size() > 1; }
+  /// Counted from 0.
+  std::uint32_t slot_of(core::Attempt attempt) const {
+    return core::slot_of(attempt, static_cast<std::uint32_t>(slots.size()));
   }
+  const LockKey& key_of(core::Attempt attempt) const { return slots[slot_of(attempt)]; }
 };
 
 /// How a request with `checks_pause` uses the pause key.
@@ -80,34 +83,12 @@ struct Request : core::Request {
   bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
 };
 
-class Commands {
- public:
-  /// `lease` must outlive this object.
-  explicit Commands(const LeaseParameters& lease);
-
-  /// The EVAL command that executes `request`.
-  redis::Command script(const Request& request) const;
-  /// The Pub/Sub channel on which this run receives wait queue notifications.
-  const std::string& channel() const { return channel_; }
-  /// The channel shared by all that wait for the occurrence; empty if the run has none.
-  std::string occurrence_channel() const;
-
- private:
-  redis::Command acquire(const Request& request) const;
-  redis::Command renew(const Request& request, FencingToken fence) const;
-  redis::Command release(const Request& request) const;
-  redis::Command queue(const Request& request) const;
-  redis::Command with_occurrence(const char* script, std::vector<std::string> keys,
-                                 std::vector<std::string> arguments, const Request& request,
-                                 const std::string& last = "") const;
-  std::string history_argument(const Request& request) const;
-  std::string ttl_argument(const Request& request) const;
-  std::uint32_t slot_of(const Request& request) const;
-  bool has_slots() const { return lease_.slots.size() > 1; }
-
-  const LeaseParameters& lease_;
-  const std::string channel_;
-};
+/// The EVAL command that executes `request`.
+redis::Command script_command(const LeaseParameters& lease, const Request& request);
+/// The Pub/Sub channel on which this run receives wait queue notifications.
+std::string waiter_channel(const LeaseParameters& lease);
+/// The channel shared by all that wait for the occurrence; empty if the run has none.
+std::string occurrence_channel(const LeaseParameters& lease);
 
 /// For a request that fails during a slot migration (see needs_fewer_keys()): removes an optional
 /// key from it. Returns false if it has none.

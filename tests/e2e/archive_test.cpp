@@ -34,7 +34,7 @@ void record_success(RedisServer& server, const std::string& id, std::int64_t sin
   request.start_only = true;
   request.start = core::Start{
       .run = run.run_id, .attempt = core::Attempt(1), .state = core::Start::State::succeeded};
-  const Reply reply = server.command(store::Commands(run).script(request));
+  const Reply reply = server.command(store::script_command(run, request));
   if (reply.kind == Reply::Kind::error) FAIL(reply.text);
 }
 

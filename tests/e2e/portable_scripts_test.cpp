@@ -181,7 +181,7 @@ void use_split_release(Fleet& fleet) {
   for (const bool start_only : {true, false}) {
     request.start_only = start_only;
     request.history_only = !start_only;
-    for (HostedServer& server : fleet.servers) server.execute(store::Commands(run).script(request));
+    for (HostedServer& server : fleet.servers) server.execute(store::script_command(run, request));
   }
   CHECK(fleet.outcomes("split") == Args{"success"});
   fleet.run({"--once-for", "a", "split", "false"});

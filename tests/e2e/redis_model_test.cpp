@@ -379,7 +379,7 @@ class Sequence {
         message.keeps_history ? store::HistoryKey::standard : store::HistoryKey::none;
     server_.set("uptime", std::to_string(node_.uptime_seconds()));
     const redis::Reply reply =
-        evaluate(store::Commands(identity).script({message.request, history}));
+        evaluate(store::script_command(identity, {message.request, history}));
     if (message.request.reads_starts) return store::parse_once_reply(reply).outcome;
     return store::parse_reply(message.request.kind, reply).outcome;
   }
@@ -561,7 +561,7 @@ class Sequence {
   void subscribe_to_occurrence(const std::string& id) {
     store::LeaseParameters identity = identity_;
     identity.occurrence = id;
-    const std::string name = store::Commands(identity).occurrence_channel();
+    const std::string name = store::occurrence_channel(identity);
     if (!occurrence_channels_.insert(name).second) return;
     REQUIRE(pubsub_.command("SUBSCRIBE", name).empty());
     const std::uint64_t unused_run = run_count_ + occurrence_channels_.size();
