@@ -26,7 +26,7 @@ class RoutedQuery {
   /// Connects to `handler.endpoint`. `router` and `handler` must outlive the query. `timeout`
   /// applies to each connection attempt and each batch.
   RoutedQuery(const redis::IoContext& io, redis::Router& router, redis::SessionOptions options,
-              QueryHandler& handler, Duration timeout)
+              Pipeline& handler, Duration timeout)
       : io_(io),
         router_(router),
         options_(std::move(options)),
@@ -35,7 +35,7 @@ class RoutedQuery {
     connect(handler.endpoint);
   }
 
-  QueryHandler& handler() { return handler_; }
+  Pipeline& handler() { return handler_; }
   bool finished() const { return !query_; }
   bool succeeded() const { return finished() && !handler_.failure; }
 
@@ -60,7 +60,7 @@ class RoutedQuery {
 
   /// Returns the commands for the connected node. If there are none, the connection closes.
   Query::Batch next(const std::vector<Reply>& replies, Duration elapsed) {
-    if (handler_.routing == QueryHandler::Routing::none) return handler_.next(replies, elapsed);
+    if (handler_.routing == Pipeline::Routing::none) return handler_.next(replies, elapsed);
     on_replies(replies);
     if (unsent_.empty()) {
       commands_ = handler_.next(replies_, elapsed);
@@ -116,7 +116,7 @@ class RoutedQuery {
     }
     // Earlier commands may read a history key that hashes to another node (see HistoryKey).
     const bool moved = !route.is_ask && request.index + 1 == commands_.size();
-    if (moved && handler_.routing == QueryHandler::Routing::sticky) handler_.endpoint = route.to;
+    if (moved && handler_.routing == Pipeline::Routing::sticky) handler_.endpoint = route.to;
     unsent_.push_back(std::move(request));
   }
 
@@ -137,7 +137,7 @@ class RoutedQuery {
   const redis::IoContext io_;
   redis::Router& router_;
   const redis::SessionOptions options_;
-  QueryHandler& handler_;
+  Pipeline& handler_;
   Duration timeout_;
   std::unique_ptr<Query> query_;
   /// The handler's current batch, and the latest reply to each command.
@@ -181,7 +181,7 @@ class ServerQueries {
                                               ? redis::sentinel_session_options(url_, credentials_)
                                               : redis::session_options(url_);
     for (const Endpoint& node : nodes) {
-      QueryHandler& handler = new_handler();
+      Pipeline& handler = new_handler();
       handler.endpoint = node;
       queries_.emplace_back(io_, router_, options, handler, timeout_);
     }
@@ -209,15 +209,15 @@ class ServerQueries {
   }
 
  private:
-  QueryHandler& new_handler() {
-    QueryHandler& handler = *add_handler_(index_);
+  Pipeline& new_handler() {
+    Pipeline& handler = *add_handler_(index_);
     handler.server_index = index_;
     handler.server = url_.display();
     return handler;
   }
 
   void on_confirmation(const Sentinels::Found& found) {
-    QueryHandler& handler = queries_.front().handler();
+    Pipeline& handler = queries_.front().handler();
     if (found.masters.empty()) {
       handler.failure = found.failure;
     } else if (found.superseded || found.masters.front() != handler.endpoint) {

@@ -34,8 +34,9 @@ struct ServerResult {
   std::optional<std::int64_t> certificate_expiry;
 };
 
-/// Produces the commands for one node and stores the results.
-class QueryHandler : public ServerResult {
+/// A query handler: produces the commands for one node, with one callback per command, and stores
+/// the results.
+class Pipeline : public ServerResult {
  public:
   enum class Routing {
     none,    ///< the handler receives redirects as errors
@@ -43,23 +44,15 @@ class QueryHandler : public ServerResult {
     sticky,  ///< in addition, MOVED for the last command of a batch changes the node
   };
 
-  explicit QueryHandler(Routing policy = Routing::none) : routing(policy) {}
-  QueryHandler(const QueryHandler&) = delete;
-  QueryHandler& operator=(const QueryHandler&) = delete;
-  virtual ~QueryHandler() = default;
+  explicit Pipeline(Routing policy = Routing::none) : routing(policy) {}
+  Pipeline(const Pipeline&) = delete;
+  Pipeline& operator=(const Pipeline&) = delete;
+  virtual ~Pipeline() = default;
 
   /// See Query::Next.
-  virtual redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration elapsed) = 0;
+  redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took);
 
   const Routing routing;
-};
-
-/// A query handler with one callback per command.
-class Pipeline : public QueryHandler {
- public:
-  using QueryHandler::QueryHandler;
-
-  redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took) final;
 
  protected:
   using OnReply = std::function<void(const redis::Reply&)>;
@@ -93,7 +86,7 @@ enum class Scope {
 };
 
 /// Creates a handler, which the caller keeps owning.
-using AddHandler = std::function<QueryHandler*(std::size_t server_index)>;
+using AddHandler = std::function<Pipeline*(std::size_t server_index)>;
 
 class BatchClient {
  public:
