@@ -138,11 +138,8 @@ class SentinelCheck : public client::Pipeline {
 class MasterCheck : public client::Pipeline {
  public:
   MasterCheck(const config::Config& config, LockKey scratch_key, std::size_t index)
-      : key(std::move(scratch_key)),
-        config_(config),
-        in_cluster_(config.servers.urls[index].kind == redis::Url::Kind::cluster),
-        db_(config.servers.urls[index].db) {
-    facts.in_cluster = in_cluster_;
+      : key(std::move(scratch_key)), config_(config), db_(config.servers.urls[index].db) {
+    facts.in_cluster = config.servers.urls[index].kind == redis::Url::Kind::cluster;
     probe("info", {"INFO"}, [this](const Reply& reply) { facts.info = redis::ServerInfo(reply); });
     probe("role", {"ROLE"}, [this](const Reply& reply) { on_role(reply); });
     probe("config", {"CONFIG", "GET", "save"}, [this](const Reply& reply) {
@@ -155,7 +152,7 @@ class MasterCheck : public client::Pipeline {
     probe_keys(declare_key(key, store::occurrence_key(key)), facts.record_error);
     probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
     probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
-    if (in_cluster_) {
+    if (facts.in_cluster) {
       probe("cluster", {"CLUSTER", "SLOTS"});
       probe("config", {"CONFIG", "GET", "cluster-node-timeout"}, [this](const Reply& reply) {
         if (reply.elements.size() == 2)
@@ -207,7 +204,7 @@ class MasterCheck : public client::Pipeline {
   /// A script that declares the keys of an acquire and does nothing.
   redis::Command declare_keys(store::HistoryKey history) const {
     const std::vector<LockKey> slots = store::slot_keys(
-        key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), in_cluster_);
+        key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), facts.in_cluster);
     std::vector keys{store::fence_key(slots.front())};
     for (const LockKey& slot : slots) keys.push_back(slot.get());
     if (history != store::HistoryKey::none) keys.push_back(store::history_key(key, history));
@@ -274,7 +271,6 @@ class MasterCheck : public client::Pipeline {
   }
 
   const config::Config& config_;
-  const bool in_cluster_;
   const std::uint32_t db_;
   std::string tagged_history_error_;
   store::HistoryKey history_ = store::HistoryKey::standard;

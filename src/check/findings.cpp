@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <set>
 #include <string_view>
 
@@ -39,11 +38,6 @@ constexpr const char* kConfigUnavailable =
     "settings)";
 constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
                                                   "pexpire", "del", "wait"};
-
-std::string command_name(std::string command) {
-  for (char& c : command) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-  return command;
-}
 
 /// +cluster would also allow the administrative subcommands.
 std::string command_rule(const std::string& command) {
@@ -108,7 +102,7 @@ class ServerChecks {
       remedy = fmt::format("allow it in the ACL ({}), or {}", command_rule(command), remedy);
     }
     add(Severity::warning, category,
-        fmt::format("{} {}: cannot check {}; {}", command_name(command), cause, subject, remedy));
+        fmt::format("{} {}: cannot check {}; {}", ascii_upper(command), cause, subject, remedy));
   }
 
   /// Reports each distinct error once. check_permissions() reports those of required commands.
@@ -120,7 +114,7 @@ class ServerChecks {
     const auto check = [&](const std::string& command, const std::string& error) {
       if (!is_request_failure(error) || !reported.insert(error).second) return;
       add(Severity::bad, kIncomplete,
-          fmt::format("{} failed: {}; repeat --check", command_name(command),
+          fmt::format("{} failed: {}; repeat --check", ascii_upper(command),
                       redis::server_error_text(error)));
     };
     for (const auto& [command, error] : facts_.failures) check(command, error);
@@ -271,7 +265,7 @@ class ServerChecks {
       if (redis::is_denied_by_acl(error)) {
         add_rule(missing, acl_rule_for(command, error));
       } else if (!is_request_failure(error)) {
-        unsupported.push_back(command_name(command));
+        unsupported.push_back(ascii_upper(command));
       }
     }
     if (!unsupported.empty()) {

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "base/printable.h"
-#include "client/batch_client.h"
 #include "os/clock.h"
 #include "os/entropy.h"
 #include "os/identity.h"

@@ -1,7 +1,6 @@
 // For --check: executes the scripts of real runs on scratch keys, and verifies the replies.
 #pragma once
 
-#include <cstddef>
 #include <optional>
 
 #include "base/strong.h"

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/deadlines.h"
+#include "redis/sentinel.h"
 #include "store/lock_status.h"
 
 namespace redlock::client {
@@ -295,8 +296,6 @@ BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing&
       lookups_(loop_, servers.password, signals),
       lookup_cache_(loop_, lookups_, timing.connect_timeout),
       tls_(tls) {}
-
-BatchClient::~BatchClient() = default;
 
 void BatchClient::run(Scope scope, const AddHandler& add_handler) {
   std::list<ServerQueries> all;

@@ -16,7 +16,6 @@
 #include "redis/cluster_routing.h"
 #include "redis/lookups.h"
 #include "redis/query.h"
-#include "redis/sentinel.h"
 #include "redis/server_config.h"
 #include "redis/tls.h"
 
@@ -93,7 +92,6 @@ class BatchClient {
   /// `servers` must outlive the client. `tls` may be nullptr if no server uses TLS.
   BatchClient(const redis::ServerConfig& servers, const core::Timing& timing, redis::Tls* tls,
               const os::InheritedSignals& signals);
-  ~BatchClient();
 
   /// Runs a `Handler(args..., server_index)` for each node in `scope` and returns them in the order
   /// of the URLs. If discovery fails, the server has one failed handler. An unresponsive node

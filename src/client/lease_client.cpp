@@ -78,8 +78,6 @@ LeaseClient::LeaseClient(Url url, redis::SentinelCredentials sentinel_credential
       router_(url_),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
-LeaseClient::~LeaseClient() = default;
-
 void LeaseClient::send(const core::Request& request) {
   if (lease_.outer_fence && request.kind == core::RequestKind::release) {
     core::Outcome nothing_to_do;

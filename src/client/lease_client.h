@@ -35,33 +35,27 @@ struct LeaseTimeouts {
 
 class LeaseClient {
  public:
-  /// Receives the outcome of a request. All sinks are called from send() or the event loop, and
-  /// must not call back into the client.
-  using Sink = std::function<void(core::RequestId, core::Outcome)>;
-
   /// The connection state. While it is up, every pending request counts as sent.
   enum class Link {
     down,
     up,
     suspect,  ///< up, but the replies suggest that the server cannot hold locks
   };
-  using LinkSink = std::function<void(Link)>;
 
   /// A wait queue notification: try to acquire `slot` after this many turns.
   struct Notification {
     std::uint32_t turns = 0;
     std::uint32_t slot = 0;
   };
-  using NotificationSink = std::function<void(const Notification& notification)>;
 
-  /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
-  using NoticeSink = std::function<void(const std::string& text)>;
-
+  /// All sinks are called from send() or the event loop, and must not call back into the client.
   struct Sinks {
-    Sink outcome;
-    LinkSink link = {};
-    NotificationSink notification = {};
-    NoticeSink notice = {};
+    /// Receives the outcome of a request.
+    std::function<void(core::RequestId, core::Outcome)> outcome;
+    std::function<void(Link)> link = {};
+    std::function<void(const Notification&)> notification = {};
+    /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
+    std::function<void(const std::string& text)> notice = {};
   };
 
   /// `lease` must outlive the client. The destructor flushes a ready connection without blocking,
@@ -71,7 +65,6 @@ class LeaseClient {
               const store::LeaseParameters& lease, Sinks sinks);
   LeaseClient(const LeaseClient&) = delete;
   LeaseClient& operator=(const LeaseClient&) = delete;
-  ~LeaseClient();
 
   /// Queues a request. Requests on one connection execute in order; if it fails, all pending
   /// requests complete as `unknown`.

@@ -6,7 +6,10 @@
 #include <cstdint>
 #include <cstdlib>
 #include <string>
+#include <string_view>
 #include <utility>
+
+#include "base/text.h"
 
 namespace redlock::redis {
 namespace {
@@ -64,18 +67,22 @@ std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std:
   return nodes;
 }
 
+/// HOST:PORT, where HOST may contain colons.
+std::optional<Endpoint> parse_host_port(std::string_view address, const Endpoint& from) {
+  const std::size_t colon = address.rfind(':');
+  if (colon == std::string_view::npos) return std::nullopt;
+  const std::optional<std::uint16_t> port = parse_port(address.substr(colon + 1));
+  if (!port) return std::nullopt;
+  return Endpoint{.host = host_or(std::string(address.substr(0, colon)), from), .port = *port};
+}
+
 /// Finds a node in a CLUSTER NODES reply, whose lines start with ID HOST:PORT@BUSPORT.
 std::optional<Endpoint> node_by_id(std::string_view text, const std::string& id,
                                    const Endpoint& from) {
   const std::size_t line = text.starts_with(id + " ") ? 0 : text.find("\n" + id + " ");
   if (line == std::string_view::npos) return std::nullopt;
   std::string_view address = text.substr(text.find(' ', line) + 1);
-  address = address.substr(0, address.find('@'));
-  const std::size_t colon = address.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  const std::optional<std::uint16_t> port = parse_port(address.substr(colon + 1));
-  if (!port) return std::nullopt;
-  return Endpoint{.host = host_or(std::string(address.substr(0, colon)), from), .port = *port};
+  return parse_host_port(take_field(address, "@"), from);
 }
 
 /// CLUSTER NODES shows a migration as [SLOT->-ID]. Returns the IDs that follow `marker`.
@@ -88,27 +95,27 @@ std::vector<std::string> target_ids(std::string_view text, const std::string& ma
   return ids;
 }
 
+/// The node that imports `slot`, if the CLUSTER NODES reply of its owner shows a migration.
+std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t slot,
+                                             const Endpoint& from) {
+  const std::vector<std::string> ids = target_ids(reply.text, fmt::format("[{}->-", slot));
+  return ids.empty() ? std::nullopt : node_by_id(reply.text, ids.front(), from);
+}
+
 }  // namespace
 
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
-  const std::string_view error = reply.text;
-  const bool is_ask = error.starts_with("ASK ");
-  if (!is_ask && !error.starts_with("MOVED ")) return std::nullopt;
-  // MOVED SLOT HOST:PORT, where HOST may contain colons.
-  const std::size_t space = error.find(' ', error.find(' ') + 1);
-  const std::size_t colon = error.rfind(':');
-  if (space == std::string_view::npos || colon == std::string_view::npos || colon <= space) {
-    return std::nullopt;
-  }
-  const std::optional<std::uint16_t> port = parse_port(error.substr(colon + 1));
-  if (!port) return std::nullopt;
-  std::string host(error.substr(space + 1, colon - space - 1));
-  std::optional<std::int64_t> slot;
-  if (host == "?") slot = std::atoll(error.substr(error.find(' ') + 1).data());
-  return Redirect{.to = {.host = host_or(std::move(host), from), .port = *port},
-                  .is_ask = is_ask,
-                  .unresolved_slot = slot};
+  // MOVED SLOT HOST:PORT
+  std::string_view text = reply.text;
+  const std::string_view code = take_field(text, " ");
+  if (code != "MOVED" && code != "ASK") return std::nullopt;
+  const std::string slot(take_field(text, " "));
+  const std::optional<Endpoint> to = parse_host_port(text, from);
+  if (!to) return std::nullopt;
+  Redirect redirect{.to = *to, .is_ask = code == "ASK"};
+  if (text.substr(0, text.rfind(':')) == "?") redirect.unresolved_slot = std::atoll(slot.c_str());
+  return redirect;
 }
 
 std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from) {
@@ -122,12 +129,6 @@ std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const
     if (has_address(parts[2])) return parse_node(parts[2], from);
   }
   return std::nullopt;
-}
-
-std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t slot,
-                                             const Endpoint& from) {
-  const std::vector<std::string> ids = target_ids(reply.text, fmt::format("[{}->-", slot));
-  return ids.empty() ? std::nullopt : node_by_id(reply.text, ids.front(), from);
 }
 
 std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& slots,

@@ -6,7 +6,6 @@
 #include <cstddef>
 #include <deque>
 #include <optional>
-#include <string_view>
 #include <vector>
 
 #include "redis/endpoint.h"
@@ -33,9 +32,6 @@ std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from)
 std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from);
 /// The owner of `slot` in a CLUSTER SLOTS reply, if it has one.
 std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const Endpoint& from);
-/// The node that imports `slot`, if the CLUSTER NODES reply of its owner shows a migration.
-std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t slot,
-                                             const Endpoint& from);
 /// All nodes to which `from` is migrating slots, given its CLUSTER NODES and CLUSTER SLOTS replies.
 std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& slots,
                                               const Endpoint& from);

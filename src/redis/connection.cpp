@@ -62,37 +62,27 @@ std::string error_text(int error) {
 }
 
 Reply to_reply(const redisReply& from) {
-  Reply reply;
   switch (from.type) {
     case REDIS_REPLY_NIL:
-      reply.kind = Reply::Kind::nil;
-      break;
+      return {.kind = Reply::Kind::nil};
     case REDIS_REPLY_STATUS:
-      reply.kind = Reply::Kind::status;
-      reply.text.assign(from.str, from.len);
-      break;
+      return {.kind = Reply::Kind::status, .text = std::string(from.str, from.len)};
     case REDIS_REPLY_ERROR:
-      reply.kind = Reply::Kind::error;
-      reply.text.assign(from.str, from.len);
-      break;
+      return {.kind = Reply::Kind::error, .text = std::string(from.str, from.len)};
     case REDIS_REPLY_INTEGER:
-      reply.kind = Reply::Kind::integer;
-      reply.integer = from.integer;
-      break;
+      return {.kind = Reply::Kind::integer, .integer = from.integer};
     case REDIS_REPLY_STRING:
-      reply.kind = Reply::Kind::text;
-      reply.text.assign(from.str, from.len);
-      break;
-    case REDIS_REPLY_ARRAY:
-      reply.kind = Reply::Kind::array;
+      return {.kind = Reply::Kind::text, .text = std::string(from.str, from.len)};
+    case REDIS_REPLY_ARRAY: {
+      Reply array{.kind = Reply::Kind::array};
       for (std::size_t i = 0; i < from.elements; ++i) {
-        reply.elements.push_back(to_reply(*from.element[i]));
+        array.elements.push_back(to_reply(*from.element[i]));
       }
-      break;
+      return array;
+    }
     default:  // RESP3 is never negotiated
-      reply.kind = Reply::Kind::other;
+      return {.kind = Reply::Kind::other};
   }
-  return reply;
 }
 
 /// A Pub/Sub message is ["message", channel, payload]. No command gets such a reply.
@@ -128,6 +118,7 @@ Connection::Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSess
       fd_(fd.get()),
       connecting_(std::move(fd)),
       tls_(std::move(tls)),
+      context_(nullptr, redisFree),
       interest_{false, true} {
   loop_.watch(fd_, interest_, [this](os::Readiness readiness) { on_ready(readiness); });
 }
@@ -135,10 +126,6 @@ Connection::Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSess
 Connection::~Connection() {
   flush();
   loop_.unwatch(fd_);
-}
-
-void Connection::ContextDeleter::operator()(redisContext* context) const {
-  redisFree(context);
 }
 
 void Connection::set_interest(os::Readiness interest) {

@@ -62,10 +62,6 @@ class Connection {
   void flush();
 
  private:
-  struct ContextDeleter {
-    void operator()(redisContext* context) const;
-  };
-
   Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSession> tls, Listener listener);
 
   void on_ready(os::Readiness readiness);
@@ -85,7 +81,7 @@ class Connection {
   bool in_handshake_ = false;
   bool has_replied_ = false;
   /// Declared after `tls_`, so that it is freed first.
-  std::unique_ptr<redisContext, ContextDeleter> context_;
+  std::unique_ptr<redisContext, void (*)(redisContext*)> context_;
   /// The number of array elements so far in the reply being parsed.
   std::size_t elements_ = 0;
   /// Commands whose replies are due.

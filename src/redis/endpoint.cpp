@@ -6,9 +6,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include <algorithm>
 #include <array>
-#include <cctype>
 #include <cstring>
 
 #include "base/assert.h"

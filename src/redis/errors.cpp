@@ -149,6 +149,12 @@ Cause cause_of(std::string_view error) {
   return row == nullptr ? Cause::other : row->cause;
 }
 
+/// Whether the error is known to describe the state of the server, such as LOADING or OOM.
+bool is_server_state(std::string_view error) {
+  const ErrorRow* const row = find_row(error);
+  return row != nullptr && row->kind == Kind::failed;
+}
+
 Failure classify(std::string_view error, bool password_withheld) {
   std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
   const ErrorRow* const row = find_row(error);
@@ -237,11 +243,6 @@ std::string_view rejected_password_hint(std::string_view password, bool withheld
   if ((first == '"' || first == '\'') && password.back() == first)
     return "the password is enclosed in quotes, which are sent as part of it";
   return {};
-}
-
-bool is_server_state(std::string_view error) {
-  const ErrorRow* const row = find_row(error);
-  return row != nullptr && row->kind == Kind::failed;
 }
 
 bool is_denied_by_acl(std::string_view error) {

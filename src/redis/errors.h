@@ -95,8 +95,6 @@ bool is_command_unavailable(std::string_view error);
 /// empty if there is no apparent reason. For `withheld` see Url::password_withheld.
 std::string_view rejected_password_hint(std::string_view password, bool withheld);
 
-/// Whether the error is known to describe the state of the server, such as LOADING or OOM.
-bool is_server_state(std::string_view error);
 /// Whether the error is caused only by a missing ACL permission.
 bool is_denied_by_acl(std::string_view error);
 /// Whether the ACL denies access to one of the request's keys: nothing was executed.

@@ -27,11 +27,8 @@ class ForkedLookup : public Lookups::Lookup {
   using Work = std::function<std::string()>;
   using Done = std::function<void(const std::string& text)>;
 
-  ForkedLookup(os::EventLoop& loop, std::vector<pid_t>& children, Done done)
-      : loop_(loop), children_(children), done_(std::move(done)) {}
-  ~ForkedLookup() override { kill_child(); }
-
-  void start(const Work& work) {
+  ForkedLookup(os::EventLoop& loop, std::vector<pid_t>& children, const Work& work, Done done)
+      : loop_(loop), children_(children), done_(std::move(done)) {
     const pid_t parent = ::getpid();
     if (auto child = os::PipedChild::start([&](int out) { run(work, out, parent); })) {
       child_ = std::move(*child);
@@ -43,6 +40,7 @@ class ForkedLookup : public Lookups::Lookup {
     if (child_.pipe)
       loop_.watch(child_.pipe.get(), {.readable = true}, [this](os::Readiness) { read(); });
   }
+  ~ForkedLookup() override { kill_child(); }
 
  private:
   [[noreturn]] static void run(const Work& work, int out, pid_t parent) {
@@ -172,20 +170,17 @@ std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host,
   if (!known.empty()) {
     return std::make_unique<KnownAddresses>(loop_, std::move(known), std::move(done));
   }
-  auto lookup = std::make_unique<ForkedLookup>(
-      loop_, children_, [host, done = std::move(done)](const std::string& text) {
+  return std::make_unique<ForkedLookup>(
+      loop_, children_, [&] { return find(host, port); },
+      [host, done = std::move(done)](const std::string& text) {
         done(parse_addresses(host, text));
       });
-  lookup->start([&] { return find(host, port); });
-  return lookup;
 }
 
 std::unique_ptr<Lookups::Lookup> ForkedLookups::fetch_password(Password done) {
-  auto lookup = std::make_unique<ForkedLookup>(
-      loop_, children_,
+  return std::make_unique<ForkedLookup>(
+      loop_, children_, [this] { return fetch(password_, signals_); },
       [done = std::move(done)](const std::string& text) { done(parse_password(text)); });
-  lookup->start([this] { return fetch(password_, signals_); });
-  return lookup;
 }
 
 template <class T>

@@ -1,6 +1,5 @@
 #include "redis/query.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/printable.h"

@@ -67,8 +67,6 @@ Sentinels::Sentinels(const IoContext& io, const Url& url, SentinelCredentials cr
       done_(std::move(done)),
       grace_timer_(io.loop, [this] { finish(); }) {}
 
-Sentinels::~Sentinels() = default;
-
 void Sentinels::start(Duration timeout, Need need) {
   stop();
   need_ = need;
@@ -76,8 +74,7 @@ void Sentinels::start(Duration timeout, Need need) {
   Query::Batch batch{master_address_request(url_)};
   if (need != Need::any) batch.insert(batch.begin(), master_state_request(url_));
   for (const Endpoint& sentinel : url_.endpoints) {
-    votes_.push_back(std::make_unique<Vote>());
-    Vote& one = *votes_.back();
+    Vote& one = votes_.emplace_back();
     const auto next = [this, &one, batch](const std::vector<Reply>& replies, Duration) {
       if (replies.empty()) return batch;
       parse_address(one, replies.back());
@@ -129,54 +126,45 @@ void Sentinels::parse_state(Vote& vote, const Reply& state) {
 
 bool Sentinels::is_superseded(const Endpoint& master) const {
   std::uint64_t epoch = 0;
-  for (const auto& vote : votes_) {
-    if (vote->master == master) epoch = std::max(epoch, vote->epoch);
+  for (const Vote& vote : votes_) {
+    if (vote.master == master) epoch = std::max(epoch, vote.epoch);
   }
-  return std::ranges::any_of(votes_, [&](const auto& vote) {
-    return vote->master == master ? vote->promotes : vote->epoch > epoch;
+  return std::ranges::any_of(votes_, [&](const Vote& vote) {
+    return vote.master == master ? vote.promotes : vote.epoch > epoch;
   });
 }
 
 /// Orders the masters: the one with the most votes, then the others in the URL's order.
 Sentinels::Found Sentinels::found() const {
-  std::vector<std::pair<std::ptrdiff_t, Endpoint>> tally;
   Found found;
-  for (const auto& vote : votes_) {
-    if (!vote->master) {
+  for (const Vote& vote : votes_) {
+    if (!vote.master) {
       // One retryable failure makes the whole result retryable.
       std::string& all = found.failure.reason;
-      if (all.empty()) found.failure.kind = vote->failure.kind;
-      if (vote->failure.is_retryable()) found.failure.kind = Failure::Kind::no_reply;
-      if (vote->failure.transient) found.failure.transient = true;
-      const std::string& reason = vote->failure.reason;
-      all +=
-          fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote->query->node().display(),
-                      reason.empty() ? vote->query->pending() : reason);
-      continue;
-    }
-    const auto known = std::find_if(tally.begin(), tally.end(), [&](const auto& entry) {
-      return entry.second == *vote->master;
-    });
-    if (known == tally.end()) {
-      tally.emplace_back(1, *vote->master);
-    } else {
-      ++known->first;
+      if (all.empty()) found.failure.kind = vote.failure.kind;
+      if (vote.failure.is_retryable()) found.failure.kind = Failure::Kind::no_reply;
+      if (vote.failure.transient) found.failure.transient = true;
+      const std::string& reason = vote.failure.reason;
+      all += fmt::format("{}Sentinel {}: {}", all.empty() ? "" : ", ", vote.query->node().display(),
+                         reason.empty() ? vote.query->pending() : reason);
+    } else if (std::ranges::find(found.masters, *vote.master) == found.masters.end()) {
+      found.masters.push_back(*vote.master);
     }
   }
-  const auto winner = std::max_element(
-      tally.begin(), tally.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
-  if (winner != tally.end()) std::rotate(tally.begin(), winner, winner + 1);
-  for (const auto& [count, master] : tally) found.masters.push_back(master);
-  const auto majority = static_cast<std::ptrdiff_t>(votes_.size() / 2 + 1);
-  found.agreed = !tally.empty() && tally.front().first >= majority;
-  found.superseded = !tally.empty() && is_superseded(found.masters.front());
+  if (found.masters.empty()) return found;
+  const auto votes_for = [this](const Endpoint& master) {
+    return std::ranges::count(votes_, std::optional(master), &Vote::master);
+  };
+  const auto winner = std::ranges::max_element(found.masters, {}, votes_for);
+  std::rotate(found.masters.begin(), winner, winner + 1);
+  found.agreed = votes_for(found.masters.front()) > std::ssize(votes_) / 2;
+  found.superseded = is_superseded(found.masters.front());
   return found;
 }
 
 void Sentinels::check_complete() {
   const Found all = found();
-  const bool all_finished =
-      std::all_of(votes_.begin(), votes_.end(), [](const auto& vote) { return vote->finished; });
+  const bool all_finished = std::ranges::all_of(votes_, &Vote::finished);
   if ((all.agreed && need_ == Need::any) || all_finished) return finish();
   if (all.masters.empty() || grace_timer_.is_set()) return;
   const TimePoint now = os::EventLoop::now();

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -59,7 +60,6 @@ class Sentinels {
 
   /// `url` must outlive it.
   Sentinels(const IoContext& io, const Url& url, SentinelCredentials credentials, Done done);
-  ~Sentinels();
 
   /// Starts a new query. The timeout applies to each step.
   void start(Duration timeout, Need need);
@@ -98,7 +98,7 @@ class Sentinels {
   TimePoint started_at_;
   /// The end of the grace period for the remaining Sentinels.
   os::Alarm grace_timer_;
-  std::vector<std::unique_ptr<Vote>> votes_;
+  std::list<Vote> votes_;
 };
 
 }  // namespace redlock::redis

@@ -39,8 +39,6 @@ Session::Session(const IoContext& io, Endpoint endpoint, SessionOptions options,
       listener_(std::move(listener)),
       alarm_(io.loop, [this] { on_alarm(); }) {}
 
-Session::~Session() = default;
-
 void Session::start(TimePoint deadline, bool allows_stale) {
   started_at_ = os::EventLoop::now();
   timeout_ = deadline - started_at_;

@@ -76,7 +76,6 @@ class Session {
   using Listener = std::function<void(const Events&)>;
 
   Session(const IoContext& io, Endpoint endpoint, SessionOptions options, Listener listener);
-  ~Session();
 
   /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
   /// `allows_stale`, cached addresses are used if DNS fails or takes more than half of the time.

@@ -177,9 +177,8 @@ void TrustStore::use_system_cas(bool has_client_certificate) {
       list = fmt::format("{}:{}", list, kHashedDirectory);
     }
   }
-  for (std::string_view rest = list; !rest.empty();) {
-    const std::string directory(take_field(rest, ":"));
-    if (!directory.empty()) directories_.push_back(absolute_path(directory));
+  for (const std::string_view directory : split_words(list, ":")) {
+    directories_.push_back(absolute_path(std::string(directory)));
   }
   const bool has_hashed = !hash_links(directories_).empty();
   system_bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};

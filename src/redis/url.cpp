@@ -91,13 +91,12 @@ constexpr const char* kBadPercent =
     "a '%' must be followed by two hexadecimal digits (encode a literal '%' as %25)";
 
 ParseError parse_credentials(std::string_view text, Url& url) {
-  const std::size_t colon = text.find(':');
-  const auto user = percent_decoded(text.substr(0, colon));
+  const auto user = percent_decoded(take_field(text, ":"));
   if (!user) return kBadPercent;
   url.user = *user;
   // An empty password usually comes from an unset variable, as in redis://:$PASSWORD@host.
-  if (colon == std::string_view::npos || colon + 1 == text.size()) return std::nullopt;
-  url.password = percent_decoded(text.substr(colon + 1));
+  if (text.empty()) return std::nullopt;
+  url.password = percent_decoded(text);
   if (!url.password) return kBadPercent;
   return std::nullopt;
 }
@@ -169,14 +168,12 @@ ParseError parse_path(std::string_view path, Url& url) {
     case Url::Kind::sentinel:
       break;
   }
-  const std::size_t slash = path.find('/');
-  const auto master = percent_decoded(path.substr(0, slash));
+  const auto master = percent_decoded(take_field(path, "/"));
   if (!master) return kBadPercent;
   if (master->empty()) return "the name of the master is missing";
   if (has_control_characters(*master)) return "the name of the master has a control character";
   url.master = *master;
-  if (slash == std::string_view::npos || slash + 1 == path.size()) return std::nullopt;
-  return parse_db(path.substr(slash + 1), url);
+  return path.empty() ? std::nullopt : parse_db(path, url);
 }
 
 // The query parameters of other Redis clients are accepted, so that an application's URL can be
@@ -292,8 +289,7 @@ ParseError parse_tcp(std::string_view rest, Url& url) {
   if (at != std::string_view::npos) {
     if (ParseError error = parse_credentials(authority.substr(0, at), url)) return error;
   }
-  const std::string_view hosts =
-      at == std::string_view::npos ? authority : authority.substr(at + 1);
+  const std::string_view hosts = authority.substr(at + 1);  // npos + 1 is 0
   if (url.kind == Url::Kind::server && hosts.find(',') != std::string_view::npos) {
     return "this scheme takes one host: repeat -r for each server, or use redis+sentinel:// or "
            "redis+cluster:// for the hosts of one deployment";
@@ -317,10 +313,8 @@ ParseError parse_unix(std::string_view rest, Url& url) {
     const std::string_view credentials = authority.substr(0, authority.size() - 1);
     if (ParseError error = parse_credentials(credentials, url)) return error;
   }
-  const std::string_view tail =
-      slash == std::string_view::npos ? std::string_view() : rest.substr(slash);
-  const std::size_t question = tail.find('?');
-  const auto path = percent_decoded(tail.substr(0, question));
+  std::string_view tail = rest.substr(authority.size());
+  const auto path = percent_decoded(take_field(tail, "?"));
   if (!path) return kBadPercent;
   if (path->size() <= 1) return "the path of the socket is missing";
   if (path->size() >= sizeof(sockaddr_un::sun_path)) {
@@ -328,9 +322,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   }
   if (path->find('\0') != std::string::npos) return "the path of the socket contains a zero byte";
   url.endpoints.push_back({.socket_path = *path});
-  if (question == std::string_view::npos) return std::nullopt;
-  if (ParseError error = parse_query(tail.substr(question + 1), /*has_db=*/false, url))
-    return error;
+  if (ParseError error = parse_query(tail, /*has_db=*/false, url)) return error;
   if (url.tls) return "TLS is not supported on a Unix socket";
   return std::nullopt;
 }

@@ -153,9 +153,7 @@ Result<FieldSource> parse_field(std::string_view text, const FieldSyntax& syntax
     return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error.message)};
   };
   FieldSource field{std::string(text), {}};
-  for (std::string_view rest = text; !rest.empty();) {
-    const std::string_view item = take_field(rest, ",");
-    if (item.empty()) continue;
+  for (const std::string_view item : split_words(text, ",")) {
     const Result<CronElement> element = parse_element(item, syntax);
     if (!element) return in_field(element.error());
     field.elements.push_back(element.value());

@@ -88,8 +88,7 @@ inline constexpr std::string_view kUtcRule = "UTC0";
 
 /// True for the names that mean UTC even without tzdata.
 bool is_utc_name(std::string_view name) {
-  constexpr std::array<std::string_view, 4> kUtcNames = {"UTC", "Etc/UTC", "GMT", "Etc/GMT"};
-  return std::ranges::find(kUtcNames, name) != kUtcNames.end();
+  return in_comma_list(name, "UTC,Etc/UTC,GMT,Etc/GMT");
 }
 
 /// `name` if it is absolute; otherwise its path in TZDIR or /usr/share/zoneinfo.

@@ -104,9 +104,8 @@ std::optional<std::string> name_of(std::string_view key, std::string_view prefix
 }
 
 LockKey slot_key(const LockKey& key, std::uint32_t slot, bool same_hash_slot) {
-  const bool tag = same_hash_slot && !has_hash_tag(key.get());
-  const std::string stem = tag ? "{" + key.get() + "}" : key.get();
-  return LockKey(stem + "#" + std::to_string(slot));
+  const std::string suffix = "#" + std::to_string(slot);
+  return LockKey(same_hash_slot ? auxiliary_key(key, suffix) : key.get() + suffix);
 }
 
 std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) {

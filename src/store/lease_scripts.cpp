@@ -9,6 +9,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "store/history.h"
+#include "store/lock_status.h"
 #include "store/pause.h"
 #include "store/scripts.h"
 
@@ -184,29 +185,19 @@ ParsedReply parse_error(const Reply& reply) {
   return parsed;
 }
 
-Duration remaining_from(const Reply& pttl) {
-  if (pttl.integer == scripts::kPttlNoExpiry) return Duration::infinite();
-  return Duration::milliseconds(pttl.integer < 0 ? 0 : pttl.integer);
-}
-
 constexpr auto kInteger = Reply::Kind::integer;
 constexpr auto kText = Reply::Kind::text;
-constexpr std::size_t kMaxHolderLength = 512;
 
 bool has_types(const Reply& reply, const std::vector<Reply::Kind>& types) {
-  if (reply.kind != Reply::Kind::array || reply.elements.size() != types.size()) return false;
-  std::size_t i = 0;
-  for (const Reply::Kind kind : types) {
-    if (reply.elements[i++].kind != kind) return false;
-  }
-  return true;
+  return reply.kind == Reply::Kind::array &&
+         std::ranges::equal(reply.elements, types, {}, &Reply::kind);
 }
 
 /// `reply_code` is held or foreign.
 Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   Outcome outcome = make_outcome(reply_code);
-  outcome.holder.remaining = remaining_from(pttl);
-  outcome.holder.token = holder.text.substr(0, kMaxHolderLength);
+  outcome.holder.remaining = remaining_from(pttl.integer);
+  outcome.holder.token = holder.text.substr(0, kMaxHolderBytes);
   if (parse_pause(outcome.holder.token)) {
     outcome.holder.is_pause = true;
     outcome.holder.notifies_next = true;

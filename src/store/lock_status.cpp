@@ -11,6 +11,11 @@ namespace redlock::store {
 
 using redis::Reply;
 
+Duration remaining_from(std::int64_t pttl) {
+  if (pttl == scripts::kPttlNoExpiry) return Duration::infinite();
+  return Duration::milliseconds(pttl < 0 ? 0 : pttl);
+}
+
 bool LockStatus::is_running(std::string_view run) const {
   const std::optional<Holder> origin =
       holder.starts_with(run) ? parse_holder(holder) : std::nullopt;
@@ -32,8 +37,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   LockStatus status;
   const std::int64_t pttl = parts[0].integer;
   status.exists = pttl != scripts::kPttlNoKey;
-  status.remaining = pttl == scripts::kPttlNoExpiry ? Duration::infinite()
-                                                    : Duration::milliseconds(pttl < 0 ? 0 : pttl);
+  status.remaining = remaining_from(pttl);
   if (const std::optional<Holder> origin = parse_pause(parts[1].text)) {
     status.pause = {*origin, status.remaining};
     status.exists = false;

@@ -17,6 +17,9 @@ namespace redlock::store {
 /// The scripts truncate a key's value to this many bytes.
 inline constexpr std::size_t kMaxHolderBytes = 512;
 
+/// Converts a reply to PTTL: infinite for a key without an expiry, and zero for a missing key.
+Duration remaining_from(std::int64_t pttl);
+
 struct Pause {
   Holder origin;
   /// Infinite if only --resume ends it.
