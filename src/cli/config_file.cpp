@@ -1,5 +1,5 @@
-#include "cli/config_file.h"
-
+// Option values from the configuration file: `key = value` lines, where the keys are long option
+// names. Values are never expanded or executed.
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "base/result.h"
 #include "base/text.h"
+#include "cli/presets.h"
 
 namespace redlock::cli {
 namespace {

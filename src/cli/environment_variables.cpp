@@ -1,5 +1,4 @@
-#include "cli/environment_variables.h"
-
+// Option values from the REDLOCK_RUN_* variables.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,7 +6,7 @@
 
 #include "base/printable.h"
 #include "base/text.h"
-#include "cli/config_file.h"
+#include "cli/presets.h"
 
 namespace redlock::cli {
 namespace {

@@ -6,8 +6,8 @@
 #include <variant>
 #include <vector>
 
-#include "cli/config_file.h"
 #include "cli/options.h"
+#include "cli/presets.h"
 #include "support/temp_dir.h"
 #include "unit/option_driver.h"
 

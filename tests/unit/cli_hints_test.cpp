@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "cli/environment_variables.h"
 #include "cli/option_table.h"
+#include "cli/presets.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 #include "unit/option_driver.h"

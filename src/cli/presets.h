@@ -1,9 +1,9 @@
-// Option values from the configuration file: `key = value` lines, where the keys are long option
-// names. Values are never expanded or executed.
+// The presets: option values from the configuration file and from the environment.
 #pragma once
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "cli/option_table.h"
 
@@ -18,5 +18,11 @@ std::string find_default_config(const char* config_home, const char* home);
 
 /// Calls fail() if the file is unreadable or malformed, or has an unknown key.
 OptionValues file_values(const std::string& path);
+
+OptionValues environment_values(config::GetEnv get_env);
+
+/// A message for each unknown REDLOCK_RUN_* variable in the null-terminated `environment`, except
+/// those that a container platform generates.
+std::vector<config::Config::Warning> unknown_variables(char* const* environment);
 
 }  // namespace redlock::cli
