@@ -2,7 +2,9 @@
 // std::filesystem is avoided because it links in the large C++ locale code.
 #pragma once
 
+#include <array>
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,5 +56,13 @@ Result<LibraryFile> prepare_library_file(const std::string& path);
 bool is_pipe(const std::string& path);
 
 bool is_regular_file(const std::string& path);
+
+/// Detects changes to files without reading them. Compares unequal after a file was created,
+/// removed, replaced or modified.
+using FileStamp = std::vector<std::array<std::int64_t, 5>>;
+
+/// Follows symbolic links. Call it before reading the files, so that a concurrent change is
+/// detected by the next call.
+FileStamp stamp_files(const std::vector<std::string>& paths);
 
 }  // namespace redlock

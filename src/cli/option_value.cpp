@@ -7,7 +7,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "cli/options.h"
-#include "os/signal_name.h"
+#include "os/signals.h"
 
 namespace redlock::cli {
 

@@ -8,7 +8,7 @@
 #include "base/assert.h"
 #include "base/duration.h"
 #include "base/printable.h"
-#include "os/signal_name.h"
+#include "os/signals.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"

@@ -19,7 +19,6 @@
 #include <string_view>
 
 #include "base/unique_fd.h"
-#include "os/directory.h"
 #include "os/procfs.h"
 
 namespace redlock::os {

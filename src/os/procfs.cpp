@@ -111,20 +111,6 @@ UniqueFd mount_procfs() {
   return UniqueFd(static_cast<int>(::syscall(SYS_fsmount, context.get(), FSMOUNT_CLOEXEC, 0)));
 }
 
-}  // namespace
-
-bool prepare_procfs() {
-  if (matches_pid_namespace()) return true;
-  private_procfs = mount_procfs();
-  return private_procfs && matches_pid_namespace();
-}
-
-int private_procfs_fd() {
-  return private_procfs.get();
-}
-
-namespace {
-
 /// Calls `visit` with each non-zero number in a whitespace-separated file until it returns false.
 template <class Visit>
 void for_each_number_of(int base, const char* path, const Visit& visit) {
@@ -147,6 +133,16 @@ void for_each_number_of(int base, const char* path, const Visit& visit) {
 }
 
 }  // namespace
+
+bool prepare_procfs() {
+  if (matches_pid_namespace()) return true;
+  private_procfs = mount_procfs();
+  return private_procfs && matches_pid_namespace();
+}
+
+int private_procfs_fd() {
+  return private_procfs.get();
+}
 
 std::size_t read_numbers(int base, const char* path, pid_t* numbers, std::size_t capacity) {
   std::size_t count = 0;

@@ -1,14 +1,18 @@
 // Process information from /proc. Only prepare_procfs() may allocate.
 #pragma once
 
+#include <dirent.h>
 #include <fcntl.h>
+#include <sys/syscall.h>
 #include <sys/types.h>
+#include <unistd.h>
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 
 #include "base/text.h"
-#include "os/directory.h"
+#include "base/unique_fd.h"
 
 namespace redlock::os {
 
@@ -32,6 +36,24 @@ struct ProcessStat {
 };
 
 ProcessStat process_stat(pid_t pid);
+
+/// Calls `visit` with each entry of `directory` (relative to `base`, as in openat()). An unreadable
+/// directory is treated as empty. Does not allocate, unlike opendir().
+template <class Visit>
+void for_each_entry_in(int base, const char* directory, const Visit& visit) {
+  const UniqueFd opened(::openat(base, directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (!opened) return;
+  alignas(dirent64) std::array<char, 2048> entries;
+  for (;;) {
+    const long got = ::syscall(SYS_getdents64, opened.get(), entries.data(), entries.size());
+    if (got <= 0) return;
+    for (long at = 0; at < got;) {
+      const auto* entry = reinterpret_cast<const dirent64*>(entries.data() + at);
+      visit(*entry);
+      at += entry->d_reclen;
+    }
+  }
+}
 
 /// Calls `visit` with each name in the directory `path` (relative to `base`, as in openat()) that
 /// is a positive number.

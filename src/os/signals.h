@@ -7,6 +7,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <string_view>
 
 #include "base/unique_fd.h"
 
@@ -62,5 +64,13 @@ void stop_with_signal(int signal);
 /// Terminates this process with `signal`, without a core dump, so that the parent sees the signal
 /// that terminated COMMAND. Returns only if that is impossible (as init of a PID namespace).
 void exit_with_signal(int signal);
+
+// Signal names, as used by kill(1).
+
+/// Parses `TERM`, `SIGTERM`, `term` or `15`. Returns nullopt if there is no such signal.
+std::optional<int> parse_signal(std::string_view text);
+
+/// `SIGTERM` or `SIGRTMIN+3`; `signal 32` if it has no name.
+std::string signal_name(int signal);
 
 }  // namespace redlock::os

@@ -142,7 +142,7 @@ class TrustStore {
   /// The file in `store_`; empty if it has only the directories.
   std::string bundle_;
   OpenSslPtr<X509_STORE> store_;
-  os::FileStamp stamp_;
+  FileStamp stamp_;
 };
 
 Result<TrustStore> TrustStore::open(const TlsOptions& options) {
@@ -208,7 +208,7 @@ std::optional<Error> TrustStore::load(const std::string& bundle) {
   std::vector<std::string> files = hash_links(directories_);
   if (files.empty() && (requires_directory_ || bundle.empty())) return Error{"no CA certificates"};
   if (!bundle.empty()) files.push_back(bundle);
-  os::FileStamp stamp = os::stamp_files(files);
+  FileStamp stamp = stamp_files(files);
   if (stamp == stamp_) return std::nullopt;
 
   OpenSslPtr<X509_STORE> store(::X509_STORE_new());
@@ -346,7 +346,7 @@ Tls::~Tls() = default;
 /// Creates the context unless it has the current client certificate and key. A failure, as while
 /// the files are being replaced, keeps the previous context.
 std::optional<Error> Tls::update_context() {
-  os::FileStamp stamp = os::stamp_files({options_.certificate, options_.key});
+  FileStamp stamp = stamp_files({options_.certificate, options_.key});
   if (stamp == stamp_) return std::nullopt;
   OpenSslPtr<SSL_CTX> created(::SSL_CTX_new(::TLS_client_method()));
   SSL_CTX* const context = created.get();

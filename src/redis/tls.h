@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "base/files.h"
 #include "base/result.h"
-#include "os/file_stamp.h"
 #include "redis/errors.h"
 
 // Declared by hiredis and OpenSSL.
@@ -89,7 +89,7 @@ class Tls {
   const std::unique_ptr<TrustStore> trust_;
   std::shared_ptr<ssl_ctx_st> context_;
   /// Of the client certificate and key in `context_`.
-  os::FileStamp stamp_;
+  FileStamp stamp_;
 };
 
 }  // namespace redlock::redis

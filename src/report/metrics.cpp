@@ -1,5 +1,5 @@
-#include "report/metrics.h"
-
+// Run metrics for the textfile collector of the Prometheus node_exporter.
+// https://prometheus.io/docs/instrumenting/exposition_formats/#text-based-format
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -11,6 +11,7 @@
 #include "base/printable.h"
 #include "base/text.h"
 #include "report/occurrence_text.h"
+#include "report/result_file.h"
 
 namespace redlock::report {
 namespace {

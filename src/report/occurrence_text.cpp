@@ -6,7 +6,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
-#include "os/signal_name.h"
+#include "os/signals.h"
 #include "report/format.h"
 #include "store/occurrences.h"
 #include "store/token.h"

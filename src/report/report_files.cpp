@@ -23,7 +23,6 @@
 #include "os/child_process.h"
 #include "os/clock.h"
 #include "os/entropy.h"
-#include "report/metrics.h"
 #include "store/keys.h"
 
 namespace redlock::report {

@@ -77,4 +77,10 @@ class Recorder {
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end);
 
+/// Returns the content `before` of the metrics file, updated for this run (metrics.cpp). Preserves
+/// the series of other locks and, if COMMAND did not run, the gauges of its last execution.
+std::string metrics_text(const LockName& name, const RunRecord& record,
+                         const core::Verdict& verdict, const config::ProcessExit& end,
+                         const std::string& before);
+
 }  // namespace redlock::report

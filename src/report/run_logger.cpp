@@ -17,7 +17,7 @@
 #include "base/printable.h"
 #include "core/incident.h"
 #include "os/clock.h"
-#include "os/signal_name.h"
+#include "os/signals.h"
 #include "os/terminal.h"
 #include "report/command_text.h"
 #include "report/format.h"

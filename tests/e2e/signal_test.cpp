@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "os/signal_name.h"
+#include "os/signals.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
 #include "support/process.h"

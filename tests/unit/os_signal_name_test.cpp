@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "os/signal_name.h"
+#include "os/signals.h"
 
 TEST_SUITE_BEGIN("os.signal_name");
 
