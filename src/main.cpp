@@ -14,7 +14,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <system_error>
 #include <variant>
 #include <vector>
@@ -61,8 +60,6 @@ std::span<char> argument_area(int argc, char** argv) {
   if (argc < 1) return {};
   return {argv[0], argv[argc - 1] + std::strlen(argv[argc - 1]) + 1};
 }
-
-using Parsed = std::variant<config::Config, cli::Information, cli::UsageError>;
 
 std::string text_of(cli::Information what) {
   switch (what) {
@@ -189,11 +186,28 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
   }
 }
 
-config::ProcessExit run_job(const config::Config& config, const run::ProcessContext& context,
-                            Log& log) {
-  const report::RunResult result = prepare_and_run(config, context, log);
-  report::write_report_files(config, result, log);
-  return result.exit;
+int perform_inspection(const config::Config& config, client::BatchClient& client, Log& log) {
+  switch (config.action) {
+    case config::Action::status:
+      return inspect::show_status(config, client);
+    case config::Action::list:
+      return inspect::list_locks(config, client, log);
+    case config::Action::history:
+      return inspect::show_history(config, client, log);
+    case config::Action::break_lock:
+      return inspect::break_lock(config, client, log);
+    case config::Action::check:
+      return check::check_servers(config, client, log);
+    case config::Action::pause:
+      return inspect::pause_job(config, client, log);
+    case config::Action::resume:
+      return inspect::resume_job(config, client, log);
+    case config::Action::forget:
+      return inspect::forget_job(config, client, log);
+    case config::Action::run:
+      break;
+  }
+  RR_UNREACHABLE();
 }
 
 int run_inspection(const config::Config& config, const os::InheritedSignals& signals, Log& log) {
@@ -207,40 +221,10 @@ int run_inspection(const config::Config& config, const os::InheritedSignals& sig
   ::signal(SIGPIPE, SIG_IGN);
   // --check reports this itself. As in a run, it is an error only if unattended.
   if (config.servers.is_default && config.action != config::Action::check) {
-    log.write(::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
-              report::kDefaultServerWarning);
+    report::warn_about_default_server(log);
   }
   client::BatchClient client(config.servers, config.lock.timing, tls.value().get(), signals);
-  int code = 0;
-  switch (config.action) {
-    case config::Action::status:
-      code = inspect::show_status(config, client);
-      break;
-    case config::Action::list:
-      code = inspect::list_locks(config, client, log);
-      break;
-    case config::Action::history:
-      code = inspect::show_history(config, client, log);
-      break;
-    case config::Action::break_lock:
-      code = inspect::break_lock(config, client, log);
-      break;
-    case config::Action::check:
-      code = check::check_servers(config, client, log);
-      break;
-    case config::Action::pause:
-      code = inspect::pause_job(config, client, log);
-      break;
-    case config::Action::resume:
-      code = inspect::resume_job(config, client, log);
-      break;
-    case config::Action::forget:
-      code = inspect::forget_job(config, client, log);
-      break;
-    case config::Action::run:
-      RR_UNREACHABLE();
-  }
-  return flush_output(code, log);
+  return flush_output(perform_inspection(config, client, log), log);
 }
 
 config::ProcessExit dispatch(int argc, char** argv, char** environment) {
@@ -249,7 +233,7 @@ config::ProcessExit dispatch(int argc, char** argv, char** environment) {
   os::reserve_standard_descriptors();
   const std::vector<std::string> arguments(argv + (argc > 0 ? 1 : 0), argv + argc);
   // Parse before blocking signals, because reading the configuration from a pipe can block.
-  Parsed parsed = cli::parse_options(arguments, get_environment);
+  const auto parsed = cli::parse_options(arguments, get_environment);
   const os::InheritedSignals signals = os::block_signals();
   const guard::SavedEnvironment for_command = guard::hide_passwords(argc, argv, environment);
   if (const auto* information = std::get_if<cli::Information>(&parsed)) {
@@ -273,11 +257,12 @@ config::ProcessExit dispatch(int argc, char** argv, char** environment) {
   for (const auto& [level, text] : cli::unknown_variables(environment)) log.write(level, text);
   for (const auto& [level, text] : config.warnings) log.write(level, text);
   if (config.action != config::Action::run) return {.code = run_inspection(config, signals, log)};
-  return run_job(config,
-                 {.signals = signals,
-                  .environment = for_command.entries.data(),
-                  .arguments = argument_area(argc, argv)},
-                 log);
+  const run::ProcessContext context{.signals = signals,
+                                    .environment = for_command.entries.data(),
+                                    .arguments = argument_area(argc, argv)};
+  const report::RunResult result = prepare_and_run(config, context, log);
+  report::write_report_files(config, result, log);
+  return result.exit;
 }
 
 config::ProcessExit run_or_fail(int argc, char** argv, char** environment) {

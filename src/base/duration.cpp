@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cstdint>
 
 #include "base/text.h"
@@ -30,32 +29,25 @@ constexpr Unit kUnits[] = {
     {"y,year,years", 31'557'600 * kSecond},
 };
 
-/// Consumes leading digits. Returns nullopt if there are none, or on overflow.
-std::optional<std::int64_t> take_digits(std::string_view& text) {
-  std::int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || text.front() == '-') return std::nullopt;
-  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
-  return number;
+/// Consumes and returns the leading digits, if any.
+std::string_view take_digits(std::string_view& text) {
+  const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
+  text.remove_prefix(digits.size());
+  return digits;
 }
 
-/// Consumes the digits after a decimal point and returns that fraction of the unit, rounded up.
-Duration take_fraction(std::string_view& text, std::int64_t unit_ns) {
+/// The fraction of the unit that the `digits` after a decimal point denote, rounded up.
+Duration fraction_of_unit(std::string_view digits, std::int64_t unit_ns) {
   std::int64_t ns = 0;
   std::int64_t place = unit_ns;
   bool inexact = false;
-  while (!text.empty() && is_digit(text.front())) {
-    const int digit = text.front() - '0';
+  for (const char c : digits) {
+    const int digit = c - '0';
     inexact = inexact || (digit != 0 && (place == 0 || place % 10 != 0));
     place /= 10;
     ns += place * digit;
-    text.remove_prefix(1);
   }
   return Duration::nanoseconds(inexact ? ns + 1 : ns);
-}
-
-std::string_view digits_of(std::string_view text) {
-  return text.substr(0, text.find_first_not_of("0123456789"));
 }
 
 /// Consumes a number and its unit. The unit defaults to seconds, but only if the number is the
@@ -63,16 +55,15 @@ std::string_view digits_of(std::string_view text) {
 std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   std::int64_t whole = 0;
   if (text.front() != '.') {
-    const std::optional<std::int64_t> digits = take_digits(text);
+    const std::optional<std::int64_t> digits = parse_integer<std::int64_t>(take_digits(text));
     if (!digits) return std::nullopt;
     whole = *digits;
   }
   std::string_view fraction;
   if (!text.empty() && text.front() == '.') {
     text.remove_prefix(1);
-    fraction = digits_of(text);
+    fraction = take_digits(text);
     if (fraction.empty()) return std::nullopt;
-    text.remove_prefix(fraction.size());
   }
   const std::string_view name = text.substr(0, text.find_first_of("0123456789."));
   std::int64_t unit_ns = 0;
@@ -86,7 +77,7 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   if (unit_ns == 0) return std::nullopt;
   text.remove_prefix(name.size());
   const Duration duration =
-      Duration::nanoseconds(whole) * unit_ns + take_fraction(fraction, unit_ns);
+      Duration::nanoseconds(whole) * unit_ns + fraction_of_unit(fraction, unit_ns);
   if (duration.is_infinite()) return std::nullopt;
   return duration;
 }

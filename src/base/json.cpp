@@ -1,6 +1,7 @@
 #include "base/json.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -47,9 +48,7 @@ JsonObject& JsonObject::json(std::string_view name, std::string_view value) {
 }
 
 std::string json_array(const std::vector<std::string>& elements) {
-  std::string text;
-  for (const std::string& element : elements) text += (text.empty() ? "" : ",") + element;
-  return "[" + text + "]";
+  return fmt::format("[{}]", fmt::join(elements, ","));
 }
 
 }  // namespace redlock

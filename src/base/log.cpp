@@ -122,8 +122,7 @@ void Log::show_status(std::string_view text) {
   const bool known = ::ioctl(STDERR_FILENO, TIOCGWINSZ, &window) == 0 && window.ws_col > 1;
   std::string line(kClearLine);
   if (!text.empty()) {
-    std::string shown = prefix_ + std::string(text);
-    shown = sanitize(shown);
+    const std::string shown = sanitize(prefix_ + std::string(text));
     const std::size_t width = known ? window.ws_col - 1U : 79U;
     // Truncate at a comma if possible, so that no value is shown partially.
     const std::size_t comma = shown.size() > width ? shown.rfind(", ", width) : shown.size();

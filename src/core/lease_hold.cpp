@@ -6,7 +6,6 @@
 // depend on a minimal quorum, which tolerates no further failure.
 #include <algorithm>
 
-#include "base/assert.h"
 #include "core/lease.h"
 
 namespace redlock::core {

@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstring>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -17,9 +17,9 @@ namespace redlock::guard {
 namespace {
 
 constexpr std::string_view kServers = "REDLOCK_RUN_REDIS=";
-constexpr std::array kPasswords = {
-    std::string_view("REDLOCK_RUN_PASSWORD="),
-    std::string_view("REDLOCK_RUN_SENTINEL_PASSWORD="),
+constexpr std::string_view kPasswords[] = {
+    "REDLOCK_RUN_PASSWORD=",
+    "REDLOCK_RUN_SENTINEL_PASSWORD=",
 };
 /// Other programs use this variable, too, so COMMAND keeps it.
 constexpr std::string_view kSharedPassword = "REDISCLI_AUTH=";
@@ -29,20 +29,17 @@ constexpr std::size_t kPidBufferSize = 12;
 constexpr std::string_view kListenPidfd = "LISTEN_PIDFDID=";
 constexpr std::string_view kWatchdogPid = "WATCHDOG_PID=";
 /// By default systemd rejects notifications from any process but this one.
-constexpr std::array kManagerVariables = {
-    std::string_view("NOTIFY_SOCKET="),
-    std::string_view("WATCHDOG_USEC="),
+constexpr std::string_view kManagerVariables[] = {
+    "NOTIFY_SOCKET=",
+    "WATCHDOG_USEC=",
     kWatchdogPid,
 };
-constexpr std::array kLockVariables = {
-    std::string_view("REDLOCK_NAME"),       std::string_view("REDLOCK_KEY"),
-    std::string_view("REDLOCK_TOKEN"),      std::string_view("REDLOCK_FENCE"),
-    std::string_view("REDLOCK_SLOT"),       std::string_view("REDLOCK_TTL_MS"),
-    std::string_view("REDLOCK_OCCURRENCE"),
+constexpr std::string_view kLockVariables[] = {
+    "REDLOCK_NAME", "REDLOCK_KEY",    "REDLOCK_TOKEN",      "REDLOCK_FENCE",
+    "REDLOCK_SLOT", "REDLOCK_TTL_MS", "REDLOCK_OCCURRENCE",
 };
 
-template <class List>
-bool starts_with_any(std::string_view text, const List& list) {
+bool starts_with_any(std::string_view text, std::span<const std::string_view> list) {
   return std::any_of(list.begin(), list.end(),
                      [text](std::string_view start) { return text.starts_with(start); });
 }
@@ -89,8 +86,7 @@ std::optional<std::size_t> lock_variable_length(std::string_view entry) {
   const std::size_t end = std::min(entry.find('='), entry.size());
   std::string_view name = entry.substr(0, end);
   while (name.ends_with(kOuterSuffix)) name.remove_suffix(kOuterSuffix.size());
-  if (std::find(kLockVariables.begin(), kLockVariables.end(), name) == kLockVariables.end())
-    return std::nullopt;
+  if (std::ranges::count(kLockVariables, name) == 0) return std::nullopt;
   return end;
 }
 

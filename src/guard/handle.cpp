@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <csignal>
 #include <new>
+#include <span>
 #include <utility>
 
 #include "os/clock.h"
@@ -26,6 +27,10 @@ constexpr Duration kTakeoverTimeout = core::kKillTimeout * 2;
 
 constexpr Duration kExecCheckInterval = Duration::milliseconds(100);
 constexpr Duration kMinCountInterval = Duration::seconds(1);
+
+std::vector<pid_t> used_entries(std::span<const pid_t> pids) {
+  return {pids.begin(), std::ranges::find(pids, 0)};
+}
 
 }  // namespace
 
@@ -162,19 +167,17 @@ void Handle::handle_message(const Event& message, std::vector<core::RunInput>& i
       break;
     }
     case Event::Type::ended:
-      inputs.emplace_back(core::CommandEnded{{.signalled = message.signalled,
-                                              .value = message.number,
-                                              .dumped_core = message.dumped_core}});
+      inputs.emplace_back(core::CommandEnded{message.status});
       break;
     case Event::Type::leftovers:
-      record_survivors(message);
+      survivors_ = used_entries(message.pids);
       leftovers_reported_ = true;
       break;
     case Event::Type::daemons:
-      daemons_.assign(message.pids.begin(), std::ranges::find(message.pids, 0));
+      daemons_ = used_entries(message.pids);
       break;
     case Event::Type::unkillable:
-      record_survivors(message);
+      survivors_ = used_entries(message.pids);
       finished_ = true;
       inputs.emplace_back(core::Unkillable{});
       break;
@@ -212,11 +215,6 @@ void Handle::resend_missed_signals() {
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
     if ((missed >> signal & 1U) != 0) send({.type = Request::Type::signal, .number = signal});
   }
-}
-
-void Handle::record_survivors(const Event& message) {
-  survivors_ = {.list = message.pids, .count = 0};
-  for (const pid_t pid : message.pids) survivors_.count += pid != 0 ? 1 : 0;
 }
 
 void Handle::send(const Request& message) {
@@ -304,7 +302,7 @@ TimePoint Handle::wakeup() const {
 }
 
 void Handle::on_unkillable(const Pids& pids) {
-  survivors_ = pids;
+  survivors_ = used_entries(pids.list);
   events_.emplace_back(core::Unkillable{});
 }
 

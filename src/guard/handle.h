@@ -41,10 +41,7 @@ class Handle : private EnforcerListener {
   /// Whether the guard has reported leftover processes since the last call.
   bool take_leftover_report() { return std::exchange(leftovers_reported_, false); }
   /// The leftover or unkillable processes that were last reported.
-  std::vector<pid_t> survivors() const {
-    return {survivors_.list.begin(),
-            survivors_.list.begin() + static_cast<std::ptrdiff_t>(survivors_.count)};
-  }
+  const std::vector<pid_t>& survivors() const { return survivors_; }
   /// The first few processes that left COMMAND's session and outlived it. Valid after
   /// ProcessesEnded.
   const std::vector<pid_t>& daemons() const { return daemons_; }
@@ -84,7 +81,6 @@ class Handle : private EnforcerListener {
   void resend_missed_signals();
   void check_exec(TimePoint now);
   void handle_death(std::vector<core::RunInput>& inputs);
-  void record_survivors(const Event& message);
   void reap();
   void reap_group_leader();
 
@@ -112,7 +108,7 @@ class Handle : private EnforcerListener {
   bool leftovers_reported_ = false;
   bool cgroup_refused_ = false;
   bool adopts_orphans_ = true;
-  Pids survivors_;
+  std::vector<pid_t> survivors_;
   std::vector<pid_t> daemons_;
   TimePoint check_exec_at_ = TimePoint::never();
   /// check_exec() has sent SIGCONT.

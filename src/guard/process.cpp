@@ -313,10 +313,9 @@ void Process::wake_runner() {
 }
 
 void Process::on_ended(const os::ChildExit& end) {
-  send({.type = Event::Type::ended,
-        .number = end.value,
-        .signalled = end.signalled,
-        .dumped_core = end.dumped_core});
+  const core::CommandStatus status{
+      .signalled = end.signalled, .value = end.value, .dumped_core = end.dumped_core};
+  send({.type = Event::Type::ended, .status = status});
 }
 
 }  // namespace

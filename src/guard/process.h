@@ -68,7 +68,7 @@ struct Event {
     cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
     start_failed,    ///< number: errno
     stop_changed,    ///< see stopped_by
-    ended,           ///< number: exit status or signal; signalled, dumped_core
+    ended,           ///< status: how COMMAND ended
     leftovers,       ///< pids: processes of the session that outlive COMMAND
     daemons,         ///< pids: processes that have left the session and outlive it
     stop_deadline,   ///< see stop_at
@@ -77,8 +77,7 @@ struct Event {
   };
   Type type = Type::finished;
   int number = 0;
-  bool signalled = false;
-  bool dumped_core = false;
+  core::CommandStatus status = {};
   /// Truncated if there are more; unused entries are 0.
   std::array<pid_t, 8> pids{};
 };

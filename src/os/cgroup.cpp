@@ -26,10 +26,14 @@ namespace {
 
 constexpr int kMaxNameAttempts = 64;
 
+UniqueFd open_cgroup(int base, const char* name) {
+  return UniqueFd(::openat(base, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+}
+
 /// Opens and locks the directory `name` in `parent`. LOCK_SH marks it as in use; LOCK_EX tests for
 /// that. Returns an invalid descriptor if it does not exist or the lock is held.
 UniqueFd open_locked(int parent, const char* name, int operation) {
-  UniqueFd directory(::openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
+  UniqueFd directory = open_cgroup(parent, name);
   if (directory && ::flock(directory.get(), operation | LOCK_NB) != 0) directory.reset();
   return directory;
 }
@@ -80,10 +84,6 @@ Error cgroup_error(const char* action, const std::string& directory, int error,
 
 /// Bounds the recursion, far above any realistic nesting. cgroup.kill has no such limit.
 constexpr int kMaxCgroupDepth = 32;
-
-UniqueFd open_cgroup(int base, const char* name) {
-  return UniqueFd(::openat(base, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC));
-}
 
 bool is_child_cgroup(const dirent64& entry) {
   return entry.d_type == DT_DIR && std::strcmp(entry.d_name, ".") != 0 &&

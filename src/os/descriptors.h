@@ -3,8 +3,6 @@
 
 #include <span>
 
-#include "base/unique_fd.h"
-
 namespace redlock::os {
 
 /// Opens a placeholder for each of 0, 1 and 2 that is closed, so that no internal descriptor gets

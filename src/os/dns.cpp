@@ -2,7 +2,6 @@
 
 #include <netdb.h>
 #include <nss.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 
 #include <cerrno>
@@ -107,9 +106,7 @@ BuiltIn built_in_services(std::string_view file) {
     // As in glibc, the last line counts.
     found = {.services = "", .all = true};
     bool in_action = false;
-    while (!line.empty()) {
-      const std::string_view token = take_field(line, " \t");
-      if (token.empty()) continue;
+    for (const std::string_view token : split_words(line)) {
       in_action = in_action || token.starts_with('[');
       if (!in_action && token != "files" && token != "dns") {
         found.all = false;

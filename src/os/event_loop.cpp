@@ -17,11 +17,8 @@ EventLoop::EventLoop() : timer_(make_timer()) {
   if (!timer_) throw std::system_error(errno, std::generic_category(), "timerfd");
 }
 
-EventLoop::~EventLoop() = default;
-
 EventLoop::Watch* EventLoop::find(int fd) {
-  const auto it = std::find_if(watches_.begin(), watches_.end(),
-                               [fd](const Watch& watch) { return watch.fd == fd; });
+  const auto it = std::ranges::find(watches_, fd, &Watch::fd);
   return it == watches_.end() ? nullptr : &*it;
 }
 

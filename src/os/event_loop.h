@@ -30,7 +30,6 @@ class EventLoop {
   EventLoop();
   EventLoop(const EventLoop&) = delete;
   EventLoop& operator=(const EventLoop&) = delete;
-  ~EventLoop();
 
   /// Calls `callback` whenever `fd` is ready for `interest`, replacing any existing watch on `fd`.
   /// An empty interest keeps the callback but reports nothing, not even errors. The caller owns

@@ -19,7 +19,7 @@
 namespace redlock::os {
 namespace {
 
-std::string read_or_empty(const char* path) {
+std::string read_or_empty(const std::string& path) {
   constexpr std::size_t kMaxBytes = std::size_t{16} << 20U;
   const Result<std::string> text = read_small_file(path, kMaxBytes);
   return text.ok() ? text.value() : std::string();
@@ -112,9 +112,8 @@ Quota min_quota(Quota one, Quota other) {
 }
 
 std::string first_line_of(const std::string& path) {
-  constexpr std::size_t kMaxBytes = 4096;
-  const Result<std::string> text = read_small_file(path, kMaxBytes);
-  return text.ok() ? text.value().substr(0, text.value().find('\n')) : std::string();
+  const std::string text = read_or_empty(path);
+  return text.substr(0, text.find('\n'));
 }
 
 Quota parse_quota(std::string_view time, std::string_view period) {

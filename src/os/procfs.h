@@ -65,11 +65,6 @@ void for_each_number_in(int base, const char* path, const Visit& visit) {
   });
 }
 
-template <class Visit>
-void for_each_number_in(const char* path, const Visit& visit) {
-  for_each_number_in(AT_FDCWD, path, visit);
-}
-
 /// Calls `visit` with the pid of every process.
 template <class Visit>
 void for_each_process(const Visit& visit) {

@@ -83,17 +83,17 @@ std::string seconds(Duration span) {
 
 }  // namespace
 
-std::string metrics_text(const LockName& name, const RunRecord& record,
+std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);
-  const std::string lock = "name=\"" + escaped_label(printable(name.get(), 1024)) + "\"";
+  const std::string label = "name=\"" + escaped_label(printable(lock.name.get(), 1024)) + "\"";
   const auto set = [&](std::string_view metric, std::string value) {
-    values[fmt::format("{}{{{}}}", metric, lock)] = std::move(value);
+    values[fmt::format("{}{{{}}}", metric, label)] = std::move(value);
   };
   const auto runs_with = [&](const char* result) -> std::string& {
-    return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", lock, result)];
+    return values[fmt::format("redlock_run_runs_total{{{},outcome=\"{}\"}}", label, result)];
   };
   // Initialize all counters, because Prometheus detects no increase in a series that starts at 1.
   for (const char* const result : core::kResultNames) {
@@ -107,23 +107,23 @@ std::string metrics_text(const LockName& name, const RunRecord& record,
   const std::string ended = fmt::format("{:.3f}", static_cast<double>(record.ended_ms) / 1e3);
   set("redlock_run_last_end_timestamp_seconds", ended);
   set("redlock_run_last_wait_seconds", seconds(record.waited));
-  if (!record.occurrence.empty()) {
-    const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, lock);
+  if (lock.occurrence.exists()) {
+    const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, label);
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
     values[fmt::format(R"({}occurrence="{}",outcome="{}"}})", series,
-                       escaped_label(printable_occurrence(record.occurrence)),
+                       escaped_label(printable_occurrence(lock.occurrence.id)),
                        core::result_name(verdict))] = "1";
   }
   if (record.command) {
     set("redlock_run_last_duration_seconds", seconds(record.ran));
     set("redlock_run_last_exit_status", std::to_string(end.code));
     set("redlock_run_last_renewals", std::to_string(record.renewals));
-    values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", lock));
+    values.erase(fmt::format("redlock_run_last_least_left_seconds{{{}}}", label));
     if (record.min_remaining)
       set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
     if (verdict.is_success()) set("redlock_run_last_success_timestamp_seconds", ended);
     // The 0 lets alerts detect a job that never succeeds. Hosts that never ran it export nothing.
-    values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", lock), "0");
+    values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", label), "0");
   }
   for (const Metric& metric : kMetrics) {
     const std::string begin = std::string(metric.name) + "{";

@@ -173,17 +173,11 @@ std::optional<Error> write_report(const std::string& path, WriteMode mode,
 /// Limits the delay that a hung file system can cause.
 constexpr Duration kReportTimeout = Duration::seconds(2);
 
-RunRecord record_without_lock(const config::LockConfig& lock) {
-  RunRecord record;
-  record.began_ms = record.ended_ms = os::wall_ms();
-  record.occurrence = lock.occurrence.id;
-  return record;
-}
-
 }  // namespace
 
 void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
-  RunRecord record = result.record ? *result.record : record_without_lock(config.lock);
+  RunRecord record = result.record.value_or(RunRecord());
+  if (!result.record) record.began_ms = record.ended_ms = os::wall_ms();
   for (const Incident& incident : result.incidents.all) {
     const store::Notice::Kind kind = incident.notice.kind;
     if (kind != store::Notice::Kind::other) record.skip_reason = store::name_of(kind);
@@ -198,7 +192,7 @@ void write_report_files(const config::Config& config, const RunResult& result, L
     return result_text(config.lock, record, result.verdict, result.exit);
   });
   write(config.output.metrics_file, WriteMode::shared, [&](const std::string& before) {
-    return metrics_text(config.lock.name, record, result.verdict, result.exit, before);
+    return metrics_text(config.lock, record, result.verdict, result.exit, before);
   });
 }
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <utility>
 #include <variant>
 
 #include "base/assert.h"
@@ -55,11 +54,6 @@ std::string json_of(const RunRecord::Server& server) {
 }
 
 }  // namespace
-
-Recorder::Recorder(const core::Run& run, std::vector<std::string> servers, std::string occurrence)
-    : run_(run), servers_(std::move(servers)) {
-  record_.occurrence = std::move(occurrence);
-}
 
 void Recorder::on_input(const core::RunInput& input, TimePoint now) {
   if (std::holds_alternative<core::Begin>(input)) {
@@ -138,10 +132,10 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
       .json("command", record.command ? json_of(*record.command, record.ran) : "null")
       .number("fencing_token", fence == 0 ? std::nullopt : std::optional(fence));
   if (record.slot > 0) object.number("slot", record.slot);
-  if (!record.occurrence.empty()) {
+  if (lock.occurrence.exists()) {
     std::vector<std::string> attempts;
     std::ranges::transform(record.other_starts, std::back_inserter(attempts), start_json);
-    object.text("occurrence", record.occurrence)
+    object.text("occurrence", lock.occurrence.id)
         .json("recorded", record.recorded ? fmt::to_string(*record.recorded) : "null")
         .json("other_attempts", json_array(attempts));
   }

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/strong.h"
@@ -32,9 +33,7 @@ struct RunRecord {
   /// The minimum remaining lease time at any renewal; nullopt without renewals.
   std::optional<Duration> min_remaining = {};
   std::optional<core::Loss> loss = {};
-  /// The ID of the occurrence; empty if there is none.
-  std::string occurrence = {};
-  /// Its starts by other runs.
+  /// The starts of the occurrence by other runs.
   core::Starts other_starts = {};
   /// Whether a quorum has stored this run's result for it; nullopt if COMMAND did not run.
   std::optional<bool> recorded = {};
@@ -53,7 +52,8 @@ struct RunRecord {
 class Recorder {
  public:
   /// `run` must outlive this object; `servers` holds the names by ServerIndex.
-  Recorder(const core::Run& run, std::vector<std::string> servers, std::string occurrence);
+  Recorder(const core::Run& run, std::vector<std::string> servers)
+      : run_(run), servers_(std::move(servers)) {}
 
   /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);
@@ -79,7 +79,7 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
 
 /// Returns the content `before` of the metrics file, updated for this run (metrics.cpp). Preserves
 /// the series of other locks and, if COMMAND did not run, the gauges of its last execution.
-std::string metrics_text(const LockName& name, const RunRecord& record,
+std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before);
 

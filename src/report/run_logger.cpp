@@ -125,11 +125,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     started_at_ = now;
     const std::string warning = server_count_warning(servers_.size());
     if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
-    if (config_.servers.is_default && !config_.lock.outer_lease) {
-      // Unattended runs log this even with -q.
-      const bool interactive = ::isatty(STDERR_FILENO) == 1;
-      log_.write(interactive ? LogLevel::warning : LogLevel::error, kDefaultServerWarning);
-    }
+    if (config_.servers.is_default && !config_.lock.outer_lease) warn_about_default_server(log_);
     warn_about_long_wait();
     // Without -w only a person at a terminal needs to know why the run has not ended yet.
     if (config_.lock.wait > Duration() || ::isatty(STDERR_FILENO) == 1) schedule_progress(now);

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <unistd.h>
 
 #include <algorithm>
 
@@ -27,6 +28,13 @@ std::string server_count_warning(std::size_t servers) {
   return fmt::format(
       "{} servers tolerate the loss of {}, the same as {} servers; use an odd number", servers,
       servers - core::quorum_of(servers), servers - 1);
+}
+
+void warn_about_default_server(Log& log) {
+  log.write(
+      ::isatty(STDERR_FILENO) == 1 ? LogLevel::warning : LogLevel::error,
+      "no server was named, so locks apply to this host only; specify a shared server with -r, "
+      "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks");
 }
 
 bool ServerWarnings::is_overdue(const core::ServerReport& report, TimePoint now) const {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "base/time.h"
 #include "core/lease.h"
 
@@ -16,9 +17,8 @@ namespace redlock::report {
 std::string server_count_warning(std::size_t servers);
 
 /// The default server may indicate a missing setting, in which case every host runs the job.
-inline constexpr const char* kDefaultServerWarning =
-    "no server was named, so locks apply to this host only; specify a shared server with -r, "
-    "REDLOCK_RUN_REDIS or /etc/redlock-run.conf, or use -r redis://127.0.0.1 for local locks";
+/// Unattended runs and inspections log this even with -q.
+void warn_about_default_server(Log& log);
 
 /// Problems that do not prevent a run: duplicates, unknown uptimes and unavailable servers.
 class ServerWarnings {

@@ -154,14 +154,12 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
     names.push_back(clients_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
-    recorder_ = std::make_unique<report::Recorder>(run_, names, config.lock.occurrence.id);
+    recorder_ = std::make_unique<report::Recorder>(run_, names);
   }
   const auto pending = [this](std::size_t server) { return clients_[server]->pending(); };
   logger_ = std::make_unique<report::RunLogger>(config, run_, std::move(names), pending, log_);
   loop_.watch(inbox_.fd(), {.readable = true}, [this](os::Readiness) { signals_ready_ = true; });
 }
-
-Runtime::~Runtime() = default;
 
 client::LeaseTimeouts Runtime::client_timeouts() const {
   const Duration limit = run_.lease().connect_limit();
@@ -432,10 +430,8 @@ void Runtime::feed_guard() {
   std::vector<core::RunInput> inputs = guard_->tick(now_);
   if (std::exchange(guard_ready_, false)) {
     const int fd = guard_->fd();
-    std::vector<core::RunInput> events = guard_->read();
+    std::ranges::move(guard_->read(), std::back_inserter(inputs));
     if (guard_->fd() < 0 && fd >= 0) loop_.unwatch(fd);
-    inputs.insert(inputs.end(), std::make_move_iterator(events.begin()),
-                  std::make_move_iterator(events.end()));
     if (guard_->take_leftover_report()) logger_->on_leftovers(guard_->survivors());
   }
   for (const core::RunInput& input : inputs) {
@@ -519,9 +515,7 @@ void Runtime::suspend_self(int signal) {
 
 std::vector<pid_t> Runtime::own_children() const {
   std::vector<pid_t> children = lookups_.children();
-  if (!guard_) return children;
-  const std::vector<pid_t> guards = guard_->children();
-  children.insert(children.end(), guards.begin(), guards.end());
+  if (guard_) std::ranges::copy(guard_->children(), std::back_inserter(children));
   return children;
 }
 

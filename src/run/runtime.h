@@ -49,7 +49,6 @@ class Runtime {
  public:
   /// `config`, `log` and everything that `context` points to must outlive the runtime.
   Runtime(const config::Config& config, const ProcessContext& context, Log& log);
-  ~Runtime();
 
   /// Call once. Returns when COMMAND's processes and the release have finished.
   core::Verdict run();

@@ -23,10 +23,6 @@ constexpr Duration kExtendInterval = Duration::seconds(10);
 /// A Type=notify service that exits without READY=1 has failed, even with status 0.
 constexpr const char* kAlreadyDone = "READY=1\nSTATUS=already done";
 
-std::int64_t us(Duration span) {
-  return span.ns() / 1000;
-}
-
 /// The delay from COMMAND's exit to STOPPING=1. Most runs finish sooner and never send it, which
 /// matters in an ExecCondition, where it would stop the unit.
 constexpr Duration kStoppingDelay = Duration::seconds(1);
@@ -97,8 +93,8 @@ void ServiceManager::on_input(const core::RunInput& input, TimePoint now) {
   } else if (std::holds_alternative<core::Started>(input)) {
     ready_ = true;
     extend_timeout_at_ = TimePoint::never();
-    send(fmt::format("READY=1\nSTATUS={} the lock {}, COMMAND is running",
-                     unlocked_ ? "could not acquire" : "holding", name_));
+    socket_.send(fmt::format("READY=1\nSTATUS={} the lock {}, COMMAND is running",
+                             unlocked_ ? "could not acquire" : "holding", name_));
   } else if (std::holds_alternative<core::CommandEnded>(input)) {
     send_stopping_at_ = now + kStoppingDelay;
   } else if (std::holds_alternative<core::StopDeadlineReached>(input) ||
@@ -112,23 +108,23 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (std::holds_alternative<core::Lost>(effect)) {
     if (!ready_) return;
     if (outlives_lease_)
-      return send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
+      return socket_.send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
   } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
     // Otherwise a signal was only forwarded, and COMMAND may keep running.
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
-    if (gave_up->why == core::Refusal::already_done) return send(kAlreadyDone);
+    if (gave_up->why == core::Refusal::already_done) return socket_.send(kAlreadyDone);
     unlocked_ = true;
-    send(fmt::format("STATUS=could not acquire the lock {}", name_));
+    socket_.send(fmt::format("STATUS=could not acquire the lock {}", name_));
   }
 }
 
 void ServiceManager::extend_timeout(const std::string& fields, TimePoint now) {
   extend_timeout_at_ = now + kExtendInterval;
   const Duration span = std::max(kExtendInterval * 2, stop_time_ + kExtendInterval);
-  send(fmt::format("{}EXTEND_TIMEOUT_USEC={}", fields, us(span)));
+  socket_.send(fmt::format("{}EXTEND_TIMEOUT_USEC={}", fields, span.ns() / 1000));
 }
 
 void ServiceManager::send_stopping(const std::string& status, TimePoint now) {
@@ -158,7 +154,7 @@ void ServiceManager::tick(TimePoint now) {
   // Send up to a quarter of the timeout early, to share a wakeup with other events.
   if (!watchdog_at_.is_never() && watchdog_at_ - watchdog_ / 4 <= now) {
     watchdog_at_ = now + watchdog_ / 2;
-    send("WATCHDOG=1");
+    socket_.send("WATCHDOG=1");
   }
 }
 

@@ -48,7 +48,6 @@ class ServiceManager {
   TimePoint wakeup() const;
 
  private:
-  void send(const std::string& text) { socket_.send(text); }
   void extend_timeout(const std::string& fields, TimePoint now);
   void send_stopping(const std::string& status, TimePoint now);
 

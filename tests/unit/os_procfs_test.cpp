@@ -212,14 +212,15 @@ TEST_CASE("for_each_number_in visits only positive numeric entries, once each") 
   }
   for (const char* const name : {"0", "-3", "x7", "self", ".hidden"}) directory.write(name, "");
   std::multiset<int> visited;
-  for_each_number_in(directory.path().c_str(), [&](int number) { visited.insert(number); });
+  for_each_number_in(AT_FDCWD, directory.path().c_str(),
+                     [&](int number) { visited.insert(number); });
   CHECK(visited == expected);
 }
 
 TEST_CASE("for_each_number_in treats a missing directory as empty") {
   int visits = 0;
-  for_each_number_in("/no/such/directory", [&](int) { ++visits; });
-  for_each_number_in("/proc/self/stat", [&](int) { ++visits; });
+  for_each_number_in(AT_FDCWD, "/no/such/directory", [&](int) { ++visits; });
+  for_each_number_in(AT_FDCWD, "/proc/self/stat", [&](int) { ++visits; });
   CHECK(visits == 0);
 }
 
