@@ -36,8 +36,10 @@ class BreakQuery : public client::Pipeline {
       if (problem.server_index == index) failure = problem.failure;
     }
     for (const Lock& lock : job.locks) {
-      if (!lock.servers[index].has_key()) continue;
-      const std::string& token = lock.servers[index].status->holder;
+      const Lock::Server& server = lock.servers[index];
+      if (!lock.holder || !server.status || (!server.has_key() && server.status->pause)) continue;
+      // A server without the key is asked too, because it may have got one during the prompt.
+      const std::string& token = (server.has_key() ? server.status : lock.holder)->holder;
       const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
       send_break(store::break_command(lock.key, job.key, token, slot), lock, token);
     }

@@ -47,6 +47,12 @@ Answer RunHistory::has_succeeded(Duration span) const {
   return is_hidden ? Answer::unknown : Answer::no;
 }
 
+void Job::mark_undecided_locks() {
+  if (is_available != Answer::unknown) return;
+  for (Lock& one : locks) one.state = Lock::State::unknown;
+  for (Lock& one : other_slots) one.state = Lock::State::unknown;
+}
+
 std::vector<const Lock*> Job::all_locks() const {
   std::vector<const Lock*> all;
   for (const std::vector<Lock>* some : {&locks, &other_slots}) {

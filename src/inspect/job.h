@@ -79,7 +79,7 @@ struct RunHistory {
   std::vector<Run> runs = {};
   /// The time since the last success, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
-  /// A more recent success that too few servers report, but the missing ones might confirm.
+  /// The age of a success in the best case, if the sources disagree and too few are left to decide.
   std::optional<Duration> unconfirmed_success_age = {};
   /// The notices of dropped occurrences, the latest first.
   std::vector<store::Notice> skipped = {};
@@ -170,6 +170,9 @@ struct Job {
   std::optional<Problem> record_problem = {};
 
   const Lock& lock() const { return locks.front(); }
+  /// For the actions that answer whether the job is available: if that is unknown, so are the
+  /// states of its locks, because "free" or "split" would suggest an answer.
+  void mark_undecided_locks();
   /// `locks`, then `other_slots`.
   std::vector<const Lock*> all_locks() const;
   /// Whether the pause takes the place of the state "free" of `one`.

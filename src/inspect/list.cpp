@@ -14,12 +14,6 @@
 namespace redlock::inspect {
 namespace {
 
-/// Without a prefix every key matches, so one without an expiry counts only if it holds a token.
-bool is_lock(const config::Config& config, const store::LockStatus& status) {
-  return !config.lock.prefix.empty() || !status.remaining.is_infinite() ||
-         store::parse_holder(status.holder).has_value();
-}
-
 std::string ends_in_cell(Duration remaining) {
   return remaining.is_infinite() ? "never" : format_duration(remaining);
 }
@@ -70,9 +64,8 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
       {"NAME", "HOLDER", "PID", "SINCE", "ENDS IN", "SERVERS", "OCCURRENCE", "USER", "NOTE"});
   JsonArrayPrinter array;
   const auto show = [&](Job& job, bool may_miss_jobs) {
-    Lock& lock = job.locks.front();
-    if (lock.holder && !is_lock(config, *lock.holder))
-      lock = {.name = lock.name, .key = lock.key, .state = Lock::State::free};
+    job.mark_undecided_locks();
+    const Lock& lock = job.lock();
     if (lock.holder || job.pause) {
       warn_about_record(job, log);
       if (config.output.json) {
@@ -85,8 +78,11 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
     }
     return lock.state != Lock::State::unknown && !job.is_pause_unknown;
   };
+  // Each slot is listed under its own name, whatever --slots says.
+  config::Config without_slots = config;
+  without_slots.lock.slot_keys.clear();
   const ListingResult listing =
-      find_jobs(config, client, {.history = ReadPlan::History::none}, log, show);
+      find_jobs(without_slots, client, {.history = ReadPlan::History::none}, log, show);
   if (config.output.json) array.finish();
   const std::string text = table.take_text();
   print(text);

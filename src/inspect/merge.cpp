@@ -130,10 +130,6 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   if (!job.has_slots_option())
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
   job.is_available = availability_of(job);
-  if (job.is_available != Answer::unknown) return job;
-  // Neither "free" nor "split" may suggest an answer that the failed servers could change.
-  for (Lock& lock : job.locks) lock.state = Lock::State::unknown;
-  for (Lock& lock : job.other_slots) lock.state = Lock::State::unknown;
   return job;
 }
 

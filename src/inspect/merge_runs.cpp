@@ -43,9 +43,14 @@ Duration start_age(const store::HistoryEntry& run) {
   return run.age + run.took.value_or(Duration());
 }
 
-/// `since` is in seconds since the epoch. The result is 0 if that is in the future.
+/// `since` is in seconds since the epoch. The result is negative if that is in the future.
 Duration age_of(std::int64_t since, const Now& now) {
-  return Duration::seconds(std::clamp<std::int64_t>(now.seconds - since, 0, 1LL << 40));
+  constexpr std::int64_t kLimit = 1LL << 32;
+  return Duration::seconds(std::clamp(now.seconds - since, -kLimit, kLimit));
+}
+
+void keep_latest(std::optional<Duration>& latest, Duration age) {
+  latest = std::min(latest.value_or(age), age);
 }
 
 /// By HistoryEntry::id.
@@ -64,21 +69,24 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
   return runs;
 }
 
+bool agree(Duration a, Duration b) {
+  return std::max(a, b) - std::min(a, b) <= kAgreement;
+}
+
+/// The number of servers that agree with `age` as the time since the start of `run`.
+std::ptrdiff_t count_agreeing(const RunEntries& run, Duration age) {
+  return std::ranges::count_if(run.start_ages, [age](Duration other) { return agree(age, other); });
+}
+
 /// The time since the start of a run: the largest that two sources agree on, because any number of
-/// servers may have recorded it late. `may_be_old` is set if another server may have evicted it.
-Duration agreed_start_age(RunEntries& run, bool may_be_old, const Now& now) {
-  std::vector<Duration>& ages = run.start_ages;
-  std::ranges::sort(ages, std::greater());
-  const Duration by_host = age_of(run.entry.origin.since, now);
-  for (const Duration age : ages) {
-    const auto agrees = [age](Duration other) {
-      return std::max(age, other) - std::min(age, other) <= kAgreement;
-    };
-    if (agrees(by_host) || std::ranges::count_if(ages, agrees) > 1) return age;
+/// servers may have recorded it late. nullopt if no two agree.
+std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host) {
+  std::optional<Duration> agreed;
+  for (const Duration age : run.start_ages) {
+    if (agree(age, by_host) || count_agreeing(run, age) > 1)
+      agreed = std::max(agreed.value_or(age), age);
   }
-  // A server that no other one contradicts is more reliable than two wall clocks.
-  if (ages.size() == 1 && !may_be_old) return ages.front();
-  return std::max(ages.front(), by_host);
+  return agreed;
 }
 
 /// `run` has the age of its end or, if none is recorded, of its start.
@@ -96,26 +104,36 @@ bool holds_a_lock(const Job& job, const std::string& run) {
 }
 
 /// `min_servers` is the least number of `copies` that have granted the lock to a run.
-std::vector<Run> recorded_runs(const Job& job, const Histories& copies, std::size_t min_servers,
-                               const Now& now) {
+void add_recorded_runs(RunHistory& history, const Job& job, const Histories& copies,
+                       std::size_t min_servers, const Now& now) {
   const auto full = static_cast<std::size_t>(
       std::ranges::count_if(copies, [](const JobCopy* copy) { return copy->history.is_full; }));
-  std::vector<Run> runs;
   for (auto& [id, run] : collect_entries(copies, now)) {
-    // A quorum has recorded each run. If this many full histories lack it, one has evicted it, so
-    // it precedes all of the runs that are shown, whatever a stale or frozen server reports.
-    const std::size_t lacking = full - run.in_full_histories;
-    if (lacking >= blocking_count(job.server_count())) continue;
     store::HistoryEntry& entry = run.entry;
     // An attempt that got the lock on a minority of the servers never ran anything.
     if (!entry.took && run.start_ages.size() < min_servers) continue;
     if (!entry.took && entry.state != RunState::broken)
       entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
-    entry.age = agreed_start_age(run, lacking > 0, now) - entry.took.value_or(Duration());
-    entry.age = std::max(entry.age, Duration());
-    add_run(runs, std::move(entry), now);
+    const Duration took = entry.took.value_or(Duration());
+    const Duration by_host = age_of(entry.origin.since, now);
+    // A quorum has recorded each run. If this many full histories lack it, one has evicted it, so
+    // it precedes the runs that are shown, however recent a frozen server makes it appear. Only the
+    // host's clock can show that those histories are stale instead.
+    const std::size_t lacking = full - run.in_full_histories;
+    if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
+      continue;
+    std::optional<Duration> age = agreed_start_age(run, by_host);
+    // One server that no other contradicts is more reliable than two wall clocks.
+    if (!age && run.start_ages.size() == 1 && lacking == 0) age = run.start_ages.front();
+    if (!age) {
+      // The oldest time cannot make a job look healthier than it is.
+      age = std::max(std::ranges::max(run.start_ages), by_host);
+      if (entry.state == RunState::success)
+        keep_latest(history.unconfirmed_success_age, std::ranges::min(run.start_ages) - took);
+    }
+    entry.age = std::max(*age - took, Duration());
+    add_run(history.runs, std::move(entry), now);
   }
-  return runs;
 }
 
 /// Adds a run that has started after those that its slot has recorded, but has no entry. Only its
@@ -190,7 +208,7 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
                       const Now& now) {
   std::optional<Duration> listed;
   for (const Run& run : history.runs) {
-    if (run.is_success()) listed = std::min(listed.value_or(run.age), run.age);
+    if (run.is_success()) keep_latest(listed, run.age);
   }
   std::vector<Duration> ages;
   for (const JobCopy* copy : copies) {
@@ -210,7 +228,7 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   history.success_age = std::min(listed.value_or(confirmed), confirmed);
   // Servers that have failed or have lost their data might have had the most recent age.
   const Duration best_case = ages[quorum - 1 - std::min(servers - ages.size(), quorum - 1)];
-  if (best_case + kAgreement < *history.success_age) history.unconfirmed_success_age = best_case;
+  if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
 }
 
 /// Removes the runs that ended first, so that a long run outlasts the short ones that it overlaps.
@@ -243,8 +261,8 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   const std::size_t quorum = core::quorum_of(copies.size());
   // The failed servers may have been part of a run's quorum.
   const std::size_t min_servers = quorum - std::min(copies.size() - readable.size(), quorum - 1);
-  RunHistory history{.runs = recorded_runs(job, readable, min_servers, now),
-                     .is_complete = readable.size() >= quorum};
+  RunHistory history{.is_complete = readable.size() >= quorum};
+  add_recorded_runs(history, job, readable, min_servers, now);
   // An unlisted holder explains a counter that exceeds the recorded tokens.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);

@@ -108,7 +108,10 @@ class JobReader : public client::Pipeline {
     if (plan_.history == ReadPlan::History::none) {
       // Without a history, the order does not matter.
       read_lock(copy, copy.key, 0, [this, &copy] {
-        if (store::parse_holder(copy.locks[0].holder)) read_occurrences(copy, false);
+        store::LockStatus& lock = copy.locks[0];
+        if (store::parse_holder(lock.holder)) return read_occurrences(copy, false);
+        // Without a prefix every key matches, so one without an expiry needs a token to be a lock.
+        if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
       });
     } else {
       read_runs(copy, [&copy](store::History history) { copy.history = std::move(history); });

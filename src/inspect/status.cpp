@@ -67,7 +67,8 @@ void print_status_text(const Job& job) {
 }  // namespace
 
 int show_status(const config::Config& config, client::BatchClient& client) {
-  const Job job = read_job(config, client);
+  Job job = read_job(config, client);
+  job.mark_undecided_locks();
   (config.output.json ? print_status_json : print_status_text)(job);
   if (job.is_available == Answer::unknown || !job.is_complete())
     return exit_status(job.problems, blocking_count(job.server_count()));

@@ -127,6 +127,27 @@ TEST_CASE("--list and --status show the same state") {
   check_state("unknown");
 }
 
+TEST_CASE("--list shows every lock with --slots, and skips other data without a prefix") {
+  RedisServer server;
+  server.set_px(kJobKey, "other", 600'000);
+  CHECK(contains(redlock(server, {"--slots", "2", "--list"}).run().out, "\njob "));
+  CHECK_EXIT(redlock(server, {"--prefix", "", "data", "true"}).run(), exit_with(0));
+  server.set("data", "no lock");
+  const ProcessResult result = redlock(server, {"--prefix", "", "--list"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(!contains(result.out, "data"));
+}
+
+TEST_CASE("--break shows the holder, even if a failed server leaves the pause unknown") {
+  Quorum quorum(3);
+  quorum.each(0, 2, [](RedisServer& server) { server.set(kJobKey + "#1", "other"); });
+  CHECK_EXIT(redlock(quorum[0], {"--pause", "1h", "job"}).run(), exit_with(0));
+  quorum[2].kill9();
+  const ProcessResult result = redlock(quorum, {"--break", "--yes", "--slots", "2", "job"}).run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out.starts_with("job: 1 of 2 slots held\n"));
+}
+
 TEST_CASE("--break reports what it has deleted if a holder changes during the prompt") {
   Quorum quorum(3);
   const auto break_after = [&](const Args& options, const std::string& key, std::size_t changed) {
@@ -158,6 +179,11 @@ TEST_CASE("--break reports what it has deleted if a holder changes during the pr
     CHECK_EXIT(result, exit_with(75));
     CHECK(contains(result.out, "the lock was not broken"));
     CHECK(!contains(result.out, "lock broken"));
+  }
+  SUBCASE("on a majority, of which one server had no key") {
+    hold(kJobKey);
+    quorum[0].del(kJobKey);
+    CHECK_EXIT(break_after({}, kJobKey, 2), exit_with(75));
   }
   SUBCASE("in one of two slots") {
     hold(kJobKey + "#1");

@@ -27,6 +27,11 @@ constexpr Ms kHour = 3600 * kSecond;
 constexpr Ms kLeaseTime = 30 * kSecond;
 /// The merge treats times that differ by two seconds as equal, and tokens have whole seconds.
 constexpr Ms kTolerance = 3 * kSecond;
+constexpr Ms kGrid = 20 * kSecond;
+
+Ms on_grid(Ms time) {
+  return time / kGrid * kGrid;
+}
 
 struct TrueRun {
   std::string id;
@@ -194,13 +199,15 @@ class Scenario {
   Scenario(std::uint64_t seed, std::size_t servers, std::size_t faulty) : random_(seed) {
     const bool is_minority = faulty <= servers / 2;
     const Clock wrong = is_minority ? static_cast<Clock>(between(0, 3)) : Clock::none;
-    const Ms error = (between(0, 1) * 2 - 1) * between(10 * kSecond, 48 * kHour);
+    // Runs start and servers recover on a grid, and a wrong clock is off by half a step. No merge
+    // could tell the truth if a wrong clock agreed with a late record by coincidence.
+    const Ms error = on_grid(between(-48 * kHour, 48 * kHour)) + kGrid / 2;
     draw_runs(servers, wrong == Clock::host ? error : 0);
     std::vector<Fault> faults(servers);
     for (std::size_t i = 0; i < faulty; ++i) {
-      const Ms from = between(runs.front().start - kHour, now);
+      const Ms from = between(runs.front().start - kHour, now - kGrid);
       // A server that has only just recovered is the most misleading.
-      const Ms until = between(0, 1) == 0 ? now - between(0, kSecond) : between(from, now);
+      const Ms until = between(0, 1) == 0 ? now : on_grid(between(from + kGrid, now + kGrid / 2));
       faults[i] = {static_cast<Fault::Kind>(between(1, 4)), from, until, error};
     }
     if (!is_minority) faults[0].kind = Fault::Kind::down;
@@ -235,12 +242,12 @@ class Scenario {
     const Ms success_percent = between(0, 1) == 0 ? 4 : 60;
     for (Ms count = between(1, 70); count > 0; --count) {
       TrueRun run{.id = fmt::format("{:08x}", runs.size() + 1), .start = now};
-      run.end = run.start + between(0, kHour);
+      run.end = run.start + on_grid(between(0, kHour));
       if (between(1, 100) > success_percent)
         run.state = between(0, 9) == 0 ? RunState::unknown : RunState::failure;
       run.host_time = run.start + (between(0, 2) == 0 ? host_error : 0);
       if (between(0, 4) == 0) run.contended_server = random_() % servers;
-      now = run.end + kLeaseTime + between(0, 2 * kHour);
+      now = run.end + on_grid(between(2 * kLeaseTime, 2 * kHour));
       runs.push_back(run);
     }
     if (between(0, 2) > 0) return;
@@ -285,6 +292,10 @@ std::string first_difference(const Scenario& scenario) {
     return fmt::format("{} of {} runs are shown", shown.size(), scenario.runs.size());
   auto truth = scenario.runs.rbegin();
   for (const Run& run : shown) {
+    // A stale server can fill the last place with an older run.
+    if (&run - shown.data() == static_cast<std::ptrdiff_t>(expected))
+      truth =
+          std::find_if(truth, scenario.runs.rend(), [&](auto& one) { return one.id == run.id; });
     if (truth == scenario.runs.rend()) return fmt::format("run '{}' is invented", run.id);
     const Ms age = scenario.now - (truth->has_result() ? truth->end : truth->start);
     if (run.id != truth->id || run.state != truth->state ||
@@ -297,8 +308,9 @@ std::string first_difference(const Scenario& scenario) {
   const std::optional<Duration>& success = scenario.history.success_age;
   const Ms age = success ? success->ms() : -kHour;
   const Ms true_age = scenario.success_age().value_or(-kHour);
-  if (std::abs(age - true_age) <= kTolerance && !scenario.history.unconfirmed_success_age)
-    return "";
+  const Duration best_case =
+      scenario.history.unconfirmed_success_age.value_or(Duration::infinite());
+  if (std::abs(age - true_age) <= kTolerance && best_case >= success.value_or(best_case)) return "";
   return fmt::format("the last success is {} ms old, not {} ms", true_age, age);
 }
 

@@ -131,6 +131,18 @@ TEST_CASE("an evicted success needs a quorum, and is unknown if a failed server 
   CHECK(disputed.has_succeeded(seconds(900)) == Answer::yes);
 }
 
+TEST_CASE("a run that full histories lack is shown if the clock of its host confirms it") {
+  JobCopy stale = record({run_of("aaaaaaaa", 900, 10)});
+  stale.history.is_full = true;
+  store::HistoryEntry run = run_of("bbbbbbbb", 20, 10);
+  CHECK(shown(history_of({record({run}), stale})) == "bbbbbbbb success;aaaaaaaa success;");
+  // Either the host's clock is behind, or the server has recorded an evicted run late.
+  run.origin.since -= 7200;
+  CHECK(shown(history_of({record({run}), stale, stale})) == "aaaaaaaa success;");
+  CHECK(history_of({record({run}), stale, test::failed_copy()}).has_succeeded(seconds(60)) ==
+        Answer::unknown);
+}
+
 TEST_CASE("a success that one server recorded late gets its time from the others") {
   JobCopy late = record({run_of("aaaaaaaa", 12, 10)});
   late.history.success_age = seconds(2);

@@ -18,7 +18,9 @@ Job job_on(const std::string& servers) {
     if (c == '|') copy.pause = store::Pause();
     if (c >= 'a' && c <= 'z') copy.locks[0] = test::key_with(std::string(1, c));
   }
-  return test::merged(copies);
+  Job job = test::merged(copies);
+  job.mark_undecided_locks();
+  return job;
 }
 
 TEST_CASE("a holder or a pause on a minority is unknown if the failed servers could decide") {
