@@ -79,7 +79,8 @@ struct RunHistory {
   std::vector<Run> runs = {};
   /// The time since the last success, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
-  /// The age of a success in the best case, if the sources disagree and too few are left to decide.
+  /// The smallest possible time since the last success. Set only if the servers disagree, and too
+  /// few of them have data to decide.
   std::optional<Duration> unconfirmed_success_age = {};
   /// The notices of dropped occurrences, the latest first.
   std::vector<store::Notice> skipped = {};
@@ -146,8 +147,8 @@ struct Job {
   /// Whether a run could start now, as far as the locks and the pause decide that.
   Answer is_available = Answer::unknown;
 
-  /// Set if the servers that store a pause leave too few for a quorum. Its remaining time is the
-  /// time for which that stays true.
+  /// Set if the servers without a pause are too few for a quorum. Its remaining time is the time
+  /// until it has expired on enough servers to form one.
   std::optional<store::Pause> pause = {};
   PauseSpread pause_spread = {};
   /// Only the servers that could not be read can tell whether the job is paused.
@@ -170,8 +171,8 @@ struct Job {
   std::optional<Problem> record_problem = {};
 
   const Lock& lock() const { return locks.front(); }
-  /// For the actions that answer whether the job is available: if that is unknown, so are the
-  /// states of its locks, because "free" or "split" would suggest an answer.
+  /// For the actions that report availability. If that is unknown, sets the state of every lock to
+  /// `unknown`, because `free` or `split` would be misleading.
   void mark_undecided_locks();
   /// `locks`, then `other_slots`.
   std::vector<const Lock*> all_locks() const;

@@ -1,6 +1,6 @@
 // Merges the servers' copies of a job, without I/O. Copies differ, because a server may have missed
 // requests, executed them late or lost its data. A minority of such servers, or one wrong clock,
-// must not change the result.
+// must not change the merged job.
 #pragma once
 
 #include <cstdint>

@@ -116,9 +116,10 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
       entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
     const Duration took = entry.took.value_or(Duration());
     const Duration by_host = age_of(entry.origin.since, now);
-    // A quorum has recorded each run. If this many full histories lack it, one has evicted it, so
-    // it precedes the runs that are shown, however recent a frozen server makes it appear. Only the
-    // host's clock can show that those histories are stale instead.
+    // Each run is recorded on a quorum. If every quorum includes a history that is near its size
+    // limit and lacks the run, the run was trimmed from one of them. It is then older than the
+    // listed runs, even if a server has recorded it late. The exception is a run whose host's clock
+    // confirms its time, which shows that those histories are out of date.
     const std::size_t lacking = full - run.in_full_histories;
     if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
       continue;
@@ -136,8 +137,8 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
   }
 }
 
-/// Adds a run that has started after those that its slot has recorded, but has no entry. Only its
-/// host's clock gives its age, so the other runs limit that.
+/// Adds a run that has no entry and has started after the recorded runs of its slot. Its age comes
+/// only from its host's clock, so it is capped at the age of the latest of those runs.
 void add_latest_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
   run.age = age_of(run.origin.since, now);
   for (const Run& earlier : runs) {
@@ -176,12 +177,12 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
   for (const JobCopy* copy : copies) {
     if (copy->history.fence > 0) ++recording;
     recorded = std::max(recorded, copy->history.fence);
-    // A history that was lost and recreated has no token to compare.
+    // A history that was lost and recreated has no fencing token to compare.
     if (!copy->history.runs.empty() && copy->history.fence == 0) return;
   }
-  // A run raises the counters to the largest token of its quorum, which can be the time of a
-  // contender's attempt. If the server that has recorded it is missing, only a token from well
-  // after the last start is evidence of another run.
+  // A run raises the counters to the largest value in its quorum, which may be the time of another
+  // run's failed attempt. Only one server has recorded that value. So unless all histories are
+  // available, a counter indicates another run only if it is well after the last start.
   if (recording < servers) {
     for (const Run& run : runs)
       recorded = std::max(recorded, static_cast<std::uint64_t>(run.started) * 1000);
@@ -203,7 +204,7 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
 }
 
 /// One entry of a success is enough, because its time has been checked against the other sources.
-/// After that entry is evicted, a server keeps only an age, which a quorum must confirm.
+/// After that entry is trimmed, a server keeps only an age, which a quorum must confirm.
 void set_last_success(RunHistory& history, const Histories& copies, std::size_t servers,
                       const Now& now) {
   std::optional<Duration> listed;
@@ -263,7 +264,7 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   const std::size_t min_servers = quorum - std::min(copies.size() - readable.size(), quorum - 1);
   RunHistory history{.is_complete = readable.size() >= quorum};
   add_recorded_runs(history, job, readable, min_servers, now);
-  // An unlisted holder explains a counter that exceeds the recorded tokens.
+  // An unlisted holder explains a counter that exceeds the recorded fencing tokens.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
   std::ranges::sort(history.runs, {}, start_age);

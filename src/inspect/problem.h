@@ -41,9 +41,9 @@ std::size_t blocking_count(std::size_t servers);
 /// Whether a quorum of the `servers` has no problem.
 bool has_quorum(const Problems& problems, std::size_t servers);
 
-/// The exit status of an action that has failed because of `problems`. It is the status of a run:
-/// 78 or 77 if that cause alone affects `blocking` servers, otherwise 69, because a retry may
-/// succeed. `blocking` is the blocking_count(), except for an action that needs every server.
+/// The exit status of an action that has failed because of `problems`, by the rule for a run: 78 if
+/// `blocking` servers are misconfigured, 77 if that many deny access, and otherwise 69, because a
+/// retry may succeed. `blocking` is the blocking_count(), unless the action needs every server.
 int exit_status(const Problems& problems, std::size_t blocking);
 
 /// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as

@@ -71,8 +71,8 @@ struct History {
   /// Time since the last successful run, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
   std::vector<HistoryEntry> runs = {};
-  /// Entries may have been evicted. A failed attempt evicts one and then removes its own, so this
-  /// applies from three quarters of the capacity.
+  /// Old entries may have been trimmed. A failed attempt displaces one and then removes its own, so
+  /// this applies from three quarters of the capacity.
   bool is_full = false;
 
   /// Adds what the same server stores under the other HistoryKey.
