@@ -175,7 +175,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
       return inspect::read_success(config, client);
     };
     if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
-    const auto cgroup = make_cgroup(config.job.cgroup, log);
+    const auto cgroup = make_cgroup(config.tree.cgroup, log);
     if (!cgroup.ok()) return misconfigured(cgroup.error());
     context.cgroup = cgroup.value().get();
     report::RunResult result = run_command(config, context, log);

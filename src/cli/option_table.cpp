@@ -240,16 +240,16 @@ constexpr Option kOptions[] = {
 
     {kJob, "--max-run", "DUR", "stop COMMAND after DUR and exit with status 124",
      [](Settings& s, Value v) {
-       if (const Duration limit = v.duration(); limit > Duration()) s.job.max_run = limit;
+       if (const Duration limit = v.duration(); limit > Duration()) s.tree.max_run = limit;
      },
      kCommon},
     {kJob, "--signal", "SIG", "signal used to stop COMMAND [TERM]",
-     [](Settings& s, Value v) { s.job.stop_signal = v.signal(); }},
+     [](Settings& s, Value v) { s.tree.stop_signal = v.signal(); }},
     {kJob, "--forward", "MODE",
      "forward TERM, INT and QUIT to all of the job's\nprocesses or only to COMMAND: all, main "
      "[all]",
      [](Settings& s, Value v) {
-       s.job.forward = v.choice<Forward>({{"all", Forward::all}, {"main", Forward::main}});
+       s.tree.forward = v.choice<Forward>({{"all", Forward::all}, {"main", Forward::main}});
      }},
     {kJob, "-k,--kill-after", "DUR", "send SIGKILL DUR after the stop signal\n[5s, at most ttl/4]",
      [](Settings& s, Value v) { s.kill_after = v.duration(); }},
@@ -258,24 +258,24 @@ constexpr Option kOptions[] = {
     {kJob, "--leftover", "MODE",
      "if processes remain in COMMAND's session after\nit exits: wait, kill, release [wait]",
      [](Settings& s, Value v) {
-       s.job.leftover = v.choice<Leftover>(
+       s.tree.leftover = v.choice<Leftover>(
            {{"wait", Leftover::wait}, {"kill", Leftover::kill}, {"release", Leftover::release}});
      }},
     {kJob, "--pgrp", "MODE", "process group of COMMAND: auto, share, own [auto]",
      [](Settings& s, Value v) {
-       s.job.group = v.choice<Group>(
+       s.tree.group = v.choice<Group>(
            {{"auto", Group::automatic}, {"share", Group::share}, {"own", Group::own}});
      }},
     {kJob, "--cgroup", "MODE", "cgroup for COMMAND: off, auto or a directory [off]",
      [](Settings& s, Value v) {
        if (v.text.empty()) fail(v.source + " is empty; use off, auto or a directory");
-       s.job.cgroup = v.text;
+       s.tree.cgroup = v.text;
      }},
     {kJob, "--notify", "MODE", "process that notifies systemd: self, child, off\n[self]",
      [](Settings& s, Value v) {
-       s.job.notify = v.choice<Notify>(
+       s.tree.notify = v.choice<Notify>(
            {{"self", Notify::self}, {"child", Notify::child}, {"off", Notify::off}});
-       s.job.notify_given = true;
+       s.tree.notify_given = true;
      }},
 
     {kInspection, "--status", "", "show NAME (exit 0: free, 75: held or paused)",

@@ -213,7 +213,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
       // These errors indicate that the first operand was not meant as NAME.
       identifies_run = false;
       check_operands(settings, line, get_env);
-      settings.job.command = extract_command(line, get_env);
+      settings.tree.command = extract_command(line, get_env);
     }
   } catch (const UsageError& error) {
     return UsageError{error.code, redact_input(error.message, args), settings.output.json,

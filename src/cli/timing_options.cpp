@@ -67,7 +67,7 @@ std::string timing_error_text(const Settings& settings, core::TimingError error)
 void resolve_timing(Settings& settings) {
   const core::Timing timing = timing_with_ttl(settings, settings.ttl);
   settings.lock.timing = timing;
-  settings.job.kill_after_given = settings.kill_after.has_value();
+  settings.tree.kill_after_given = settings.kill_after.has_value();
   settings.lock.min_uptime =
       settings.min_uptime.value_or(settings.servers.urls.size() >= 3 ? timing.ttl : Duration());
   if (timing.node_timeout == Duration()) fail("--node-timeout must be greater than 0");

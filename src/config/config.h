@@ -108,7 +108,8 @@ struct LockConfig {
   std::optional<std::string> note;
 };
 
-struct JobConfig {
+/// How COMMAND and its descendants are started and stopped.
+struct TreeConfig {
   /// The argument vector, unmodified. Not empty for Action::run.
   std::vector<std::string> command;
   /// With an explicit -k, SIGKILL also follows forwarded signals.
@@ -160,7 +161,7 @@ struct Config {
   Action action = Action::run;
   redis::ServerConfig servers;
   LockConfig lock;
-  JobConfig job;
+  TreeConfig tree;
   OutputConfig output;
   InspectConfig inspect;
   /// About input that is accepted but suspicious; to be logged before the action.

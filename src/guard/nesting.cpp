@@ -80,7 +80,7 @@ config::Config joined_config(config::Config config, const config::LeaseDetails& 
     core::Timing wanted = config.lock.timing;
     wanted.kill_after = kill_after;
     const bool fits = core::check(wanted) == core::TimingError::none;
-    if (config.job.kill_after_given && fits) config.lock.timing = wanted;
+    if (config.tree.kill_after_given && fits) config.lock.timing = wanted;
   }
   // Only the outer run retains or reacquires the lock.
   config.lock.min_hold = Duration();

@@ -105,7 +105,7 @@ void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
     if (run_.supervision().started() || std::exchange(loss_logged_, true)) return;
     log_.error(fmt::format(
         "lease abandoned: timed out starting '{}'; check that its file system is responding",
-        config_.job.command.front()));
+        config_.tree.command.front()));
   } else if (std::holds_alternative<core::SuspendSelf>(effect)) {
     const TimePoint until = run_.lease().valid_until();
     suspended_ = true;
@@ -156,7 +156,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
   } else if (std::holds_alternative<core::Started>(input)) {
     log_.info("COMMAND started");
     const bool warns = granted_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
-    const std::string warning = warns ? remote_command_warning(config_.job.command) : "";
+    const std::string warning = warns ? remote_command_warning(config_.tree.command) : "";
     if (!warning.empty()) log_.warning(warning);
   } else if (std::holds_alternative<core::StopDeadlineReached>(input)) {
     if (!loss_logged_) log_lost(core::Loss::expired, now);
@@ -532,8 +532,8 @@ void RunLogger::log_forward(const core::Forward& forward) {
 }
 
 void RunLogger::log_max_run() {
-  const std::string limit = format_duration(config_.job.max_run);
-  const std::string signal = os::signal_name(config_.job.stop_signal);
+  const std::string limit = format_duration(config_.tree.max_run);
+  const std::string signal = os::signal_name(config_.tree.stop_signal);
   if (!command_status_) {
     return log_.error(
         fmt::format("COMMAND ran for {} (--max-run): stopping it with {}", limit, signal));
@@ -572,7 +572,7 @@ void RunLogger::log_signal(const core::Verdict& verdict) {
 void RunLogger::log_finished(const core::Verdict& verdict) {
   log_.show_status({});
   if (!deferred_error_.empty()) log_.error(deferred_error_);
-  const std::string& command = config_.job.command.front();
+  const std::string& command = config_.tree.command.front();
   if (verdict.ending == core::Ending::not_executable) {
     log_.error(exec_error_text(command, verdict.value, config_.lock.name));
   } else if (verdict.ending == core::Ending::not_started) {
@@ -587,7 +587,7 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
 
 void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
   log_.warning(fmt::format("COMMAND has ended, but processes of its session still run: {}; {}",
-                           list_processes(pids), leftover_action_text(config_.job.leftover)));
+                           list_processes(pids), leftover_action_text(config_.tree.leftover)));
 }
 
 /// Not a warning, because many jobs start a daemon on purpose.

@@ -117,7 +117,7 @@ std::string success_origin(const FindSuccess& find_success) {
 
 std::optional<report::RunResult> check_command(const config::Config& config, config::GetEnv get_env,
                                                const FindSuccess& find_success, Log& log) {
-  const std::string& command = config.job.command.front();
+  const std::string& command = config.tree.command.front();
   const int error = predict_exec_error(command, kExecCheckTimeout);
   if (error == 0) return std::nullopt;
   const std::string problem = report::exec_error_text(command, error, config.lock.name);
@@ -129,7 +129,7 @@ std::optional<report::RunResult> check_command(const config::Config& config, con
   log.warning(fmt::format("already done: {} ran {}",
                           report::occurrence_name(config.lock.occurrence.id), origin));
   log.warning(problem);
-  notify_already_done(config.job, get_env);
+  notify_already_done(config.tree, get_env);
   return {{{core::Ending::already_done}, {0}}};
 }
 

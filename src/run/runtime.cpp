@@ -75,7 +75,7 @@ constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
 core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
-  const bool kills_leftovers = config.job.leftover == core::Leftover::kill;
+  const bool kills_leftovers = config.tree.leftover == core::Leftover::kill;
   return {
       .lease = {.servers = config.servers.urls.size(),
                 .slots = static_cast<std::uint32_t>(config.lock.slot_keys.size()),
@@ -87,14 +87,14 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                 .once = config.lock.occurrence.exists(),
                 .max_starts = config.lock.occurrence.max_starts},
       .supervision = {.timing = config.lock.timing,
-                      .max_run = config.job.max_run,
+                      .max_run = config.tree.max_run,
                       .min_hold = config.lock.min_hold,
                       .once_per = config.lock.once_per,
                       .outlives_lease = config.lock.on_lost == config::OnLost::warn,
                       .runs_unlocked = config.lock.on_error == config::OnError::run,
-                      .kill_after_signal = config.job.kill_after_given,
-                      .forwards_to_main = config.job.forward == config::Forward::main,
-                      .leftover_signal = kills_leftovers ? config.job.stop_signal : 0,
+                      .kill_after_signal = config.tree.kill_after_given,
+                      .forwards_to_main = config.tree.forward == config::Forward::main,
+                      .leftover_signal = kills_leftovers ? config.tree.stop_signal : 0,
                       .shares_terminal = shares_terminal},
   };
 }
@@ -112,7 +112,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
       context_(context),
       log_(log),
       terminal_(os::is_ignored(SIGINT)),
-      shares_terminal_(shares_group(config.job.group, terminal_)),
+      shares_terminal_(shares_group(config.tree.group, terminal_)),
       lookups_(loop_, config.servers.password, context.signals),
       lookup_cache_(loop_, lookups_, config.lock.timing.connect_timeout),
       random_(os::random_bits),
@@ -128,26 +128,26 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
           .own_group = !shares_terminal_,
           .arguments = context.arguments,
           .cgroup = context.cgroup,
-          .stop_signal = config.job.stop_signal,
+          .stop_signal = config.tree.stop_signal,
           .kill_after = config.lock.timing.kill_after,
           .kill_margin = config.lock.timing.kill_margin,
           .max_kill_lead_time = config.lock.timing.ttl - core::required_ttl(config.lock.timing),
-          .leftover = config.job.leftover} {
-  identity_.key = config.lock.key;
-  identity_.slots = config.lock.slot_keys;
-  if (config.lock.outer_lease) identity_.outer_fence = config.lock.outer_lease->fence;
-  identity_.run_id = run_.lease().config().id;
-  identity_.occurrence = config.lock.occurrence.id;
-  identity_.details = config.lock.occurrence.details;
-  identity_.ttl = config.lock.timing.ttl;
-  identity_.token = [this](core::Attempt attempt) { return token(attempt); };
-  identity_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
-  identity_.min_uptime = config.lock.min_uptime;
-  identity_.checks_eviction = log.is_enabled(LogLevel::info);
-  identity_.multiple_servers = config.servers.urls.size() > 1;
-  identity_.wait_replicas = config.servers.wait_replicas;
-  identity_.replica_timeout = config.lock.timing.node_timeout;
-  identity_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
+          .leftover = config.tree.leftover} {
+  parameters_.key = config.lock.key;
+  parameters_.slots = config.lock.slot_keys;
+  if (config.lock.outer_lease) parameters_.outer_fence = config.lock.outer_lease->fence;
+  parameters_.run_id = run_.lease().config().id;
+  parameters_.occurrence = config.lock.occurrence.id;
+  parameters_.details = config.lock.occurrence.details;
+  parameters_.ttl = config.lock.timing.ttl;
+  parameters_.token = [this](core::Attempt attempt) { return token(attempt); };
+  parameters_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };
+  parameters_.min_uptime = config.lock.min_uptime;
+  parameters_.checks_eviction = log.is_enabled(LogLevel::info);
+  parameters_.multiple_servers = config.servers.urls.size() > 1;
+  parameters_.wait_replicas = config.servers.wait_replicas;
+  parameters_.replica_timeout = config.lock.timing.node_timeout;
+  parameters_.explicit_replica_timeout = config.lock.timing.strict_node_timeout;
   std::vector<std::string> names;
   for (std::size_t i = 0; i < config.servers.urls.size(); ++i) {
     add_client(ServerIndex(i), config.servers.urls[i]);
@@ -188,7 +188,7 @@ void Runtime::add_client(ServerIndex server, const redis::Url& url) {
       .notice = [this](const std::string& text) { logger_->on_notice(text); },
   };
   clients_.push_back(std::make_unique<client::LeaseClient>(
-      url, config_.servers.sentinel, client_timeouts(), io, identity_, sinks));
+      url, config_.servers.sentinel, client_timeouts(), io, parameters_, sinks));
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
@@ -206,7 +206,7 @@ Token Runtime::token(core::Attempt attempt) {
   if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
   if (attempt != token_attempt_) {
     token_attempt_ = attempt;
-    token_ = store::make_token(identity_.run_id, attempt,
+    token_ = store::make_token(parameters_.run_id, attempt,
                                {.host = host_,
                                 .pid = ::getpid(),
                                 .since = attempt_start_ms(attempt) / 1000,
@@ -286,7 +286,7 @@ void Runtime::feed(const core::RunInput& input) {
   service_manager_.on_input(input, now_);
   if (recorder_) recorder_->on_input(input, now_);
   incident_finder_.on_input(input);
-  identity_.details.clock_offset = incident_finder_.clocks().server_offset();
+  parameters_.details.clock_offset = incident_finder_.clocks().server_offset();
   for (const core::RunEffect& effect : run_.step(now_, input)) {
     logger_->on_effect(effect, now_);
     service_manager_.on_effect(effect, now_);
@@ -378,7 +378,7 @@ void Runtime::perform(const core::RunEffect& effect) {
 // --- starting COMMAND, guard events, signals and suspension --------------------------------------
 
 std::vector<std::string> Runtime::command_environment(const core::Spawn& effect) {
-  const auto manager = config_.job.notify == config::Notify::child
+  const auto manager = config_.tree.notify == config::Notify::child
                            ? guard::ManagerVariables::kept
                            : guard::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
@@ -392,7 +392,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
   if (!facts) {
     const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
     facts = {.name = config_.lock.name,
-             .key = identity_.key_of(effect.attempt),
+             .key = parameters_.key_of(effect.attempt),
              .token = token(effect.attempt),
              .fence = effect.fence,
              .ttl = config_.lock.timing.ttl,
@@ -404,7 +404,7 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 }
 
 void Runtime::spawn(const core::Spawn& effect) {
-  const guard::ExecArguments command(config_.job.command, command_environment(effect));
+  const guard::ExecArguments command(config_.tree.command, command_environment(effect));
   const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
   record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.

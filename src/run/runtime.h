@@ -95,7 +95,7 @@ class Runtime {
   core::Random random_;
   core::Run run_;
   report::IncidentFinder incident_finder_;
-  store::LeaseParameters identity_;
+  store::LeaseParameters parameters_;
   std::deque<core::RunInput> server_events_;
   std::vector<std::unique_ptr<client::LeaseClient>> clients_;
   std::unique_ptr<report::RunLogger> logger_;

@@ -34,9 +34,9 @@ bool applies_to_self(const char* pid) {
 }
 
 /// By default only the process that systemd started sends notifications.
-const char* socket_of(const config::JobConfig& job, config::GetEnv get_env) {
-  const bool enabled = job.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
-  return job.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
+const char* socket_of(const config::TreeConfig& tree, config::GetEnv get_env) {
+  const bool enabled = tree.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
+  return tree.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
 }
 
 /// Zero if no watchdog is enabled for this process.
@@ -71,14 +71,14 @@ void NotifySocket::send(std::string_view text) const {
                              reinterpret_cast<const sockaddr*>(&address_), length_));
 }
 
-void notify_already_done(const config::JobConfig& job, config::GetEnv get_env) {
-  NotifySocket(socket_of(job, get_env)).send(kAlreadyDone);
+void notify_already_done(const config::TreeConfig& tree, config::GetEnv get_env) {
+  NotifySocket(socket_of(tree, get_env)).send(kAlreadyDone);
 }
 
 ServiceManager::ServiceManager(const config::Config& config, const core::Run& run,
                                config::GetEnv get_env)
     : run_(run),
-      socket_(socket_of(config.job, get_env)),
+      socket_(socket_of(config.tree, get_env)),
       name_(printable(config.lock.name.get())),
       stop_time_(config.lock.timing.kill_after + config.lock.timing.kill_margin),
       waits_(config.lock.wait > Duration()),

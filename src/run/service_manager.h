@@ -32,7 +32,7 @@ class NotifySocket {
 };
 
 /// For a run that finds its occurrence done without a ServiceManager.
-void notify_already_done(const config::JobConfig& job, config::GetEnv get_env);
+void notify_already_done(const config::TreeConfig& tree, config::GetEnv get_env);
 
 class ServiceManager {
  public:

@@ -27,7 +27,7 @@ class Link {
   Link(World& world, Host& host, std::size_t entry, Server& server);
 
   void send(const Message& message);
-  /// As client::LeaseClient::set_limits().
+  /// As client::LeaseClient::set_timeouts().
   void set_limit(Duration limit);
   /// Models process exit: the kernel still delivers the requests already sent.
   void close();

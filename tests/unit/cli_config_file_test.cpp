@@ -68,7 +68,7 @@ TEST_CASE_FIXTURE(Fixture, "line endings, whitespace, quotes and key spelling ar
     CAPTURE(std::string(file));
     const config::Config options = this->options(file);
     CHECK(options.lock.timing.ttl == Duration::seconds(10));
-    CHECK(options.job.max_run == Duration::seconds(3600));
+    CHECK(options.tree.max_run == Duration::seconds(3600));
     REQUIRE(options.servers.urls.size() == 1);
     CHECK(options.servers.urls[0].endpoints[0].host == "a");
   }
@@ -98,7 +98,7 @@ TEST_CASE_FIXTURE(Fixture, "a trailing comment is removed where it is unambiguou
   CHECK(options.output.log_level == LogLevel::error);
   REQUIRE(options.servers.urls.size() == 2);
   CHECK(options.servers.urls[0].user == "a#b");
-  CHECK(options.job.cgroup == "auto");
+  CHECK(options.tree.cgroup == "auto");
   CHECK(options.output.result_file == "/a # b");
   for (const std::string urls : {"# none", "redis://a ; redis://b", "redis://u:1 #2@h"}) {
     CHECK(usage_error("redis = " + urls).find(":1: redis: ") != std::string::npos);

@@ -133,7 +133,7 @@ TEST_CASE("an option after NAME is an error, unless a program has that name") {
   check_error_hint({"ls", "-la"}, "is NAME missing?");
   const test::TempDir dir;
   REQUIRE(::chmod(dir.write("-w", "").c_str(), 0755) == 0);
-  CHECK(accepted_config({"job", "-w"}, {{"PATH", dir.path()}}).job.command == Words{"-w"});
+  CHECK(accepted_config({"job", "-w"}, {{"PATH", dir.path()}}).tree.command == Words{"-w"});
 }
 
 TEST_CASE("--pause with a missing or misplaced duration shows the syntax") {

@@ -66,15 +66,15 @@ TEST_CASE("without options everything has its documented default") {
   CHECK(options.lock.timing.kill_margin == Duration::milliseconds(1500));
   CHECK(options.lock.wait == Duration());
   CHECK(options.output.held_code == 75);
-  CHECK(!options.job.kill_after_given);
-  CHECK(options.job.stop_signal == SIGTERM);
-  CHECK(options.job.max_run.is_infinite());
-  CHECK(options.job.leftover == core::Leftover::wait);
-  CHECK(options.job.group == config::Group::automatic);
-  CHECK(options.job.notify == config::Notify::self);
-  CHECK(options.job.cgroup == "off");
+  CHECK(!options.tree.kill_after_given);
+  CHECK(options.tree.stop_signal == SIGTERM);
+  CHECK(options.tree.max_run.is_infinite());
+  CHECK(options.tree.leftover == core::Leftover::wait);
+  CHECK(options.tree.group == config::Group::automatic);
+  CHECK(options.tree.notify == config::Notify::self);
+  CHECK(options.tree.cgroup == "off");
   CHECK(options.output.log_level == LogLevel::warning);
-  CHECK(options.job.command == Words{"true"});
+  CHECK(options.tree.command == Words{"true"});
 }
 
 TEST_CASE("option values are read from the command line") {
@@ -93,11 +93,11 @@ TEST_CASE("option values are read from the command line") {
   CHECK(set({"--wait=inf"}).lock.wait.is_infinite());
   CHECK(set({"-E", "0"}).output.held_code == 0);
   CHECK(set({"--conflict-exit-code", "255"}).output.held_code == 255);
-  CHECK(set({"--max-run", "2h"}).job.max_run == Duration::seconds(7200));
-  CHECK(set({"--max-run", "0"}).job.max_run.is_infinite());
-  CHECK(set({"--signal", "INT"}).job.stop_signal == SIGINT);
+  CHECK(set({"--max-run", "2h"}).tree.max_run == Duration::seconds(7200));
+  CHECK(set({"--max-run", "0"}).tree.max_run.is_infinite());
+  CHECK(set({"--signal", "INT"}).tree.stop_signal == SIGINT);
   CHECK(set({"-k", "0"}).lock.timing.kill_after == Duration());
-  CHECK(set({"-k", "0"}).job.kill_after_given);
+  CHECK(set({"-k", "0"}).tree.kill_after_given);
   CHECK(set({"--kill-after=2s"}).lock.timing.kill_after == Duration::seconds(2));
   CHECK(set({"--kill-margin", "3s"}).lock.timing.kill_margin == Duration::seconds(3));
 }
@@ -117,10 +117,10 @@ TEST_CASE("option values are read from the environment") {
   CHECK(options.lock.timing.node_timeout == Duration::seconds(1));
   CHECK(options.lock.wait == Duration::seconds(5));
   CHECK(options.output.held_code == 9);
-  CHECK(options.job.max_run == Duration::seconds(7200));
-  CHECK(options.job.stop_signal == SIGINT);
+  CHECK(options.tree.max_run == Duration::seconds(7200));
+  CHECK(options.tree.stop_signal == SIGINT);
   CHECK(options.lock.timing.kill_after == Duration::seconds(2));
-  CHECK(options.job.kill_after_given);
+  CHECK(options.tree.kill_after_given);
   CHECK(options.lock.timing.kill_margin == Duration::seconds(3));
   CHECK(set({}, {{"REDLOCK_RUN_PREFIX", ""}}).lock.key.get() == "job");
 }
@@ -170,7 +170,7 @@ TEST_CASE("the command line overrides the environment, and the last occurrence w
   CHECK(options.lock.timing.ttl == Duration::seconds(60));
   CHECK(options.lock.wait == Duration::seconds(2));
   CHECK(options.output.held_code == 9);
-  CHECK(options.job.stop_signal == SIGUSR2);
+  CHECK(options.tree.stop_signal == SIGUSR2);
   CHECK(set({"-r", "redis://h", "--ttl", "60"}, environment).lock.key.get() == "env:job");
 }
 
@@ -267,26 +267,26 @@ TEST_CASE("a NAME that could collide with an auxiliary key is rejected") {
 }
 
 TEST_CASE("COMMAND is preserved byte for byte after one optional --") {
-  CHECK(parse_valid({"job", "--", "true"}).job.command == Words{"true"});
-  CHECK(parse_valid({"job", "--", "--", "x"}).job.command == Words{"--", "x"});
+  CHECK(parse_valid({"job", "--", "true"}).tree.command == Words{"true"});
+  CHECK(parse_valid({"job", "--", "--", "x"}).tree.command == Words{"--", "x"});
   const Words odd = {"printf", "[0-9]", "--bogus", "", "--", "-n", "--ttl", "\xff\n"};
   Words args = {"-q", "job"};
   args.insert(args.end(), odd.begin(), odd.end());
-  CHECK(parse_valid(args).job.command == odd);
+  CHECK(parse_valid(args).tree.command == odd);
   CHECK(parse_valid(args).lock.timing.ttl == Duration::seconds(30));
-  CHECK(parse_valid({"job", "--", "-c", "x"}).job.command == Words{"-c", "x"});
+  CHECK(parse_valid({"job", "--", "-c", "x"}).tree.command == Words{"-c", "x"});
 }
 
 TEST_CASE("-c runs its argument with $SHELL, or with /bin/sh by default") {
-  CHECK(parse_valid({"job", "-c", "echo $X"}).job.command == Words{"/bin/sh", "-c", "echo $X"});
-  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/bin/zsh"}}).job.command ==
+  CHECK(parse_valid({"job", "-c", "echo $X"}).tree.command == Words{"/bin/sh", "-c", "echo $X"});
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/bin/zsh"}}).tree.command ==
         Words{"/bin/zsh", "-c", "x"});
-  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", ""}}).job.command ==
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", ""}}).tree.command ==
         Words{"/bin/sh", "-c", "x"});
   // Typical for service accounts.
-  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/usr/sbin/nologin"}}).job.command ==
+  CHECK(parse_valid({"job", "-c", "x"}, {{"SHELL", "/usr/sbin/nologin"}}).tree.command ==
         Words{"/bin/sh", "-c", "x"});
-  CHECK(parse_valid({"job", "-c", ""}).job.command == Words{"/bin/sh", "-c", ""});
+  CHECK(parse_valid({"job", "-c", ""}).tree.command == Words{"/bin/sh", "-c", ""});
   for (const Words& args : {Words{"job", "-c"}, Words{"job", "-c", "a", "b"}}) {
     CHECK(usage_error(args).code == 64);
     CHECK(contains(usage_error(args).message, "-c"));
@@ -303,7 +303,7 @@ TEST_CASE("report paths are relative to the initial working directory") {
 TEST_CASE("flock's flags are accepted without effect") {
   for (const char* const flag : {"-x", "-e", "--exclusive", "-o", "--close", "-xo"}) {
     CAPTURE(std::string(flag));
-    CHECK(set({flag}).job.command == Words{"true"});
+    CHECK(set({flag}).tree.command == Words{"true"});
   }
 }
 
@@ -311,7 +311,7 @@ TEST_CASE("flock's option names are accepted as aliases") {
   CHECK(set({"--timeout", "5"}).lock.wait == Duration::seconds(5));
   CHECK(set({"--nb"}).lock.wait == Duration());
   CHECK(set({"--nonblocking"}).lock.wait == Duration());
-  CHECK(parse_valid({"job", "--command", "a && b"}).job.command ==
+  CHECK(parse_valid({"job", "--command", "a && b"}).tree.command ==
         Words{"/bin/sh", "-c", "a && b"});
 }
 
@@ -354,20 +354,20 @@ TEST_CASE("the help and version options need no other arguments") {
     CHECK(std::get<Information>(result) == wanted);
   }
   // After NAME, they are arguments of COMMAND.
-  CHECK(parse_valid({"job", "true", "--help"}).job.command == Words{"true", "--help"});
+  CHECK(parse_valid({"job", "true", "--help"}).tree.command == Words{"true", "--help"});
 }
 
 TEST_CASE("the supervision options accept their documented choices") {
-  CHECK(set({"--leftover", "kill"}).job.leftover == core::Leftover::kill);
-  CHECK(set({"--leftover", "release"}).job.leftover == core::Leftover::release);
-  CHECK(set({"--leftover", "wait"}).job.leftover == core::Leftover::wait);
-  CHECK(set({"--pgrp", "share"}).job.group == config::Group::share);
-  CHECK(set({"--pgrp=own"}).job.group == config::Group::own);
-  CHECK(set({"--pgrp", "auto"}).job.group == config::Group::automatic);
-  CHECK(set({"--notify", "child"}).job.notify == config::Notify::child);
-  CHECK(set({}, {{"REDLOCK_RUN_NOTIFY", "off"}}).job.notify == config::Notify::off);
-  CHECK(set({"--cgroup", "auto"}).job.cgroup == "auto");
-  CHECK(set({"--cgroup", "/sys/fs/cgroup/jobs"}).job.cgroup == "/sys/fs/cgroup/jobs");
+  CHECK(set({"--leftover", "kill"}).tree.leftover == core::Leftover::kill);
+  CHECK(set({"--leftover", "release"}).tree.leftover == core::Leftover::release);
+  CHECK(set({"--leftover", "wait"}).tree.leftover == core::Leftover::wait);
+  CHECK(set({"--pgrp", "share"}).tree.group == config::Group::share);
+  CHECK(set({"--pgrp=own"}).tree.group == config::Group::own);
+  CHECK(set({"--pgrp", "auto"}).tree.group == config::Group::automatic);
+  CHECK(set({"--notify", "child"}).tree.notify == config::Notify::child);
+  CHECK(set({}, {{"REDLOCK_RUN_NOTIFY", "off"}}).tree.notify == config::Notify::off);
+  CHECK(set({"--cgroup", "auto"}).tree.cgroup == "auto");
+  CHECK(set({"--cgroup", "/sys/fs/cgroup/jobs"}).tree.cgroup == "/sys/fs/cgroup/jobs");
 }
 
 TEST_CASE("the error for an invalid choice lists the valid ones") {

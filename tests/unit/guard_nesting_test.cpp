@@ -71,7 +71,7 @@ TEST_CASE("a joined run uses the outer TTL and keeps its own grace period if it 
   set_outer_lock("lock:a");
   config::Config config = config_for("lock:a");
   config.lock.min_hold = Duration::seconds(9);
-  config.job.kill_after_given = true;
+  config.tree.kill_after_given = true;
   config.lock.timing.kill_after = Duration::seconds(2);
   const auto outer = find_outer_leases(config.lock, cli::fake_getenv);
   REQUIRE(outer.size() == 1);

@@ -106,7 +106,7 @@ TEST_CASE("a subprocess of a service notifies only with an explicit --notify") {
   for (const bool main : {true, false}) {
     for (const bool given : {true, false}) {
       Config settings = options();
-      settings.job.notify_given = given;
+      settings.tree.notify_given = given;
       NotifyFixture fixture(settings,
                             {{"SYSTEMD_EXEC_PID", main ? std::to_string(::getpid()) : "1"}});
       fixture.input(core::Begin{});
@@ -188,7 +188,7 @@ TEST_CASE("a watchdog that is invalid or for another process is ignored") {
 TEST_CASE("--notify child and off send no notifications") {
   for (const Notify notify : {Notify::child, Notify::off}) {
     Config quiet = options(Duration::infinite());
-    quiet.job.notify = notify;
+    quiet.tree.notify = notify;
     NotifyFixture fixture(quiet, {{"WATCHDOG_USEC", "1000"}});
     fixture.input(core::Begin{});
     fixture.input(core::Started{});
