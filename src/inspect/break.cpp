@@ -36,10 +36,10 @@ class BreakQuery : public client::Pipeline {
       if (problem.server_index == index) failure = problem.failure;
     }
     for (const Lock& lock : job.locks) {
-      const Lock::Server& server = lock.servers[index];
-      if (!lock.holder || !server.status || (!server.has_key() && server.status->pause)) continue;
+      const std::optional<store::LockStatus>& status = lock.servers[index].status;
+      if (!lock.holder || !status || (!status->exists && status->pause)) continue;
       // A server without the key is asked too, because it may have got one during the prompt.
-      const std::string& token = (server.has_key() ? server.status : lock.holder)->holder;
+      const std::string& token = status->exists ? status->holder : lock.holder->holder;
       const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
       send_break(store::break_command(lock.key, job.key, token, slot), lock, token);
     }
