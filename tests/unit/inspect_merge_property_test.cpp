@@ -72,13 +72,15 @@ class ServerModel {
 
   /// Returns the fencing token that the server issues in time, or 0.
   std::uint64_t acquire(const TrueRun& run) {
-    return execute(run.start, {run, Request::acquire}) ? counter_ : 0;
+    return execute(run.start, {run, Request::Kind::acquire}) ? counter_ : 0;
   }
   void raise(Ms time, std::uint64_t fence) {
     if (!is_absent(time)) counter_ = std::max(counter_, fence);
   }
-  void release(const TrueRun& run) { execute(run.end, {run, Request::release}); }
-  void roll_back(const TrueRun& attempt) { execute(attempt.start, {attempt, Request::roll_back}); }
+  void release(const TrueRun& run) { execute(run.end, {run, Request::Kind::release}); }
+  void roll_back(const TrueRun& attempt) {
+    execute(attempt.start, {attempt, Request::Kind::roll_back});
+  }
 
   /// `running` is the run that holds the lock, if any, and `fence` is its fencing token.
   JobCopy read(Ms now, const TrueRun* running, std::uint64_t fence) {
@@ -87,7 +89,8 @@ class ServerModel {
     // The holder restores its key on a server that lacks it.
     if (running != nullptr && (!holder_ || holder_->id != running->id)) {
       counter_ = std::max(counter_, fence - 1);
-      apply(std::max(running->start, std::min(fault_.until, now)), {*running, Request::acquire});
+      apply(std::max(running->start, std::min(fault_.until, now)),
+            {*running, Request::Kind::acquire});
     }
     JobCopy copy = test::empty_copy();
     const auto age = [&](Ms at) {
@@ -117,7 +120,7 @@ class ServerModel {
 
  private:
   struct Request {
-    enum Kind { acquire, release, roll_back };
+    enum class Kind { acquire, release, roll_back };
     TrueRun run;
     Kind kind;
   };
@@ -165,7 +168,7 @@ class ServerModel {
   void apply(Ms time, const Request& request) {
     const TrueRun& run = request.run;
     std::erase_if(entries_, [&run](const Entry& entry) { return entry.run.id == run.id; });
-    if (request.kind == Request::acquire) {
+    if (request.kind == Request::Kind::acquire) {
       counter_ = std::max(counter_ + 1, static_cast<std::uint64_t>(run.host_time));
       recorded_fence_ = counter_;
       holder_ = run;
@@ -173,8 +176,8 @@ class ServerModel {
     } else if (holder_ && holder_->id == run.id) {
       holder_.reset();
     }
-    if (request.kind == Request::roll_back) return;
-    const bool has_ended = request.kind == Request::release;
+    if (request.kind == Request::Kind::roll_back) return;
+    const bool has_ended = request.kind == Request::Kind::release;
     if (has_ended && run.state == RunState::success) success_at_ = clock(time);
     entries_.insert(entries_.begin(), {run, clock(time), has_ended});
     if (entries_.size() > store::kMaxHistoryEntries) entries_.pop_back();
