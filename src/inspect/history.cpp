@@ -38,6 +38,8 @@ std::string reason_of(const store::Notice& notice) {
       return fmt::format("done too early, because the clock of {} was ahead", host);
     case store::Notice::Kind::dialect:
       return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
+    case store::Notice::Kind::late:
+      return fmt::format("not started within {} (--max-delay)", printable(notice.detail));
     case store::Notice::Kind::other:
       break;
   }

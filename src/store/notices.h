@@ -25,6 +25,7 @@ struct Notice {
     other_schedule,  ///< the ID was used under the schedule in `detail`
     wrong_clock,     ///< the ID was done before its time, by the run with the token in `detail`
     dialect,         ///< the trigger reads the schedule in `detail` differently
+    late,            ///< the duration in `detail` (--max-delay) had passed
     other,           ///< no occurrence was dropped
   };
 
