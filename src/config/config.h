@@ -138,7 +138,7 @@ struct OutputConfig {
 };
 
 struct InspectConfig {
-  /// The names for --list, and for --history without a NAME, in the syntax of SCAN MATCH.
+  /// The names for an action on several jobs, in the syntax of fnmatch(3).
   std::string glob = "*";
   /// --history fails unless there was a success within this time.
   std::optional<Duration> within;

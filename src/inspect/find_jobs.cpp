@@ -25,8 +25,6 @@ constexpr std::int64_t kClockToleranceMs = 5000;
 /// 6 KiB per server.
 constexpr std::size_t kHistoriesPerPage = 500;
 constexpr std::size_t kLocksPerPage = 4000;
-/// For each server, because one cause can affect every job.
-constexpr std::ptrdiff_t kMaxProblems = 20;
 
 /// Matches the keys that start with HEAD or {HEAD, and a few others. HEAD is the prefix and the
 /// literal start of the glob. SCAN takes a single pattern, and a leading * would slow each call, so
@@ -48,13 +46,20 @@ std::string scan_pattern(const config::Config& config, bool finds_all) {
   return pattern + (finds_all ? "*:fence" : "*");
 }
 
+/// For messages.
+const char* option_of(config::Action action) {
+  if (action == config::Action::pause) return "--pause with a pattern";
+  if (action == config::Action::resume) return "--resume with a pattern";
+  return action == config::Action::list ? "--list" : "--history";
+}
+
 /// Finds the jobs on one master that have to be read. A server may have millions of other keys, and
 /// the counters of all names ever used, so these cost no script call and no memory.
 class JobScan : public KeyScan {
  public:
   /// Without `finds_all`, only the jobs that may be held or paused are found.
   JobScan(const config::Config& config, bool finds_all, Progress* progress, std::size_t index)
-      : KeyScan(scan_pattern(config, finds_all), finds_all ? "--history" : "--list",
+      : KeyScan(scan_pattern(config, finds_all), option_of(config.action),
                 config.servers.urls[index].kind == redis::Url::Kind::cluster, *progress),
         config_(config),
         finds_all_(finds_all) {}
@@ -233,14 +238,6 @@ void read_page(const config::Config& config, client::BatchClient& client, const 
     for (JobScan& scan : scans) {
       if (scan.endpoint == failed.endpoint) scan.failure = failed.failure;
     }
-  }
-}
-
-void add_new_problems(Problems& known, const Problems& problems) {
-  for (const Problem& problem : problems) {
-    if (std::ranges::count(known, problem.server_index, &Problem::server_index) < kMaxProblems &&
-        std::ranges::count(known, problem.text(), &Problem::text) == 0)
-      known.push_back(problem);
   }
 }
 

@@ -159,6 +159,8 @@ struct Job {
   RunHistory history = {};
   /// The requested occurrence, or else that of the holder, or else the most recent one.
   std::optional<Occurrence> occurrence = {};
+  /// The occurrence record of some server has a start. The record outlives the history.
+  bool has_record = false;
 
   /// One for each server whose locks, pause, history, record, counters or queue could not be read.
   Problems problems = {};

@@ -129,6 +129,8 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   job.history = merge_runs(job, copies, now);
   if (!job.has_slots_option())
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
+  job.has_record =
+      std::ranges::any_of(copies, [](const JobCopy& copy) { return !copy.occurrence_ids.empty(); });
   job.is_available = availability_of(job);
   return job;
 }

@@ -1,21 +1,25 @@
-// --pause and --resume.
+// --pause and --resume: decides whether the operand is a name or a glob, and handles a name.
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
+#include "inspect/pause_glob.h"
 #include "inspect/read_job.h"
 #include "inspect/update.h"
 #include "os/clock.h"
 #include "os/identity.h"
 #include "redis/errors.h"
 #include "report/holder_text.h"
+#include "store/keys.h"
 #include "store/pause.h"
 
 namespace redlock::inspect {
@@ -34,8 +38,7 @@ class PauseUpdate : public Update {
     update(store::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
       replaced = code == Code::ok;
       if (code != Code::held) return update(copy);
-      failure = redis::misconfigured(fmt::format(
-          "the key '{}' does not contain a pause; delete or rename it", printable(key)));
+      failure = redis::misconfigured(store::invalid_pause_text(key));
     });
   }
 
@@ -85,18 +88,19 @@ void warn_about_paused_job(const config::Config& config, client::BatchClient& cl
   }
 }
 
-}  // namespace
-
-int pause_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  if (reject_slot_name(config, client, log)) return config::kExitUsage;
+store::Holder pause_origin(const config::Config& config) {
   // Parsing yields the escaped and truncated text that other hosts will see.
-  const store::Holder origin =
-      store::parse_origin(store::format_origin({.host = os::host_name(),
-                                                .pid = ::getpid(),
-                                                .since = os::wall_ms() / 1000,
-                                                .user = os::user_name(),
-                                                .note = config.lock.note.value_or("")}))
-          .value();
+  return store::parse_origin(store::format_origin({.host = os::host_name(),
+                                                   .pid = ::getpid(),
+                                                   .since = os::wall_ms() / 1000,
+                                                   .user = os::user_name(),
+                                                   .note = config.lock.note.value_or("")}))
+      .value();
+}
+
+int pause_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
+  if (reject_slot_name(config, client, log)) return config::kExitUsage;
+  const store::Holder origin = pause_origin(config);
   const auto updates = client.query<PauseUpdate>(client::Scope::update, config, origin);
   if (const int code = require_quorum(problems_of(updates), config, log); code != 0) {
     log.error(
@@ -119,7 +123,7 @@ int pause_job(const config::Config& config, client::BatchClient& client, Log& lo
   return 0;
 }
 
-int resume_job(const config::Config& config, client::BatchClient& client, Log& log) {
+int resume_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
   const auto updates = client.query<ResumeUpdate>(client::Scope::update, config);
   if (const int code = require_quorum(problems_of(updates), config, log); code != 0) {
     log.error("the job may still be paused; repeat --resume");
@@ -138,6 +142,60 @@ int resume_job(const config::Config& config, client::BatchClient& client, Log& l
     print(printable(config.lock.name.get()) + (was_paused ? ": resumed\n" : ": not paused\n"));
   }
   return 0;
+}
+
+/// The only name that `glob` matches, if all of its wildcards are escaped.
+std::optional<std::string> escaped_name(std::string_view glob) {
+  std::string name;
+  for (std::size_t i = 0; i < glob.size(); ++i) {
+    if (glob[i] == '*' || glob[i] == '?' || glob[i] == '[') return std::nullopt;
+    if (glob[i] == '\\' && ++i == glob.size()) return std::nullopt;
+    name += glob[i];
+  }
+  return name;
+}
+
+int change_pause(const config::Config& config, client::BatchClient& client, Log& log) {
+  const bool pauses = config.action == config::Action::pause;
+  const auto by_name = pauses ? pause_by_name : resume_by_name;
+  const std::string& operand = config.lock.name.get();
+  if (operand.find_first_of("*?") == std::string::npos) return by_name(config, client, log);
+
+  // A pause applies to all slots, whatever --slots says.
+  config::Config resolved = config;
+  resolved.lock.slot_keys.clear();
+  const Job literal = read_job(resolved, client, {.waiters = false});
+  // Version 1.0.0 takes every operand as a name, so a job that has run under it has precedence.
+  if (has_ever_run(literal)) {
+    log.warning("a job has this name, so it is not used as a pattern");
+    return by_name(config, client, log);
+  }
+  const std::optional<std::string> name = escaped_name(operand);
+  if (!name || (!pauses && !literal.pause_spread.with.empty())) {
+    resolved.inspect.glob = operand;
+    const auto origin = pauses ? std::optional(pause_origin(config)) : std::nullopt;
+    return change_matching_pauses(resolved, client, literal, origin, log);
+  }
+  resolved.lock.name = LockName(*name);
+  const Result<LockKey> key = store::make_lock_key(config.lock.prefix, resolved.lock.name);
+  if (!key) {
+    log.error(key.error().message);
+    return config::kExitUsage;
+  }
+  const bool in_cluster =
+      std::ranges::count(config.servers.urls, redis::Url::Kind::cluster, &redis::Url::kind) > 0;
+  resolved.lock.key = in_cluster ? store::key_in_cluster(key.value()) : key.value();
+  return by_name(resolved, client, log);
+}
+
+}  // namespace
+
+int pause_job(const config::Config& config, client::BatchClient& client, Log& log) {
+  return change_pause(config, client, log);
+}
+
+int resume_job(const config::Config& config, client::BatchClient& client, Log& log) {
+  return change_pause(config, client, log);
 }
 
 }  // namespace redlock::inspect

@@ -1,11 +1,21 @@
 #include "inspect/problem.h"
 
+#include <algorithm>
 #include <set>
 
 #include "config/exit_code.h"
 #include "core/deadlines.h"
 
 namespace redlock::inspect {
+
+void add_new_problems(Problems& known, const Problems& problems) {
+  constexpr std::ptrdiff_t kMaxProblems = 20;
+  for (const Problem& problem : problems) {
+    if (std::ranges::count(known, problem.server_index, &Problem::server_index) < kMaxProblems &&
+        std::ranges::count(known, problem.text(), &Problem::text) == 0)
+      known.push_back(problem);
+  }
+}
 
 std::size_t blocking_count(std::size_t servers) {
   return servers - core::quorum_of(servers) + 1;

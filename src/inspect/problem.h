@@ -36,6 +36,10 @@ Problems problems_of(const std::list<Handler>& handlers) {
   return problems;
 }
 
+/// Adds the `problems` that are not `known` yet, up to a limit for each server, because one cause
+/// can affect every job.
+void add_new_problems(Problems& known, const Problems& problems);
+
 /// The smallest number of `servers` without which the others are not a quorum.
 std::size_t blocking_count(std::size_t servers);
 /// Whether a quorum of the `servers` has no problem.

@@ -7,19 +7,40 @@
 #include "redis/reply.h"
 
 namespace redlock::inspect {
+namespace {
+
+redis::Failure update_failure(const redis::Reply& reply) {
+  redis::Failure failure = redis::classify_unexpected(reply);
+  if (redis::is_key_denied(reply.text))
+    failure.reason += "; see PERMISSIONS in redlock-run-servers(7)";
+  return failure;
+}
+
+}  // namespace
 
 void Update::update(redis::Command script, OnCode on_code, Access access) {
   send(std::move(script), [this, access, on_code = std::move(on_code)](const redis::Reply& reply) {
     if (failure || (access == Access::optional && redis::is_key_denied(reply.text))) return;
     if (reply.elements.size() != 1 || reply.elements[0].kind != redis::Reply::Kind::integer) {
-      failure = redis::classify_unexpected(reply);
-      if (redis::is_key_denied(reply.text))
-        failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
+      failure = update_failure(reply);
       return;
     }
     needs_wait_ = config_.servers.wait_replicas > 0;
     if (on_code) on_code(store::scripts::Code{reply.elements[0].integer});
   });
+}
+
+void Update::update_one(redis::Command script, std::optional<redis::Failure>& error,
+                        OnReply on_reply) {
+  send(std::move(script),
+       [this, &error, on_reply = std::move(on_reply)](const redis::Reply& reply) {
+         if (reply.elements.empty() || reply.elements[0].kind != redis::Reply::Kind::integer) {
+           error = update_failure(reply);
+           return;
+         }
+         needs_wait_ = config_.servers.wait_replicas > 0;
+         on_reply(reply);
+       });
 }
 
 /// WAIT has no key and is never redirected, so it follows a batch that has found the right node.

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include "client/batch_client.h"
 #include "config/config.h"
@@ -20,6 +21,9 @@ class Update : public client::Pipeline {
   /// Sends a script whose reply is {CODE}. Any other reply sets `failure`, and `on_code` is not
   /// called. With --wait-replicas, too few acknowledgements set it as well.
   void update(redis::Command script, OnCode on_code = {}, Access access = Access::required);
+  /// Like update(), for one of several jobs and a reply of {CODE, ...}. Any other reply sets
+  /// `error`, which must outlive the query, instead of `failure`.
+  void update_one(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply);
 
   const config::Config& config() const { return config_; }
 

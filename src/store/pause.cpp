@@ -1,7 +1,11 @@
 #include "store/pause.h"
 
+#include <fmt/format.h>
+
+#include "base/printable.h"
 #include "store/keys.h"
-#include "store/scripts.h"
+#include "store/lock_status.h"
+#include "store/occurrences.h"
 
 namespace redlock::store {
 namespace {
@@ -24,6 +28,36 @@ redis::Command pause_command(const std::string& key, const Holder& origin, Durat
 
 redis::Command resume_command(const std::string& key) {
   return redis::eval_command(scripts::kSetPause, {key});
+}
+
+redis::Command glob_pause_command(const std::string& key, std::string_view glob,
+                                  std::int64_t now_ms, const Holder& origin, Duration duration) {
+  const std::int64_t ttl = duration.is_infinite() ? scripts::kPttlNoExpiry : duration.ms();
+  return redis::eval_command(
+      scripts::kSetGlobPause, {key},
+      {percent_encode(glob, " "), std::to_string(now_ms),
+       std::string(kPausePrefix) + format_origin(origin), std::to_string(ttl)});
+}
+
+redis::Command glob_resume_command(const std::string& key, std::string_view glob,
+                                   std::int64_t now_ms) {
+  return redis::eval_command(scripts::kSetGlobPause, {key},
+                             {percent_encode(glob, " "), std::to_string(now_ms)});
+}
+
+PauseReply parse_pause_reply(const redis::Reply& reply) {
+  const std::vector<redis::Reply>& parts = reply.elements;
+  PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
+  if (parts.size() != 4) return parsed;
+  // The scripts accept more values as a pause than parse_pause() does.
+  parsed.pause = {.origin = parse_pause(parts[3].text).value_or(Holder{.host = "unknown"}),
+                  .remaining = remaining_from(parts[1].integer),
+                  .glob = percent_decode(parts[2].text)};
+  return parsed;
+}
+
+std::string invalid_pause_text(std::string_view key) {
+  return fmt::format("the key '{}' does not contain a pause; delete or rename it", printable(key));
 }
 
 redis::Command notify_command(const LockKey& key) {

@@ -1,14 +1,17 @@
 // The pause of a job (--pause): the string "paused by ORIGIN" in pause_key(), which expires when
 // the pause ends. A copy occupies the lock key if that was free, so that the pause also applies to
 // older versions and to users without permission for the pause key.
+// A job can also have a pause for each glob that has matched it; see lua/set_glob_pause.lua.
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/time.h"
 #include "redis/reply.h"
+#include "store/scripts.h"
 #include "store/token.h"
 
 namespace redlock::store {
@@ -16,11 +19,38 @@ namespace redlock::store {
 /// Who has paused the job; nullopt if `value` is not a pause.
 std::optional<Holder> parse_pause(std::string_view value);
 
-/// The command that stores a pause in `key`, unless that holds something else. `duration` may be
-/// infinite. See lua/set_pause.lua for the reply.
+/// The command that replaces all pauses in `key` with one by name, unless `key` holds something
+/// else. `duration` may be infinite. See lua/set_pause.lua for the reply.
 redis::Command pause_command(const std::string& key, const Holder& origin, Duration duration);
 /// The command that deletes `key` if it holds a pause, with the same reply.
 redis::Command resume_command(const std::string& key);
+
+/// The command that adds the pause of `glob` to those in `key`, or replaces it. `now_ms` is the
+/// time since the epoch. It determines what remains of the other pauses only while one is infinite.
+redis::Command glob_pause_command(const std::string& key, std::string_view glob,
+                                  std::int64_t now_ms, const Holder& origin, Duration duration);
+/// The command that ends the pause of `glob`, or those of all globs if `key` has not had that one.
+redis::Command glob_resume_command(const std::string& key, std::string_view glob,
+                                   std::int64_t now_ms);
+
+struct GlobPause {
+  Holder origin = {};
+  /// Infinite if only --resume ends it.
+  Duration remaining = {};
+  /// Not sanitized; empty for a pause by name.
+  std::string glob = {};
+};
+
+struct PauseReply {
+  scripts::Code code = scripts::Code::not_found;
+  /// The pause in the key that ends last. Only the commands for a glob return it.
+  std::optional<GlobPause> pause = {};
+};
+/// Parses the reply to any of the four commands above. It must have at least one element.
+PauseReply parse_pause_reply(const redis::Reply& reply);
+/// The error message for a pause key that holds something else.
+std::string invalid_pause_text(std::string_view key);
+
 /// The command that notifies the first waiters for the lock `key`, if it is free.
 redis::Command notify_command(const LockKey& key);
 

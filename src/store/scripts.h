@@ -45,6 +45,7 @@ extern const char kReleaseOnceAndNotify[];
 extern const char kRecordStart[];
 extern const char kAddNotice[];
 extern const char kSetPause[];
+extern const char kSetGlobPause[];
 extern const char kForgetOccurrences[];
 extern const char kForgetArchive[];
 extern const char kForgetHistory[];

@@ -171,6 +171,7 @@ class FaultTest {
     test_effect({"--min-hold", "1h", "NAME", "true"}, {"--break", "--yes"}, {"NAME", "true"}, 0);
     test_effect({"NAME", "true"}, {"--pause", "1h"}, {"NAME", "true"}, 75);
     test_effect({"--pause", "1h", "NAME"}, {"--resume"}, {"NAME", "true"}, 0);
+    test_effect({"NAME", "true"}, {"--pause", "1h"}, {"NAME", "true"}, 75, /*glob=*/"*");
     const Args once{"--once-for", "v1", "--min-hold", "1h", "NAME", "true"};
     test_effect(once, {"--forget", "--yes"}, {"--once-for", "v1", "NAME", "false"}, 1);
     test_effect(once, {"--forget", "--yes"}, {"--history", "NAME", "--within", "1h"}, 1);
@@ -206,8 +207,9 @@ class FaultTest {
   }
 
   /// After `setup` and a successful `action`, `observer` must exit with `status`. Each invocation
-  /// replaces NAME with a new name in the same hash slot.
-  void test_effect(const Args& setup, Args action, const Args& observer, int status) {
+  /// replaces NAME with a new name in the same hash slot. `glob` is appended to that of `action`.
+  void test_effect(const Args& setup, Args action, const Args& observer, int status,
+                   const char* glob = "") {
     action.emplace_back("NAME");
     const auto named = [this](Args args) {
       std::ranges::replace(args, std::string("NAME"), "{a}" + std::to_string(names_));
@@ -216,7 +218,9 @@ class FaultTest {
     const auto prepare = [&] {
       ++names_;
       CHECK_EXIT(direct(named(setup)).run(), exit_with(0));
-      return named(action);
+      Args args = named(action);
+      args.back() += glob;
+      return args;
     };
     const auto effect = [&](const ProcessResult&) {
       return Json(direct(named(observer)).run().termination);

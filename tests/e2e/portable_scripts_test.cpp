@@ -145,6 +145,10 @@ void use_occurrences(Fleet& fleet) {
 void use_pause_and_break(Fleet& fleet) {
   const OnceJob job(fleet.options);
   fleet.run({"--pause", "1h", "job"});
+  for (const char* const duration : {"2h", "inf"}) {
+    fleet.run({"--pause", duration, "jo?"});
+    CHECK(fleet.json({"--resume", "jo?"}, 0)[0]["pause"]["ends_in_ms"] <= 3'601'000);
+  }
   CHECK(fleet.json({"--status", "job"}, 75)["state"] == "paused");
   fleet.run({"--slots", "2", "job", "true"}, 75);
   Run waiter = job.launch({"-w", "1m"}, OnceJob::kBlock).start();

@@ -99,6 +99,36 @@ TEST_CASE("released versions identify a holder with a note, and honour the pause
   }
 }
 
+TEST_CASE("released versions honour the pause of a glob, and 1.0.0 can show and end it") {
+  SKIP_UNLESS(has_released());
+  const Quorum quorum(1);
+  const auto manage = [&quorum](Version version, const ReleasedArgs& args) {
+    return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
+  };
+  CHECK_EXIT(job(Version::format3, quorum, {}, {}).run(), exit_with(0));
+  CHECK_EXIT(manage(Version::format3, {"--pause", "1h", "--note", "disk", "job"}), exit_with(0));
+  const ReleasedArgs freeze{"--pause", "2h", "--note", "deploy", "j*"};
+  CHECK_EXIT(manage(Version::current, freeze), exit_with(0));
+  for (const Version version : {Version::format1, Version::format2, Version::format3})
+    CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(75));
+  CHECK(contains(job(Version::format3, quorum, {"--slots", "2"}, {}).run().err, "note: deploy\n"));
+  CHECK(contains(manage(Version::format3, {"--status", "job"}).out, " left); note: deploy\n"));
+  CHECK_EXIT(manage(Version::current, {"--resume", "j*"}), exit_with(0));
+  CHECK(contains(manage(Version::format3, {"--status", "job"}).out, " left); note: disk\n"));
+  CHECK_EXIT(manage(Version::current, freeze), exit_with(0));
+  CHECK(manage(Version::format3, {"--resume", "job"}).out == "job: resumed\n");
+  CHECK_EXIT(job(Version::format1, quorum, {}, {}).run(), exit_with(0));
+
+  // Version 1.0.0 takes a glob as a name.
+  for (const char* const glob : {"*", "x*"})
+    CHECK_EXIT(manage(Version::format3, {"--pause", "1h", glob}), exit_with(0));
+  CHECK_EXIT(manage(Version::current, {"--pause", "1h", "x*"}), exit_with(1));
+  CHECK(manage(Version::current, {"--resume", "x*"}).out == "x*: resumed\n");
+  CHECK(manage(Version::current, {"--pause", "1h", "*"}).out.starts_with("job: paused by "));
+  CHECK(manage(Version::current, {"--resume", "*"}).out == "*: resumed\njob: resumed\n");
+  CHECK(manage(Version::format3, {"--list"}).out == "");
+}
+
 TEST_CASE("a job of a released version can be forgotten, and reappears when it runs again") {
   SKIP_UNLESS(has_released());
   for (const Version version : {Version::format1, Version::format2}) {
