@@ -9,6 +9,9 @@
 #include <cstddef>
 #include <cstdlib>
 #include <ctime>
+#include <map>
+#include <memory>
+#include <numeric>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -223,7 +226,59 @@ Result<Zone> select_zone(const char* cron_tz, const char* tz) {
   return tz != nullptr ? named_zone("TZ", tz) : system_zone();
 }
 
+/// Assumes at most one transition a day.
+class OffsetCache {
+ public:
+  explicit OffsetCache(UtcOffset zone) : zone_(std::move(zone)) {}
+
+  std::int64_t offset_at(std::int64_t time) {
+    const std::int64_t start = time - (((time % kDay) + kDay) % kDay);
+    auto found = days_.find(start);
+    if (found == days_.end()) found = days_.emplace(start, read_day(start)).first;
+    return time < found->second.transition ? found->second.before : found->second.after;
+  }
+
+ private:
+  static constexpr std::int64_t kDay = 86'400;
+  struct Day {
+    std::int64_t before;
+    std::int64_t after;
+    std::int64_t transition;
+  };
+
+  Day read_day(std::int64_t start) const {
+    Day day{zone_(start), zone_(start + kDay), start + kDay};
+    while (day.before != day.after && day.transition - start > 1) {
+      const std::int64_t middle = std::midpoint(start, day.transition);
+      (zone_(middle) == day.before ? start : day.transition) = middle;
+    }
+    return day;
+  }
+
+  UtcOffset zone_;
+  /// By the start of the day in UTC.
+  std::map<std::int64_t, Day> days_;
+};
+
+Result<UtcOffset> load_shared_zone(const std::string& name) {
+  if (is_utc_name(name)) return utc_zone();
+  if (name.empty()) return Error{"the job's time zone has no name; set CRON_TZ on its hosts"};
+  const bool is_name = is_shared_name(name) || is_posix_tz(name);
+  const Result<UtcOffset> zone = is_name ? time_zone(name.c_str(), nullptr) : Error{};
+  if (!zone) return Error{fmt::format("unknown time zone '{}'; install tzdata", printable(name))};
+  return UtcOffset([cache = std::make_shared<OffsetCache>(zone.value())](std::int64_t time) {
+    return cache->offset_at(time);
+  });
+}
+
 }  // namespace
+
+Result<UtcOffset> shared_zone(const std::string& name) {
+  static std::map<std::string, Result<UtcOffset>> zones;
+  auto found = zones.find(name);
+  if (found == zones.end()) found = zones.emplace(name, load_shared_zone(name)).first;
+  return found->second;
+}
 
 bool is_posix_tz(std::string_view text) {
   if (!skip_abbreviation(text) || !skip_time(text, kMaxOffsetHours)) return false;

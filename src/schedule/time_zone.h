@@ -30,6 +30,11 @@ inline constexpr std::size_t kMaxZoneNameBytes = 128;
 /// several names.
 std::string zone_name(const char* cron_tz, const char* tz);
 
+/// The zone with a zone_name() from another host. `name` is untrusted, so it cannot be a path.
+/// Fails if this host does not have the zone. Zones and their offsets are cached for the life of
+/// the process, because the C library reads the zone file again for each offset.
+Result<UtcOffset> shared_zone(const std::string& name);
+
 /// The tzdata name of the zone in `path`, taken from the path, its links, or the first line of
 /// `name_file`. A name counts only if the installed file of that name has the same content. For
 /// UTC and for a file without a name, returns its POSIX TZ string. Empty if there is none.

@@ -1,0 +1,40 @@
+#include "schedule/timetable.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/printable.h"
+#include "schedule/occurrence.h"
+
+namespace redlock::schedule {
+namespace {
+
+/// The argument of current_occurrence() for `time`, within the range of the calendar functions.
+std::int64_t without_look_ahead(std::int64_t time) {
+  constexpr std::int64_t kMaxTime = std::int64_t{1} << 36U;
+  return std::clamp<std::int64_t>(time, 0, kMaxTime) - kLookAheadSeconds;
+}
+
+}  // namespace
+
+Result<Timetable> Timetable::parse(const std::string& expression, const std::string& zone) {
+  Result<Cron> cron = parse_cron(expression);
+  if (!cron) {
+    return Error{fmt::format("this version cannot read the schedule '{}'; upgrade redlock-run",
+                             printable(expression))};
+  }
+  Result<UtcOffset> offset = shared_zone(zone);
+  if (!offset) return offset.error();
+  return Timetable(std::move(cron).value(), std::move(offset).value());
+}
+
+std::int64_t Timetable::first_after(std::int64_t time) const {
+  return current_occurrence(cron_, zone_, without_look_ahead(time)).next_due;
+}
+
+std::int64_t Timetable::last_until(std::int64_t time) const {
+  return current_occurrence(cron_, zone_, without_look_ahead(time)).due;
+}
+
+}  // namespace redlock::schedule
