@@ -112,7 +112,7 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 set(readers base/duration redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
   store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
   schedule/cron schedule/dialects schedule/occurrence schedule/time_zone base/files
-  store/history store/notices core/verdict os/clock)
+  store/history store/marks store/notices store/start_details core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
 target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)

@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "os/clock.h"
 #include "store/scripts.h"
+#include "store/start_details.h"
 
 namespace redlock::store {
 namespace {
@@ -31,6 +32,17 @@ std::optional<Duration> take_ms(std::string_view& text) {
   return Duration::milliseconds(*ms);
 }
 
+void set_state(HistoryEntry& run, std::string_view name) {
+  run.state = static_cast<RunState>(std::ranges::find(kStateNames, name) - kStateNames.begin());
+  if (run.state == RunState::other) run.other_name = printable(name);
+}
+
+/// Whether the ATTEMPT of the entry in `line` is 0.
+bool is_trimmed_failure(std::string_view line) {
+  take_field(line, ".");
+  return take_field(line, " #") == "0";
+}
+
 /// Parses "ID AT DURATION OUTCOME HOST:PID:SINCE". `clock` is the current time on the scale of AT.
 std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   HistoryEntry run;
@@ -45,9 +57,7 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   std::string_view result = take_field(line, " ");
   run.lost_lock = result.ends_with('!');
   if (run.lost_lock) result.remove_suffix(1);
-  const std::string_view name = take_field(result, ":");
-  run.state = static_cast<RunState>(std::ranges::find(kStateNames, name) - kStateNames.begin());
-  if (run.state == RunState::other) run.other_name = printable(name);
+  set_state(run, take_field(result, ":"));
   run.value = parse_integer<int>(result);
   if (result.starts_with(kSignalMark))
     run.forwarded_signal = parse_integer<int>(result.substr(kSignalMark.size())).value_or(0);
@@ -81,7 +91,20 @@ void History::merge(const History& other) {
   if (other.success_age && (!success_age || other.success_age < success_age)) {
     success_age = other.success_age;
   }
+  age = std::max(age, other.age);
+  if (!trimmed_failure) trimmed_failure = other.trimmed_failure;
   runs.insert(runs.end(), other.runs.begin(), other.runs.end());
+}
+
+HistoryEntry entry_of(const core::Start& start) {
+  const StartDetails details = details_of(start);
+  HistoryEntry run{.id = start.run.substr(0, kIdDigits),
+                   .origin = parse_holder(without_note(start.token)).value_or(Holder()),
+                   .value = start.value,
+                   .forwarded_signal = details.forwarded_signal};
+  if (details.took_ms) run.took = Duration::milliseconds(*details.took_ms);
+  set_state(run, start.result);
+  return run;
 }
 
 std::string format_run_end(const core::RunEnd& end) {
@@ -131,12 +154,18 @@ std::optional<History> parse_history(const redis::Reply& reply) {
   const Duration clock = current_clock(*updated_at, Duration::milliseconds(parts[1].integer), text);
   History history{
       .fence = *fence,
+      .age = clock,
       .is_full = *count > kMaxHistoryEntries * 3 / 4 || text.size() > kMaxEntriesBytes * 3 / 4};
   if (*success > Duration()) history.success_age = std::max(clock - *success, Duration());
   while (!text.empty()) {
-    std::optional<HistoryEntry> run = parse_run(take_field(text, "\n"), clock);
+    const std::string_view line = take_field(text, "\n");
+    std::optional<HistoryEntry> run = parse_run(line, clock);
     if (!run) return std::nullopt;
-    history.runs.push_back(std::move(*run));
+    if (is_trimmed_failure(line)) {
+      history.trimmed_failure = std::move(run);
+    } else {
+      history.runs.push_back(std::move(*run));
+    }
   }
   return history;
 }

@@ -70,7 +70,11 @@ struct History {
   std::uint64_t fence = 0;
   /// Time since the last successful run, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
+  /// Time since the first run that it has recorded.
+  Duration age = {};
   std::vector<HistoryEntry> runs = {};
+  /// The last failure that was trimmed from `runs`. A run of an older version deletes it.
+  std::optional<HistoryEntry> trimmed_failure = {};
   /// Old entries may have been trimmed. A failed attempt displaces one and then removes its own, so
   /// this applies from three quarters of the capacity.
   bool is_full = false;
@@ -78,6 +82,10 @@ struct History {
   /// Adds what the same server stores under the other HistoryKey.
   void merge(const History& other);
 };
+
+/// What the occurrence record says about a run. The age is not set, and the state is `running` if
+/// no end is recorded.
+HistoryEntry entry_of(const core::Start& start);
 
 /// The "DURATION OUTCOME" fields of a history entry.
 std::string format_run_end(const core::RunEnd& end);

@@ -92,7 +92,7 @@ Command acquire_command(const LeaseParameters& lease, const Request& request) {
   if (request.reads_starts) {
     Command command = with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
                                       std::to_string(request.max_starts));
-    if (!lease.details.schedule.empty()) command.emplace_back("time");
+    if (!lease.details.schedule.empty()) command.push_back(format_schedule(lease.details));
     return command;
   }
   if (!lease.has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);

@@ -44,13 +44,6 @@ std::optional<core::Start> parse_start(std::string_view text) {
   return start;
 }
 
-/// Rejects values whose sums could overflow.
-std::optional<std::int64_t> parse_stored_number(std::string_view text) {
-  constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
-  const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
-  return number && *number > -kLimit && *number < kLimit ? number : std::nullopt;
-}
-
 OccurrenceRecord invalid_record(std::string_view key) {
   return {.error = redis::failed(invalid_record_text(key)), .is_invalid = true};
 }
@@ -85,47 +78,6 @@ std::string percent_decode(std::string_view text) {
 
 std::string encode_occurrence(std::string_view id) {
   return percent_encode(id, "");
-}
-
-std::string with_details(const std::string& token, const StartDetails& details) {
-  std::string text;
-  const auto add = [&text](std::string_view name, const auto& value) {
-    text += fmt::format("{}{}={}", text.empty() ? "" : ";", name,
-                        percent_encode(fmt::to_string(value), ";[]"));
-  };
-  if (!details.schedule.empty()) {
-    add("schedule", details.schedule);
-    add("zone", details.zone);
-    add("due", details.due);
-    add("next", details.next_due);
-  }
-  if (details.clock_offset) add("offset", *details.clock_offset);
-  if (details.took_ms) add("took", *details.took_ms);
-  if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
-  std::string result = without_note(token);
-  // The token ends with :PID:SINCE.
-  if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
-  return result;
-}
-
-StartDetails details_of(const core::Start& start) {
-  std::string_view text = start.token;
-  take_field(text, "[");
-  text = take_field(text, "]");
-  StartDetails details;
-  while (!text.empty()) {
-    std::string_view value = take_field(text, ";");
-    const std::string_view name = take_field(value, "=");
-    const std::optional<std::int64_t> number = parse_stored_number(value);
-    if (name == "schedule") details.schedule = percent_decode(value);
-    if (name == "zone") details.zone = percent_decode(value);
-    if (name == "due") details.due = number.value_or(0);
-    if (name == "next") details.next_due = number.value_or(0);
-    if (name == "offset") details.clock_offset = number;
-    if (name == "took") details.took_ms = number;
-    if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);
-  }
-  return details;
 }
 
 std::string format_start(const core::Start& start) {
@@ -194,6 +146,8 @@ OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
     const std::string_view encoded = line.substr(0, line.find('\t'));
     if (encoded == kNoticesId) {
       record.notices = parse_notices(line.substr(encoded.size()));
+    } else if (encoded == kMarksId) {
+      record.marks = parse_marks(line.substr(encoded.size()));
     } else if (std::optional<Occurrence> occurrence = parse_occurrence(line)) {
       record.occurrences.push_back(std::move(*occurrence));
     } else if (id.empty() || encode_occurrence(id) == encoded) {

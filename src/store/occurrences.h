@@ -9,25 +9,11 @@
 #include "core/requests.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
+#include "store/marks.h"
 #include "store/notices.h"
+#include "store/start_details.h"
 
 namespace redlock::store {
-
-/// What an occurrence record stores with a start. Version 1.0.0 stores none of it, and neither does
-/// an archive. Times are in seconds since the epoch.
-struct StartDetails {
-  /// schedule::Cron::text() and schedule::zone_name(); empty without --schedule, or if unknown.
-  std::string schedule = {};
-  std::string zone = {};
-  /// When the occurrence and the following one are due; 0 without --schedule.
-  std::int64_t due = 0;
-  std::int64_t next_due = 0;
-  /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
-  std::optional<std::int64_t> clock_offset = {};
-  /// Set with the result: core::RunEnd::took in ms, and core::Verdict::forwarded_signal.
-  std::optional<std::int64_t> took_ms = {};
-  int forwarded_signal = 0;
-};
 
 /// The stored form of an occurrence ID, which may contain any bytes.
 std::string encode_occurrence(std::string_view id);
@@ -36,11 +22,6 @@ std::string encode_occurrence(std::string_view id);
 std::string percent_encode(std::string_view text, std::string_view reserved);
 /// The inverse, for any `reserved`.
 std::string percent_decode(std::string_view text);
-
-/// Replaces the note of `token` by `details`, as `HOST [NAME=VALUE;...]:PID:SINCE`.
-std::string with_details(const std::string& token, const StartDetails& details);
-/// The details in the token of a stored start. Unknown names are ignored.
-StartDetails details_of(const core::Start& start);
 
 /// The stored form of `start`, whose `token` must be set.
 std::string format_start(const core::Start& start);
@@ -66,6 +47,7 @@ struct OccurrenceRecord {
   std::vector<Occurrence> occurrences = {};
   /// The latest first.
   std::vector<Notice> notices = {};
+  Marks marks = {};
   /// Set if the record is unreadable or invalid.
   std::optional<redis::Failure> error = {};
   /// The `error` is that the key contains other data.

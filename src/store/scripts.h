@@ -44,6 +44,7 @@ extern const char kReleaseOnce[];
 extern const char kReleaseOnceAndNotify[];
 extern const char kRecordStart[];
 extern const char kAddNotice[];
+extern const char kSetMark[];
 extern const char kSetPause[];
 extern const char kSetGlobPause[];
 extern const char kForgetOccurrences[];

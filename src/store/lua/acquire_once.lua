@@ -9,11 +9,13 @@
 --#include lib/acquire.lua
 --#include lib/record.lua
 --#include lib/occurrence.lua
+--#include lib/marks.lua
 
 -- The lock is not acquired after this many starts by other runs. '0' means no limit.
 local LIMIT = ARGV[7]
--- Present to request the server's time.
-local WITH_TIME = ARGV[8]
+-- With --schedule: the part of this run's StartDetails that it determines. This also requests the
+-- server's time.
+local SCHEDULE = ARGV[8]
 
 local function is_finished(starts)
   local own_run, count = TOKEN:match('^%x+'), 0
@@ -23,6 +25,15 @@ local function is_finished(starts)
     if state ~= 'cancelled' and run ~= own_run then count = count + 1 end
   end
   return LIMIT ~= '0' and count >= tonumber(LIMIT)
+end
+
+-- A run that does not acquire the lock records no start. It leaves a mark if the record would
+-- otherwise lack its schedule, or the pause that has prevented the occurrence.
+local function mark_refusal(starts, paused)
+  if not paused and (starts == '' or starts:find(SCHEDULE, 1, true)) then return end
+  local name = paused and 'paused' or 'schedule'
+  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
+  if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
 end
 
 local stored = read_occurrence()
@@ -35,10 +46,11 @@ if reply[1] == OK and START ~= '' then
 else
   redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
+  if SCHEDULE and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
 -- TIME is optional. It comes last, because script replication permits no write after it.
-local time = WITH_TIME and redis.pcall('TIME')
+local time = SCHEDULE and redis.pcall('TIME')
 time = time and not is_error(time) and ('%.0f'):format(tonumber(time[1]))
 for _, value in ipairs({stored.starts, previous or '', time or '', evicted}) do
   reply[#reply + 1] = value

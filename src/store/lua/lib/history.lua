@@ -9,6 +9,9 @@
 -- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
 -- lock has slots. DURATION is '-' and AT is the start until the run records its end.
 --
+-- The last failure that was displaced is kept as an additional last entry, with ATTEMPT 0. Older
+-- versions treat it as the oldest run.
+--
 -- Creating long strings dominates the run time, so the entries are not split into a table.
 --#include lib/common.lua
 
@@ -25,16 +28,35 @@ local MAX_PROTECTED_ENTRIES = 10
 local ID_DIGITS = 8
 
 -- Removes the least recently updated entry, but not that of a run that may still hold its slot.
+-- Returns the other entries and the removed one.
 local function evict(entries)
   local head, protected = entries, ''
   for _ = 0, MAX_PROTECTED_ENTRIES do
     local rest, last = head:match('^(.*\n)([^\n]+\n)$')
     if not rest then break end
     local slot = last:match('^%S+(#%d+ )%d+ %- running')
-    if not slot or rest:find(slot, 1, true) then return rest .. protected end
+    if not slot or rest:find(slot, 1, true) then return rest .. protected, last end
     head, protected = rest, last .. protected
   end
-  return entries:match('^(.*\n)[^\n]+\n$') or ''
+  local rest = entries:match('^(.*\n)[^\n]+\n$') or ''
+  return rest, entries:sub(#rest + 1)
+end
+
+-- Applies the limits. Returns the entries and their number.
+local function trim(entries, count)
+  local failure = ''
+  local last = entries:match('^.*\n()%x+%.0[ #][^\n]*\n$')
+  if last then entries, failure, count = entries:sub(1, last - 1), entries:sub(last), count - 1 end
+  while entries ~= '' and (count > MAX_ENTRIES or #entries + #failure > MAX_ENTRIES_BYTES) do
+    local removed
+    entries, removed = evict(entries)
+    count = count - 1
+    local outcome = removed:match('^%x+%.%S+ %d+ %S+ (%a+)') or 'running'
+    if outcome ~= 'success' and outcome ~= 'running' then
+      failure = removed:gsub('%.%d+', '.0', 1)
+    end
+  end
+  return entries .. failure, count + (failure == '' and 0 or 1)
 end
 
 -- For a key whose TTL was removed or extended: the current CLOCK according to the hosts' clocks,
@@ -100,10 +122,7 @@ local function record_run(result, slot, fence)
     return
   end
 
-  entries = entries .. text:sub(offset)
-  while entries ~= '' and (count > MAX_ENTRIES or #entries > MAX_ENTRIES_BYTES) do
-    entries, count = evict(entries), count - 1
-  end
+  entries, count = trim(entries .. text:sub(offset), count)
   max_fence = math.max(tonumber(fence or 0), max_fence)
   entries = ('%.0f %.0f %.0f %.0f\n'):format(clock, max_fence, success, count) .. entries
   redis.pcall('SET', HISTORY_KEY, entries, 'PX', HISTORY_TTL_MS)

@@ -1,0 +1,18 @@
+-- Stores a mark, if the job has a valid occurrence record. Returns an error or {OK}.
+--#include lib/common.lua
+--#include lib/record.lua
+--#include lib/marks.lua
+
+local RECORD_KEY = KEYS[1]
+local NAME = ARGV[1]
+local TIME = ARGV[2]
+local VALUE = ARGV[3]
+
+local text = redis.pcall('GET', RECORD_KEY)
+if is_error(text) and not is_wrong_type(text) then return text end
+text = with_mark(text, NAME, TIME, VALUE)
+if not text then return {OK} end
+-- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+redis.call('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS)
+return {OK}

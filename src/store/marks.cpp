@@ -1,0 +1,41 @@
+#include "store/marks.h"
+
+#include <string>
+
+#include "base/text.h"
+#include "store/keys.h"
+#include "store/scripts.h"
+
+namespace redlock::store {
+namespace {
+
+constexpr std::string_view kEndlessPause = "inf";
+
+}  // namespace
+
+redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause) {
+  const std::string end = pause.end ? std::to_string(*pause.end) : std::string(kEndlessPause);
+  // The value includes the time, because the script does not replace a mark with an equal value.
+  const std::string time = std::to_string(pause.time);
+  return redis::eval_command(scripts::kSetMark, {occurrence_key(key)},
+                             {"pause_end", time, end + " " + time});
+}
+
+Marks parse_marks(std::string_view text) {
+  Marks marks;
+  for (std::string_view mark : split_words(text, "\t")) {
+    take_field(mark, "@");
+    const std::string_view name = take_field(mark, " ");
+    const std::optional<std::int64_t> time = parse_integer<std::int64_t>(take_field(mark, " "));
+    if (!time || *time < 0) continue;
+    if (name == "schedule") marks.schedule = {*time, parse_details(mark)};
+    if (name == "paused") marks.paused = {*time, parse_details(mark)};
+    if (name != "pause_end") continue;
+    const std::string_view value = take_field(mark, " ");
+    const std::optional<std::int64_t> end = parse_integer<std::int64_t>(value);
+    if (end || value == kEndlessPause) marks.pause_end = {*time, end};
+  }
+  return marks;
+}
+
+}  // namespace redlock::store

@@ -1,0 +1,48 @@
+// Marks are facts on which the due time of a job depends, but which no start records. They are
+// stored in the occurrence record; lua/lib/marks.lua defines the format. Times are in seconds since
+// the epoch, by the writer's clock.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "base/strong.h"
+#include "redis/reply.h"
+#include "store/start_details.h"
+
+namespace redlock::store {
+
+/// The encoded ID of the record's line that holds the marks.
+inline constexpr std::string_view kMarksId = "%00marks";
+
+/// A run with --schedule that did not acquire the lock.
+struct Refusal {
+  std::int64_t time = 0;
+  StartDetails details = {};
+};
+
+/// When the last pause ends or has ended. The pause key cannot tell, because it expires.
+struct PauseEnd {
+  /// When this was written, by --pause or --resume.
+  std::int64_t time = 0;
+  /// nullopt if only --resume ends the pause.
+  std::optional<std::int64_t> end = {};
+};
+
+struct Marks {
+  /// The last run whose occurrence was started by version 1.0.0, which stores no schedule, or under
+  /// another schedule.
+  std::optional<Refusal> schedule = {};
+  /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
+  std::optional<Refusal> paused = {};
+  std::optional<PauseEnd> pause_end = {};
+};
+
+/// The command that stores `pause` for the lock `key`, if that has an occurrence record.
+redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
+
+/// Parses the marks of a record, with a tab before each. Malformed and unknown ones are skipped.
+Marks parse_marks(std::string_view text);
+
+}  // namespace redlock::store

@@ -1,0 +1,64 @@
+#include "store/start_details.h"
+
+#include <fmt/format.h>
+
+#include "base/text.h"
+#include "store/occurrences.h"
+#include "store/token.h"
+
+namespace redlock::store {
+namespace {
+
+/// Rejects values whose sums could overflow.
+std::optional<std::int64_t> parse_stored_number(std::string_view text) {
+  constexpr std::int64_t kLimit = std::int64_t{1} << 48U;
+  const std::optional<std::int64_t> number = parse_integer<std::int64_t>(text);
+  return number && *number > -kLimit && *number < kLimit ? number : std::nullopt;
+}
+
+}  // namespace
+
+std::string format_schedule(const StartDetails& details) {
+  if (details.schedule.empty()) return "";
+  return fmt::format("schedule={};zone={};due={};next={}", percent_encode(details.schedule, ";[]"),
+                     percent_encode(details.zone, ";[]"), details.due, details.next_due);
+}
+
+std::string with_details(const std::string& token, const StartDetails& details) {
+  std::string text = format_schedule(details);
+  const auto add = [&text](std::string_view name, std::int64_t value) {
+    text += fmt::format("{}{}={}", text.empty() ? "" : ";", name, value);
+  };
+  if (details.clock_offset) add("offset", *details.clock_offset);
+  if (details.took_ms) add("took", *details.took_ms);
+  if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
+  std::string result = without_note(token);
+  // The token ends with :PID:SINCE.
+  if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
+  return result;
+}
+
+StartDetails parse_details(std::string_view text) {
+  StartDetails details;
+  while (!text.empty()) {
+    std::string_view value = take_field(text, ";");
+    const std::string_view name = take_field(value, "=");
+    const std::optional<std::int64_t> number = parse_stored_number(value);
+    if (name == "schedule") details.schedule = percent_decode(value);
+    if (name == "zone") details.zone = percent_decode(value);
+    if (name == "due") details.due = number.value_or(0);
+    if (name == "next") details.next_due = number.value_or(0);
+    if (name == "offset") details.clock_offset = number;
+    if (name == "took") details.took_ms = number;
+    if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);
+  }
+  return details;
+}
+
+StartDetails details_of(const core::Start& start) {
+  std::string_view text = start.token;
+  take_field(text, "[");
+  return parse_details(take_field(text, "]"));
+}
+
+}  // namespace redlock::store

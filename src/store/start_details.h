@@ -1,0 +1,37 @@
+// The details of a start, which the occurrence record stores in the note of its token.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "core/occurrence.h"
+
+namespace redlock::store {
+
+/// What an occurrence record stores with a start. Version 1.0.0 stores none of it, and neither does
+/// an archive. Times are in seconds since the epoch.
+struct StartDetails {
+  /// schedule::Cron::text() and schedule::zone_name(); empty without --schedule, or if unknown.
+  std::string schedule = {};
+  std::string zone = {};
+  /// When the occurrence and the following one are due; 0 without --schedule.
+  std::int64_t due = 0;
+  std::int64_t next_due = 0;
+  /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
+  std::optional<std::int64_t> clock_offset = {};
+  /// Set with the result: core::RunEnd::took in ms, and core::Verdict::forwarded_signal.
+  std::optional<std::int64_t> took_ms = {};
+  int forwarded_signal = 0;
+};
+
+/// Replaces the note of `token` by `details`, as `HOST [NAME=VALUE;...]:PID:SINCE`.
+std::string with_details(const std::string& token, const StartDetails& details);
+/// The details in the token of a stored start. Unknown names are ignored.
+StartDetails details_of(const core::Start& start);
+/// The part of that note that --schedule determines, and its inverse.
+std::string format_schedule(const StartDetails& details);
+StartDetails parse_details(std::string_view text);
+
+}  // namespace redlock::store
