@@ -189,7 +189,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
 int perform_inspection(const config::Config& config, client::BatchClient& client, Log& log) {
   switch (config.action) {
     case config::Action::status:
-      return inspect::show_status(config, client);
+      return inspect::show_status(config, client, log);
     case config::Action::list:
       return inspect::list_locks(config, client, log);
     case config::Action::history:

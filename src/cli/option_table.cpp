@@ -95,6 +95,12 @@ std::string report_path(Value value) {
   return path;
 }
 
+/// A preset is meant for runs, and must not make every --history write to its file.
+void store_metrics_file(Settings& settings, Value value) {
+  settings.output.metrics_file = report_path(value);
+  if (!value.is_preset()) settings.inspect.metrics_file = settings.output.metrics_file;
+}
+
 void store_verbose(Settings& settings, Value value) {
   const bool debug = value.count > 1 || value.text == "2";
   if (!debug && !value.boolean()) return;
@@ -284,6 +290,9 @@ constexpr Option kOptions[] = {
      store_action<Action::list>, kAction | kCommon},
     {kInspection, "--history", "", "show recent runs of NAME or of jobs matching GLOB",
      store_action<Action::history>, kAction | kCommon},
+    {kInspection, "--overdue", "DUR",
+     "with --history: exit 1 if a scheduled job is more\nthan DUR past its due time, otherwise 0",
+     [](Settings& s, Value v) { s.inspect.overdue = v.duration(); }, kCommon | kNoVariable},
     {kInspection, "--within", "DUR",
      "with --history: exit 0 if the job succeeded\nwithin the last DUR, otherwise 1",
      [](Settings& s, Value v) { s.inspect.within = v.duration(); }, kNoPreset},
@@ -311,7 +320,7 @@ constexpr Option kOptions[] = {
     {kGeneral, "--result-file", "FILE", "write the outcome of the run to FILE as JSON",
      [](Settings& s, Value v) { s.output.result_file = report_path(v); }},
     {kGeneral, "--metrics-file", "FILE", "write Prometheus textfile metrics to FILE",
-     [](Settings& s, Value v) { s.output.metrics_file = report_path(v); }},
+     store_metrics_file},
     {kGeneral, "--config", "FILE", "read FILE instead of the default configuration",
      [](Settings& s, Value v) { s.config_file = v.text; }, kEarly | kNotInFile},
     {kGeneral, "-h", "", "show the most common options and exit",

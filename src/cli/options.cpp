@@ -83,6 +83,9 @@ void check_action(const Settings& settings, const CommandLine& line) {
     fail(source_of(line, "yes") + " requires --break or --forget");
   if (settings.inspect.within && settings.action != history)
     fail(source_of(line, "within") + " requires --history");
+  if (settings.inspect.overdue && settings.action != history) fail("--overdue requires --history");
+  if (settings.inspect.overdue && settings.inspect.within)
+    fail(fmt::format("--overdue and {} are mutually exclusive", source_of(line, "within")));
   if (settings.action == pause && !line.name) fail(fmt::format("NAME is missing{}", kPauseUsage));
   if (settings.action != run && !line.rest.empty()) {
     fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND{}",

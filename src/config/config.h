@@ -142,6 +142,10 @@ struct InspectConfig {
   std::string glob = "*";
   /// --history fails unless there was a success within this time.
   std::optional<Duration> within;
+  /// --history fails if a job is more than this past its due time.
+  std::optional<Duration> overdue;
+  /// --metrics-file on the command line, as an absolute path; empty if it was not given.
+  std::string metrics_file;
   /// The value of --pause; may be infinite.
   Duration pause;
   /// --break and --forget do not prompt for confirmation.

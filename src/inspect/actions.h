@@ -14,13 +14,14 @@
 namespace redlock::inspect {
 
 /// --status: 0 if the lock or one of its slots is free; 75 if it is held or paused.
-int show_status(const config::Config& config, client::BatchClient& client);
+int show_status(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --list: the locks that are held or paused. 0 if the list is complete, even if empty.
 int list_locks(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --history: the runs of one job, or the last run of each job that matches the glob. With
-/// --within: 0 if every job has succeeded in that time, 1 if one has not, 69 if that is unknown.
+/// --within or --overdue, the status is that of job_check.h. 71 if --metrics-file cannot be
+/// written.
 int show_history(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --break: prompts unless --yes was given, and deletes the key wherever its holder is unchanged.

@@ -117,8 +117,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   const std::string label = printable(job.name) + ": ";
   if (!config.output.json) {
     print(status_text(job));
-    if (const std::string last = last_run_text(job.history); !last.empty())
-      print(label + last + '\n');
+    if (const std::string last = last_run_text(job); !last.empty()) print(label + last + '\n');
   }
   int code = check_forgettable(job, log);
   if (code == 0) {

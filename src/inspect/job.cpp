@@ -38,6 +38,11 @@ const Run* RunHistory::last_ended() const {
   return found == runs.end() ? nullptr : &*found;
 }
 
+const Run* RunHistory::running() const {
+  const auto found = std::ranges::find_if(runs, &Run::is_running);
+  return found == runs.end() ? nullptr : &*found;
+}
+
 Answer RunHistory::has_succeeded(Duration span) const {
   if (success_age && *success_age <= span) return Answer::yes;
   if (unconfirmed_success_age && *unconfirmed_success_age <= span) return Answer::unknown;
@@ -45,6 +50,27 @@ Answer RunHistory::has_succeeded(Duration span) const {
     return run.state == store::RunState::unrecorded && run.age <= span;
   });
   return is_hidden ? Answer::unknown : Answer::no;
+}
+
+const Run* Job::last_run() const {
+  if (schedule && schedule->unlisted_run && history.running() == nullptr)
+    return &*schedule->unlisted_run;
+  return history.runs.empty() ? nullptr : &history.runs.front();
+}
+
+const Run* Job::last_ended() const {
+  return schedule && schedule->unlisted_run ? &*schedule->unlisted_run : history.last_ended();
+}
+
+std::optional<std::int64_t> Job::last_success() const {
+  if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
+  // The time of a listed run does not depend on our clock, so rounding cannot change it between
+  // invocations.
+  for (const Run& run : history.runs) {
+    if (run.is_success() && run.age == history.success_age)
+      return run.started + run.took.value_or(Duration()).ms() / 1000;
+  }
+  return now - history.success_age->ms() / 1000;
 }
 
 void Job::mark_undecided_locks() {

@@ -16,6 +16,7 @@
 #include "store/history.h"
 #include "store/lock_status.h"
 #include "store/notices.h"
+#include "store/start_details.h"
 
 namespace redlock::inspect {
 
@@ -70,6 +71,9 @@ struct Run : store::HistoryEntry {
 
   bool is_running() const { return state == store::RunState::running; }
   bool is_success() const { return state == store::RunState::success; }
+  bool is_failure() const {
+    return !is_running() && !is_success() && state != store::RunState::unrecorded;
+  }
 };
 
 enum class Answer { yes, no, unknown };
@@ -82,6 +86,8 @@ struct RunHistory {
   /// The smallest possible time since the last success. Set only if the servers disagree, and too
   /// few of them have data to decide.
   std::optional<Duration> unconfirmed_success_age = {};
+  /// The latest run that has ended without a success, which may no longer be in `runs`.
+  std::optional<Run> last_failure = {};
   /// The notices of dropped occurrences, the latest first.
   std::vector<store::Notice> skipped = {};
   /// If false, no quorum could be read, and runs may be missing.
@@ -91,6 +97,8 @@ struct RunHistory {
   const Run* find(std::string_view run) const;
   /// The latest run that is not running; nullptr if there is none.
   const Run* last_ended() const;
+  /// The latest run that is running; nullptr if there is none.
+  const Run* running() const;
   /// Whether a run has ended successfully within the last `span`.
   Answer has_succeeded(Duration span) const;
 };
@@ -119,6 +127,39 @@ struct Occurrence {
   /// False if nothing indicates that the job has occurrences: none was requested, and the ACL
   /// denies the record.
   bool is_relevant = true;
+};
+
+/// How far a host's clock may be ahead. A run that starts earlier than this does not count for its
+/// scheduled time, and what a host has dated further in the future is ignored.
+inline constexpr std::int64_t kMaxEarlySeconds = 15LL * 60;
+
+/// The schedule of a job's latest run with --schedule, and what follows from it. Times are in
+/// seconds since the epoch; merge_schedule.cpp has the rules.
+struct Schedule {
+  /// As in store::StartDetails; not sanitized.
+  std::string expression;
+  std::string zone;
+  /// A different schedule or zone, if recent runs alternate between the two.
+  std::optional<store::StartDetails> alternative = {};
+  /// Why this host cannot compute scheduled times; printable. It then has only the stored ones.
+  std::string problem = {};
+
+  /// The scheduled time for which the job still has to succeed. If that is unknown, because of
+  /// `problem` or because a success cannot be confirmed, these are its bounds.
+  std::int64_t due = 0;
+  std::int64_t latest_due = 0;
+  /// Whether a run has started for `due`.
+  bool is_due_started = false;
+  /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
+  std::optional<std::int64_t> next = {};
+  /// Earlier times may have belonged to another schedule or a pause, so they are not missed.
+  std::int64_t valid_after = 0;
+
+  /// The latest start in the occurrence record, if the history lacks it. The record is kept longer,
+  /// as a yearly job requires.
+  std::optional<Run> unlisted_run = {};
+  /// When the last success in the record has ended.
+  std::optional<std::int64_t> last_success = {};
 };
 
 /// The names of the servers that have replied, by whether they store the pause of a job.
@@ -161,6 +202,12 @@ struct Job {
   std::optional<Occurrence> occurrence = {};
   /// The occurrence record of some server has a start. The record outlives the history.
   bool has_record = false;
+  /// nullopt if no run with --schedule is recorded.
+  std::optional<Schedule> schedule = {};
+  /// No quorum of the occurrence records could be read, so `schedule` is unreliable.
+  bool is_schedule_unknown = false;
+  /// The time of the merge, in seconds since the epoch.
+  std::int64_t now = 0;
 
   /// One for each server whose locks, pause, history, record, counters or queue could not be read.
   Problems problems = {};
@@ -168,11 +215,19 @@ struct Job {
   Problems lock_problems = {};
   /// The servers whose ACL omits the history, if the action does not require it.
   Problems history_denials = {};
+  /// One for each server whose occurrence record is invalid or denied.
+  Problems record_problems = {};
   /// An invalid occurrence record or, failing that, a denied one. An ACL may omit the record of a
   /// job that has no occurrences, so text output does not report a denial.
   std::optional<Problem> record_problem = {};
 
   const Lock& lock() const { return locks.front(); }
+  /// The latest run, and the latest that is not running, from the history or else the record;
+  /// nullptr if there is none.
+  const Run* last_run() const;
+  const Run* last_ended() const;
+  /// When the last success has ended, in seconds since the epoch.
+  std::optional<std::int64_t> last_success() const;
   /// For the actions that report availability. If that is unknown, sets the state of every lock to
   /// `unknown`, because `free` or `split` would be misleading.
   void mark_undecided_locks();

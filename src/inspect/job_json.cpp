@@ -1,6 +1,9 @@
 #include "inspect/job_json.h"
 
+#include "inspect/job_state.h"
 #include "inspect/job_text.h"
+#include "inspect/missed_times.h"
+#include "inspect/schedule_text.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 
@@ -40,6 +43,24 @@ JsonObject lock_json_with_servers(const Job& job, const Lock& lock) {
   servers.reserve(lock.servers.size());
   for (const Lock::Server& server : lock.servers) servers.push_back(server_json(job, server));
   return object.json("servers", json_array(servers));
+}
+
+std::string notice_json(const store::Notice& notice) {
+  return JsonObject()
+      .text("time", report::utc_time(notice.time))
+      .text("host", notice.host)
+      .text("occurrence", notice.subject)
+      .text("reason", store::name_of(notice.kind))
+      .text("message", skip_reason_text(notice))
+      .done();
+}
+
+std::string time_json(std::optional<std::int64_t> time) {
+  return time ? json_string(report::utc_time(*time)) : "null";
+}
+
+std::string text_or_null(const std::string& text) {
+  return text.empty() ? "null" : json_string(text);
 }
 
 }  // namespace
@@ -107,6 +128,57 @@ JsonObject run_json(const Run& run) {
 
 void add_pause(JsonObject& object, const Job& job) {
   if (job.pause) object.json("pause", report::pause_json(job.pause->origin, job.pause->remaining));
+}
+
+void add_job_state(JsonObject& object, const Job& job, Duration grace) {
+  const Schedule schedule = job.schedule.value_or(Schedule());
+  const Answer overdue = is_overdue(job, grace);
+  const bool is_due_known = job.schedule && schedule.due == schedule.latest_due &&
+                            job.history.is_complete && !job.is_schedule_unknown;
+  const std::optional<Run>& failure = job.history.last_failure;
+  object.text("job_state", name_of(state_of(job, grace)))
+      .json("schedule", text_or_null(schedule.expression))
+      .json("time_zone", text_or_null(schedule.zone))
+      .json("due", time_json(is_due_known ? std::optional(schedule.due) : std::nullopt))
+      .json("next", time_json(schedule.next));
+  if (overdue == Answer::unknown) {
+    object.json("overdue", "null");
+  } else {
+    object.flag("overdue", overdue == Answer::yes);
+  }
+  object.json("last_failure", failure ? run_json(*failure).done() : "null");
+  const std::string problem = schedule.problem.empty() ? alternation_text(job) : schedule.problem;
+  if (!problem.empty()) object.text("schedule_problem", problem);
+}
+
+void add_missed_times(JsonObject& object, const Job& job, Duration grace) {
+  std::vector<std::string> gaps;
+  for (const MissedTimes& gap : missed_times(job, grace)) {
+    gaps.push_back(JsonObject()
+                       .json("first", time_json(gap.first))
+                       .json("last", time_json(gap.last))
+                       .number("count", gap.count)
+                       .done());
+  }
+  if (!gaps.empty()) object.json("missed", json_array(gaps));
+}
+
+JsonObject history_json(const Job& job, Duration grace, bool is_complete) {
+  const RunHistory& history = job.history;
+  std::vector<std::string> runs;
+  runs.reserve(history.runs.size());
+  for (const Run& run : history.runs) runs.push_back(run_json(run).done());
+  std::vector<std::string> skipped;
+  skipped.reserve(history.skipped.size());
+  for (const store::Notice& notice : history.skipped) skipped.push_back(notice_json(notice));
+  JsonObject object = job_json(job.name, job.key);
+  object.json("last_success", time_json(job.last_success())).json("runs", json_array(runs));
+  if (!skipped.empty()) object.json("skipped", json_array(skipped));
+  if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
+  add_pause(object, job);
+  add_job_state(object, job, grace);
+  if (!is_complete) object.flag("incomplete", true);
+  return object;
 }
 
 }  // namespace redlock::inspect

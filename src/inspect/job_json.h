@@ -17,5 +17,12 @@ JsonObject run_json(const Run& run);
 
 /// Adds `pause` if the job is paused.
 void add_pause(JsonObject& object, const Job& job);
+/// Adds the state, the schedule with its times, and the last failure.
+void add_job_state(JsonObject& object, const Job& job, Duration grace);
+/// Adds the missed times. Finding them is too slow for a listing.
+void add_missed_times(JsonObject& object, const Job& job, Duration grace);
+
+/// The object of --history. `is_complete` is false if runs or, in a listing, jobs may be missing.
+JsonObject history_json(const Job& job, Duration grace, bool is_complete);
 
 }  // namespace redlock::inspect

@@ -80,6 +80,12 @@ std::string attempt_text(const Occurrence& occurrence) {
   return text + " and " + report::ending_text(occurrence.starts.front());
 }
 
+std::string run_text(const Run& run) {
+  const std::string where = run.origin.host.empty() ? "" : " on " + run.origin.host;
+  const std::string took = run.took ? " for " + format_duration(*run.took) : "";
+  return fmt::format("{}{}{}: {}", report::local_time(run.started), where, took, result_text(run));
+}
+
 }  // namespace
 
 std::string status_text(const Job& job) {
@@ -160,13 +166,40 @@ std::string result_text(const Run& run) {
   RR_UNREACHABLE();
 }
 
-std::string last_run_text(const RunHistory& history) {
-  const Run* const run = history.last_ended();
+std::string last_run_text(const Job& job) {
+  return job.last_ended() == nullptr ? "" : "last run " + run_text(*job.last_ended());
+}
+
+std::string last_failure_text(const Job& job) {
+  return job.history.last_failure ? "last failure " + run_text(*job.history.last_failure) : "";
+}
+
+std::string running_text(const Job& job) {
+  const Run* const run = job.history.running();
   if (run == nullptr) return "";
-  const std::string where = run->origin.host.empty() ? "" : " on " + run->origin.host;
-  const std::string took = run->took ? " for " + format_duration(*run->took) : "";
-  return fmt::format("last run {}{}{}: {}", report::local_time(run->started), where, took,
-                     result_text(*run));
+  return fmt::format("running on {} for {}", run->origin.host, format_duration(run->age));
+}
+
+std::string skip_reason_text(const store::Notice& notice) {
+  const std::optional<store::Holder> run = store::parse_holder(notice.detail);
+  const std::string host = run ? run->host : "an unknown host";
+  switch (notice.kind) {
+    case store::Notice::Kind::held:
+      if (!run) return "lock held by another client";
+      return fmt::format("lock {} by {} (pid {}) since {}", run->finished ? "retained" : "held",
+                         host, run->pid, report::local_time(run->since));
+    case store::Notice::Kind::other_schedule:
+      return fmt::format("started under a different schedule, '{}'", printable(notice.detail));
+    case store::Notice::Kind::wrong_clock:
+      return fmt::format("done too early, because the clock of {} was ahead", host);
+    case store::Notice::Kind::dialect:
+      return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
+    case store::Notice::Kind::late:
+      return fmt::format("not started within {} (--max-delay)", printable(notice.detail));
+    case store::Notice::Kind::other:
+      break;
+  }
+  RR_UNREACHABLE();
 }
 
 std::string occurrence_text(const Occurrence& occurrence) {

@@ -24,7 +24,14 @@ std::string partial_pause_text(const PauseSpread& spread);
 /// "ok", "exit status 3", "running".
 std::string result_text(const Run& run);
 /// The time, host and result of the last finished run; empty if there is none.
-std::string last_run_text(const RunHistory& history);
+std::string last_run_text(const Job& job);
+/// The same for the last failure.
+std::string last_failure_text(const Job& job);
+/// `running on web1 for 3m05s`; empty if the job is not running.
+std::string running_text(const Job& job);
+
+/// Why the occurrence of `notice` was skipped.
+std::string skip_reason_text(const store::Notice& notice);
 
 /// `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
 std::string occurrence_text(const Occurrence& occurrence);

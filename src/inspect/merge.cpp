@@ -21,8 +21,11 @@ void merge_problems(Job& job, const JobCopies& copies) {
       job.problems.push_back({i, copy.server, *failure});
     } else {
       add_record_problem(job.record_problem, copies, i);
+      if (copy.record.error) job.record_problems.push_back({i, copy.server, *copy.record.error});
     }
   }
+  job.is_schedule_unknown =
+      job.problems.size() + job.record_problems.size() >= blocking_count(copies.size());
 }
 
 void merge_pause(Job& job, const JobCopies& copies) {
@@ -122,7 +125,8 @@ Answer availability_of(const Job& job) {
 Job merge(const config::Config& config, std::string name, const JobCopies& copies, const Now& now) {
   Job job{.name = std::move(name),
           .key = copies.front().key,
-          .is_slot = std::ranges::any_of(copies, &JobCopy::is_slot)};
+          .is_slot = std::ranges::any_of(copies, &JobCopy::is_slot),
+          .now = now.seconds};
   merge_problems(job, copies);
   merge_pause(job, copies);
   merge_locks(config, job, copies);
@@ -131,6 +135,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
   job.has_record =
       std::ranges::any_of(copies, [](const JobCopy& copy) { return !copy.occurrence_ids.empty(); });
+  job.schedule = merge_schedule(job, copies);
   job.is_available = availability_of(job);
   return job;
 }

@@ -34,6 +34,8 @@ struct JobCopy {
   TimePoint history_read_at = {};
   /// Listings do not keep its occurrences.
   store::OccurrenceRecord record = {};
+  /// The starts of the record on which the due time depends; see recent_starts().
+  core::Starts starts = {};
   /// Occurrence IDs by HistoryEntry::id.
   std::map<std::string, std::string> occurrence_ids = {};
   /// See Job::is_slot.
@@ -65,10 +67,15 @@ struct Now {
 Job merge(const config::Config& config, std::string name, const JobCopies& copies, const Now& now);
 
 /// The parts of merge() that have their own files. `job` must have its locks, and for the
-/// occurrence also its history.
+/// occurrence and the schedule also its history.
 RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
 std::optional<Occurrence> merge_occurrence(const config::OccurrenceConfig& requested,
                                            const Job& job, const JobCopies& copies);
+std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
+
+/// The starts of `record` that merge_schedule() needs. For a job that succeeds, these are only a
+/// few.
+core::Starts recent_starts(const store::OccurrenceRecord& record);
 
 /// The occurrence of the run with this ID or token; empty if no record lists the run.
 std::string occurrence_of(const std::string& run, const JobCopies& copies);

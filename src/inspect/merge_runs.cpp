@@ -7,6 +7,7 @@
 // therefore trusted if there are others.
 #include <algorithm>
 #include <functional>
+#include <iterator>
 #include <utility>
 
 #include "core/deadlines.h"
@@ -232,6 +233,16 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
 }
 
+void set_last_failure(RunHistory& history, const Histories& copies, const Now& now) {
+  std::vector<Run> failures;
+  for (const JobCopy* copy : copies) {
+    const std::optional<store::HistoryEntry>& trimmed = copy->history.trimmed_failure;
+    if (trimmed) add_run(failures, *trimmed, now);
+  }
+  std::ranges::copy_if(history.runs, std::back_inserter(failures), &Run::is_failure);
+  if (!failures.empty()) history.last_failure = std::ranges::max(failures, {}, &Run::started);
+}
+
 /// Removes the runs that ended first, so that a long run outlasts the short ones that it overlaps.
 void limit_runs(std::vector<Run>& runs) {
   const auto rank = [](const Run& run) { return std::pair(!run.is_running(), run.age); };
@@ -269,6 +280,7 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
   std::ranges::sort(history.runs, {}, start_age);
   set_last_success(history, readable, copies.size(), now);
+  set_last_failure(history, readable, now);
   limit_runs(history.runs);
   for (Run& run : history.runs) run.occurrence = occurrence_of(run.id, copies);
   for (const JobCopy* copy : readable) {

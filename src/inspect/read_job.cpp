@@ -170,6 +170,7 @@ class JobReader : public client::Pipeline {
       if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
       index_occurrences(copy, record, !is_listing_);
+      if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record);
       if (is_listing_) record.occurrences = std::vector<store::Occurrence>();
       // A run that has started after step 2 would appear to have died.
       for (store::Occurrence& occurrence : record.occurrences) {

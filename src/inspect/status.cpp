@@ -3,9 +3,11 @@
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
+#include "inspect/job_state.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/read_job.h"
+#include "inspect/schedule_text.h"
 #include "report/occurrence_text.h"
 
 namespace redlock::inspect {
@@ -41,8 +43,10 @@ void add_occurrence(JsonObject& object, const Occurrence& occurrence) {
 void print_status_json(const Job& job) {
   JsonObject object = status_json(job);
   if (job.occurrence) add_occurrence(object, *job.occurrence);
-  const Run* const last = job.history.last_ended();
+  const Run* const last = job.last_ended();
   object.json("last_run", last == nullptr ? "null" : run_json(*last).done());
+  add_job_state(object, job, kDefaultGrace);
+  add_missed_times(object, job, kDefaultGrace);
   if (!job.history.is_complete) object.text("history_problem", history_problem(job));
   if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
   if (!job.is_complete()) object.flag("incomplete", true);
@@ -57,7 +61,13 @@ void print_status_text(const Job& job) {
   if (job.pause_spread.is_partial()) print_line(partial_pause_text(job.pause_spread));
   if (job.is_pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
   if (job.occurrence && job.occurrence->is_relevant) print_line(occurrence_text(*job.occurrence));
-  if (job.history.is_complete) return print_line(last_run_text(job.history));
+  if (job.history.is_complete) {
+    print_line(last_run_text(job));
+    const Run* const last = job.last_ended();
+    if (last == nullptr || !last->is_failure()) print_line(last_failure_text(job));
+    for (const std::string& line : schedule_lines(job, /*max_gaps=*/1)) print_line(line);
+    return;
+  }
   // In that case the table of servers has the errors.
   if (job.is_available == Answer::unknown) return;
   print_line("last run unknown; " + history_problem(job));
@@ -66,12 +76,16 @@ void print_status_text(const Job& job) {
 
 }  // namespace
 
-int show_status(const config::Config& config, client::BatchClient& client) {
+int show_status(const config::Config& config, client::BatchClient& client, Log& log) {
   Job job = read_job(config, client);
   job.mark_undecided_locks();
   (config.output.json ? print_status_json : print_status_text)(job);
   if (job.is_available == Answer::unknown || !job.is_complete())
     return exit_status(job.problems, blocking_count(job.server_count()));
+  const bool is_unknown_name = job.history.is_complete && job.last_run() == nullptr &&
+                               !job.schedule && job.is_available == Answer::yes;
+  if (is_unknown_name && !config.output.json)
+    log.warning("no runs are recorded under this name; check NAME with --history");
   return job.is_available == Answer::yes ? 0 : config::kExitHeld;
 }
 

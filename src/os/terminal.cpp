@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -62,6 +63,13 @@ std::optional<termios> modes_of(const UniqueFd& terminal) {
 bool is_dumb_terminal() {
   const char* const type = std::getenv("TERM");
   return type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
+}
+
+std::optional<std::size_t> terminal_columns(int fd) {
+  constexpr std::size_t kDefaultColumns = 80;
+  if (::isatty(fd) != 1) return std::nullopt;
+  winsize size{};
+  return ::ioctl(fd, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : kDefaultColumns;
 }
 
 bool is_foreground(int fd) {

@@ -5,12 +5,16 @@
 #include <sys/types.h>
 #include <termios.h>
 
+#include <cstddef>
 #include <optional>
 
 namespace redlock::os {
 
 /// Whether TERM is unset, empty or `dumb`, so that output must not contain escape sequences.
 bool is_dumb_terminal();
+
+/// The width of the terminal `fd`, or 80 if it has none; nullopt if `fd` is not a terminal.
+std::optional<std::size_t> terminal_columns(int fd);
 
 /// Whether this process is in the foreground process group of the terminal `fd`.
 bool is_foreground(int fd);

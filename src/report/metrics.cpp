@@ -68,11 +68,12 @@ Values parse(std::string_view text, std::string& others) {
   return values;
 }
 
+/// `text` must be printable.
 std::string escaped_label(const std::string& text) {
   std::string label;
   for (const char c : text) {
     if (c == '\\' || c == '"') label += '\\';
-    label += c == '\n' ? "\\n" : std::string(1, c);
+    label += c;
   }
   return label;
 }
@@ -83,12 +84,18 @@ std::string seconds(Duration span) {
 
 }  // namespace
 
+std::string name_label(std::string_view name) {
+  // The longest NAME, if every byte is escaped.
+  constexpr std::size_t kMaxBytes = 4096;
+  return "name=\"" + escaped_label(printable(name, kMaxBytes)) + '"';
+}
+
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
                          const core::Verdict& verdict, const config::ProcessExit& end,
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);
-  const std::string label = "name=\"" + escaped_label(printable(lock.name.get(), 1024)) + "\"";
+  const std::string label = name_label(lock.name.get());
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, label)] = std::move(value);
   };

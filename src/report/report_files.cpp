@@ -28,9 +28,6 @@
 namespace redlock::report {
 namespace {
 
-/// Returns the new content. `before` is the previous content of a shared file, otherwise empty.
-using ContentBuilder = std::function<std::string(const std::string& before)>;
-
 /// Updates of a `shared` file are serialized between runs, and each sees the previous content.
 enum class WriteMode { exclusive, shared };
 
@@ -174,6 +171,11 @@ std::optional<Error> write_report(const std::string& path, WriteMode mode,
 constexpr Duration kReportTimeout = Duration::seconds(2);
 
 }  // namespace
+
+std::optional<Error> update_metrics_file(const std::string& path,
+                                         const ContentBuilder& build_content) {
+  return write_report(path, WriteMode::shared, build_content, kReportTimeout);
+}
 
 void write_report_files(const config::Config& config, const RunResult& result, Log& log) {
   RunRecord record = result.record.value_or(RunRecord());

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -76,6 +77,9 @@ class Recorder {
 /// The content of the result file: one JSON object.
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end);
+
+/// The label `name="NAME"` of all metrics of a job.
+std::string name_label(std::string_view name);
 
 /// Returns the content `before` of the metrics file, updated for this run (metrics.cpp). Preserves
 /// the series of other locks and, if COMMAND did not run, the gauges of its last execution.

@@ -13,26 +13,26 @@ namespace {
 
 constexpr std::size_t kColumns = 80;
 
-/// Assumes valid UTF-8 and one column per code point.
-std::size_t width(std::string_view text) {
+}  // namespace
+
+std::size_t display_width(std::string_view text) {
   return static_cast<std::size_t>(std::count_if(
       text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; }));
 }
-
-}  // namespace
 
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {
   std::vector<std::size_t> widths;
   for (const auto& row : rows) {
     widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], width(row[i]));
+    for (std::size_t i = 0; i < row.size(); ++i)
+      widths[i] = std::max(widths[i], display_width(row[i]));
   }
   std::string text;
   for (const auto& row : rows) {
     std::string line(indent, ' ');
     for (std::size_t i = 0; i < row.size(); ++i) {
       line += row[i];
-      line.append(widths[i] - width(row[i]) + 2, ' ');
+      line.append(widths[i] - display_width(row[i]) + 2, ' ');
     }
     line.erase(line.find_last_not_of(' ') + 1);
     text += line + '\n';
@@ -41,13 +41,13 @@ std::string format_table(const std::vector<std::vector<std::string>>& rows, std:
 }
 
 std::string wrap(std::string_view first, std::string_view text) {
-  const std::size_t indent = width(first);
+  const std::size_t indent = display_width(first);
   std::string lines(first);
   std::size_t column = indent;
   while (!text.empty()) {
     const std::string_view word = take_field(text, " ");
     const bool begins = column == indent;
-    if (!begins && column + 1 + width(word) > kColumns) {
+    if (!begins && column + 1 + display_width(word) > kColumns) {
       lines += '\n' + std::string(indent, ' ');
       column = indent;
     } else if (!begins) {
@@ -55,7 +55,7 @@ std::string wrap(std::string_view first, std::string_view text) {
       ++column;
     }
     lines += word;
-    column += width(word);
+    column += display_width(word);
   }
   return lines + '\n';
 }

@@ -8,6 +8,9 @@
 
 namespace redlock::report {
 
+/// Assumes valid UTF-8 and one column per code point.
+std::size_t display_width(std::string_view text);
+
 /// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent = 0);
 

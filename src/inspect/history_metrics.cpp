@@ -1,0 +1,77 @@
+#include "inspect/history_metrics.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string_view>
+
+#include "base/text.h"
+#include "report/result_file.h"
+
+namespace redlock::inspect {
+namespace {
+
+constexpr std::string_view kExportMetric = "redlock_history_export_timestamp_seconds";
+constexpr std::string_view kSuccessMetric = "redlock_history_last_success_timestamp_seconds";
+constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
+constexpr std::string_view kPausedMetric = "redlock_history_paused";
+
+/// The name of the metric to which a series or a comment belongs.
+std::string_view metric_of(std::string_view line) {
+  for (const std::string_view start : {"# HELP ", "# TYPE "}) {
+    if (line.starts_with(start)) line.remove_prefix(start.size());
+  }
+  return take_field(line, " {");
+}
+
+/// Do not reword a help text: node_exporter drops a metric whose text differs between files.
+std::string gauge_text(std::string_view metric, std::string_view help, const std::string& series) {
+  if (series.empty()) return "";
+  return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{2}", metric, help, series);
+}
+
+/// A job without a success is exported with the time 0, which raises an alert. That is premature
+/// during the first day of its first run, and for a job that only a pause has made known.
+bool is_success_expected(const Job& job) {
+  const auto is_overlong = [](const Run& run) { return run.age > Duration::seconds(86'400); };
+  return job.last_ended() != nullptr || std::ranges::any_of(job.history.runs, is_overlong);
+}
+
+}  // namespace
+
+void HistoryMetrics::add(const Job& job) {
+  const std::string label = report::name_label(job.name);
+  const auto series = [&label](std::string_view metric, std::int64_t value) {
+    return fmt::format("{}{{{}}} {}\n", metric, label, value);
+  };
+  if (job.last_success() || is_success_expected(job))
+    last_success_ += series(kSuccessMetric, job.last_success().value_or(0));
+  // If the due time is unknown, its lower bound cannot hide a missed run.
+  if (job.schedule) due_ += series(kDueMetric, job.schedule->due);
+  paused_ += series(kPausedMetric, job.pause ? 1 : 0);
+}
+
+std::string HistoryMetrics::text(const std::string& before, std::int64_t now) const {
+  std::string text;
+  for (const std::string_view line : split_words(before, "\n")) {
+    const std::string_view metric = metric_of(line);
+    if (metric != kExportMetric && metric != kSuccessMetric && metric != kDueMetric &&
+        metric != kPausedMetric)
+      text.append(line) += '\n';
+  }
+  return text +
+         gauge_text(kExportMetric, "Time of the last complete export; 0: none yet.",
+                    fmt::format("{} {}\n", kExportMetric, now)) +
+         gauge_text(kSuccessMetric, "End of the last success on any host; 0: none yet.",
+                    last_success_) +
+         gauge_text(kDueMetric, "Scheduled time for which the job still has to succeed.", due_) +
+         gauge_text(kPausedMetric, "1 if the job is paused, otherwise 0.", paused_);
+}
+
+std::string HistoryMetrics::text_after_failure(const std::string& before) {
+  const bool has_export =
+      std::ranges::count(split_words(before, "\n"), kExportMetric, metric_of) > 0;
+  return has_export ? before : HistoryMetrics().text(before, 0);
+}
+
+}  // namespace redlock::inspect

@@ -1,0 +1,36 @@
+#include "inspect/job_state.h"
+
+#include <cstddef>
+
+namespace redlock::inspect {
+
+Answer is_overdue(const Job& job, Duration grace) {
+  if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
+  if (!job.schedule || job.pause) return Answer::no;
+  const std::int64_t deadline = job.now - grace.ms() / 1000;
+  if (job.schedule->due >= deadline) return Answer::no;
+  const bool is_certain = job.schedule->latest_due < deadline && !job.is_pause_unknown;
+  return is_certain ? Answer::yes : Answer::unknown;
+}
+
+JobState state_of(const Job& job, Duration grace) {
+  const Answer overdue = is_overdue(job, grace);
+  if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;
+  if (job.pause) return JobState::paused;
+  const Run* const ended = job.last_ended();
+  const bool has_failed = ended != nullptr && ended->is_failure();
+  if (overdue == Answer::yes && !(has_failed && job.schedule->is_due_started))
+    return JobState::missed;
+  if (has_failed) return JobState::failed;
+  if (job.history.running() != nullptr) return JobState::running;
+  if (job.schedule && job.schedule->latest_due < job.now) return JobState::late;
+  return ended != nullptr && ended->is_success() ? JobState::ok : JobState::unknown;
+}
+
+const char* name_of(JobState state) {
+  static constexpr const char* kNames[] = {"unknown", "paused", "missed", "failed",
+                                           "running", "late",   "ok"};
+  return kNames[static_cast<std::size_t>(state)];
+}
+
+}  // namespace redlock::inspect

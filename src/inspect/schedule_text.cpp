@@ -1,0 +1,75 @@
+#include "inspect/schedule_text.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "base/duration.h"
+#include "base/printable.h"
+#include "inspect/job_state.h"
+#include "inspect/missed_times.h"
+#include "report/format.h"
+#include "schedule/cron.h"
+
+namespace redlock::inspect {
+namespace {
+
+std::string expression_text(const std::string& expression, const std::string& zone) {
+  return fmt::format("'{}'{}", printable(expression, schedule::kMaxCronTextBytes),
+                     zone.empty() ? "" : " in " + printable(zone));
+}
+
+std::string next_run_text(const Job& job) {
+  const Schedule& schedule = *job.schedule;
+  if (!schedule.next)
+    return schedule.problem.empty() ? "" : "; next run unknown: " + schedule.problem;
+  return fmt::format("; next run {}, in {}", report::local_time(*schedule.next),
+                     format_duration(Duration::seconds(*schedule.next - job.now)));
+}
+
+std::string gap_text(const MissedTimes& gap) {
+  if (gap.count == 1) return "missed " + report::local_time(gap.first);
+  return fmt::format("missed {}{} times, from {} to {}",
+                     gap.count == kMaxMissedCount ? "at least " : "", gap.count,
+                     report::local_time(gap.first), report::local_time(gap.last));
+}
+
+}  // namespace
+
+std::string overdue_text(const Job& job) {
+  return "overdue by " + format_duration(Duration::seconds(job.now - job.schedule->due));
+}
+
+std::string undecided_text(const Job& job) {
+  if (job.is_pause_unknown) return "too few servers replied to tell whether the job is paused";
+  if (!job.schedule->problem.empty()) return job.schedule->problem;
+  return job.history.unconfirmed_success_age ? "the servers disagree about the last success"
+                                             : "the last run was not recorded";
+}
+
+std::string alternation_text(const Job& job) {
+  if (!job.schedule || !job.schedule->alternative) return "";
+  const Schedule& schedule = *job.schedule;
+  return fmt::format(
+      "recent runs alternate between the schedules {} and {}; use one schedule and zone per NAME",
+      expression_text(schedule.expression, schedule.zone),
+      expression_text(schedule.alternative->schedule, schedule.alternative->zone));
+}
+
+std::vector<std::string> schedule_lines(const Job& job, std::size_t max_gaps) {
+  if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return {};
+  const Schedule& schedule = *job.schedule;
+  std::vector lines{"schedule " + expression_text(schedule.expression, schedule.zone) +
+                    next_run_text(job)};
+  if (schedule.alternative) lines.push_back(alternation_text(job));
+  const Answer overdue = is_overdue(job, kDefaultGrace);
+  if (overdue == Answer::yes)
+    lines.push_back(overdue_text(job) + "; due " + report::local_time(schedule.due));
+  if (overdue == Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
+  std::vector<MissedTimes> gaps = missed_times(job, kDefaultGrace);
+  gaps.resize(std::min(gaps.size(), max_gaps));
+  for (const MissedTimes& gap : gaps) lines.push_back(gap_text(gap));
+  return lines;
+}
+
+}  // namespace redlock::inspect
