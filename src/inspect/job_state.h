@@ -14,6 +14,10 @@ inline constexpr Duration kDefaultGrace = Duration::seconds(15LL * 60);
 /// are not.
 Answer is_overdue(const Job& job, Duration grace);
 
+/// Whether `job` is overdue by kDefaultGrace, or its run for the due time has failed, regardless of
+/// a current pause. False if it has no schedule. A pause by pattern must not hide such a job.
+bool is_behind(const Job& job);
+
 /// A job has the first state that applies.
 enum class JobState {
   unknown,  ///< no run is recorded, or the data for the other states is incomplete
