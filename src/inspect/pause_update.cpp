@@ -133,15 +133,23 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
     pages.back().push_back(&target);
   }
   std::vector<PauseResult> results(targets.size());
+  std::vector<TimePoint> updated_at(targets.size());
   for (const auto& [nodes, pages] : pages_by_node) {
     for (const std::vector<const PauseTarget*>& page : pages) {
       const auto updates =
           client.query<PausePageUpdate>(client::Scope::update, config, origin, page);
       for (std::size_t i = 0; i < page.size(); ++i) {
-        results[static_cast<std::size_t>(page[i] - targets.data())] =
-            merge_updates(updates, i, problems);
+        const auto target = static_cast<std::size_t>(page[i] - targets.data());
+        results[target] = merge_updates(updates, i, problems);
+        updated_at[target] = os::boot_now();
       }
     }
+  }
+  const TimePoint now = os::boot_now();
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    std::optional<store::GlobPause>& pause = results[i].pause;
+    if (pause && !pause->remaining.is_infinite())
+      pause->remaining = std::max(pause->remaining - (now - updated_at[i]), Duration());
   }
   return results;
 }

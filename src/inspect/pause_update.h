@@ -32,7 +32,7 @@ struct PauseResult {
   bool is_partial = false;
   /// A pause was stored or ended.
   bool is_changed = false;
-  /// The pause that now ends last; nullopt if the job is not paused.
+  /// The pause that ends last, as of the return of update_pauses(); nullopt if there is none.
   std::optional<store::GlobPause> pause = {};
 };
 
