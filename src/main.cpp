@@ -30,6 +30,7 @@
 #include "guard/nesting.h"
 #include "inspect/actions.h"
 #include "inspect/read_job.h"
+#include "inspect/report_break.h"
 #include "inspect/report_once.h"
 #include "os/cgroup.h"
 #include "os/descriptors.h"
@@ -153,6 +154,7 @@ report::RunResult run_command(const config::Config& config, const run::ProcessCo
 void report_incidents(const config::Config& config, const run::ProcessContext& context,
                       const report::Incidents& incidents, Log& log) {
   try {
+    inspect::report_break(config, incidents, context.tls, context.signals, log);
     inspect::report_once(config, incidents, context.tls, context.signals, log);
   } catch (const std::exception& error) {
     report_exception(error, log);

@@ -10,6 +10,7 @@
 #include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "inspect/read_job.h"
+#include "os/identity.h"
 #include "store/keys.h"
 #include "store/scripts.h"
 
@@ -72,8 +73,9 @@ class BreakQuery : public client::Pipeline {
   }
 
   void record_break(const LockKey& key, const std::string& token) {
+    const std::string by = os::user_name() + "@" + os::host_name();
     for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
-      send(store::record_break_command(key, which, token), [this](const redis::Reply& reply) {
+      send(store::record_break_command(key, which, token, by), [this](const redis::Reply& reply) {
         if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
         history_error = redis::server_error_text(reply.text);
       });

@@ -119,6 +119,7 @@ JsonObject run_json(const Run& run) {
   if (run.slot > 0) object.number("slot", run.slot);
   if (!run.occurrence.empty()) object.text("occurrence", run.occurrence);
   if (run.forwarded_signal != 0) object.number("forwarded_signal", run.forwarded_signal);
+  if (run.broken_by) object.text("broken_by", run.broken_by->empty() ? "unknown" : *run.broken_by);
   return object.number("took_ms", run.took ? std::optional(run.took->ms()) : std::nullopt)
       .text("outcome", run.state_name())
       .number("exit_status", value_if(run.state == success || run.state == failure))

@@ -136,7 +136,8 @@ std::string partial_pause_text(const PauseSpread& spread) {
 
 std::string result_text(const Run& run) {
   const int value = run.value.value_or(0);
-  const std::string lost = run.lost_lock ? ", after the lock was lost" : "";
+  const std::string how = run.broken_by ? report::break_text(*run.broken_by) : "lost";
+  const std::string lost = run.lost_lock ? ", after the lock was " + how : "";
   switch (run.state) {
     case store::RunState::success:
       if (run.forwarded_signal == 0) return "ok" + lost;
@@ -150,11 +151,11 @@ std::string result_text(const Run& run) {
     case store::RunState::max_run:
       return "stopped by --max-run" + lost;
     case store::RunState::lost:
-      return "stopped: lease lost, or guard killed";
+      return run.broken_by ? "stopped: lock " + how : "stopped: lease lost, or guard killed";
     case store::RunState::survivors:
       return "stopped, but some processes could not be killed";
     case store::RunState::broken:
-      return "lock removed with --break; no end recorded";
+      return "lock " + report::break_text(run.broken_by.value_or("")) + "; no end recorded";
     case store::RunState::unknown:
       return "no end recorded: possible host or network failure";
     case store::RunState::unrecorded:

@@ -102,4 +102,8 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
              : fmt::format("all {} slots are in use; next to expire: {}", slots, text);
 }
 
+std::string break_text(const std::string& by) {
+  return by.empty() ? "removed with --break" : "removed with --break by " + by;
+}
+
 }  // namespace redlock::report

@@ -28,4 +28,7 @@ std::string pause_text(const store::Holder& origin, Duration remaining);
 /// null.
 std::string pause_json(const store::Holder& origin, Duration remaining);
 
+/// `removed with --break by USER@HOST`. `by` must be printable, and is empty if unknown.
+std::string break_text(const std::string& by);
+
 }  // namespace redlock::report

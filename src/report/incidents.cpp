@@ -118,11 +118,18 @@ void IncidentFinder::on_effect(const core::RunEffect& effect) {
   if (const auto* send = std::get_if<core::Send>(&effect))
     clocks_.on_request(*send, wall_seconds());
   if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
+  if (const auto* lost = std::get_if<core::Lost>(&effect))
+    has_lost_key_ = lost->why != core::Loss::expired;
+  if (const auto* released = std::get_if<core::Released>(&effect))
+    has_lost_key_ = has_lost_key_ || released->loss.has_value();
 }
 
 Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) const {
-  if (!occurrence_.exists()) return {};
   Incidents found{.run = lease_.config().id};
+  // A run that has joined an outer one has no entry in the history.
+  if (has_lost_key_ && !config_.lock.outer_lease)
+    found.servers_after_loss = responsive_servers(now);
+  if (!occurrence_.exists()) return found;
   for (std::optional<Incident> incident :
        {blocked(verdict, now), other_schedule(verdict), unfinished(verdict), wrong_clock(verdict),
         dialect(verdict), eviction()}) {
@@ -132,15 +139,20 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     found.all.push_back(std::move(*incident));
   }
   // After any other result there is output anyway, and the servers may be the cause.
-  if (!core::is_routine(verdict)) return found;
+  if (core::is_routine(verdict)) found.servers = responsive_servers(now);
+  return found;
+}
+
+std::vector<std::size_t> IncidentFinder::responsive_servers(TimePoint now) const {
+  std::vector<std::size_t> servers;
   for (std::size_t i = 0; i < lease_.config().servers; ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
     const bool failing = !report.awaiting_since.is_never() &&
                          !(report.reason.empty() && report.previous_reason.empty());
-    if (!silent && !failing) found.servers.push_back(i);
+    if (!silent && !failing) servers.push_back(i);
   }
-  return found;
+  return servers;
 }
 
 Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detail,

@@ -65,6 +65,8 @@ struct Incidents {
   std::string run = {};
   /// The indexes of the servers that are worth asking, because they have just replied.
   std::vector<std::size_t> servers = {};
+  /// The same, but only if the run has lost its key: their histories show whether --break was used.
+  std::vector<std::size_t> servers_after_loss = {};
 };
 
 class IncidentFinder {
@@ -88,6 +90,7 @@ class IncidentFinder {
   std::optional<Incident> early_success(const core::Verdict& verdict) const;
   std::optional<Incident> dialect(const core::Verdict& verdict) const;
   std::optional<Incident> eviction() const;
+  std::vector<std::size_t> responsive_servers(TimePoint now) const;
   /// An incident of this run's occurrence, which was not started because of `reason`.
   Incident dropped(store::Notice::Kind kind, std::string cause, std::string detail,
                    const std::string& reason) const;
@@ -99,6 +102,7 @@ class IncidentFinder {
   /// See core::Outcome::evicted.
   std::string evicted_;
   bool granted_ = false;
+  bool has_lost_key_ = false;
 };
 
 /// Whether the run must report its occurrence as dropped. This refines core::is_dropped().

@@ -51,7 +51,9 @@ bool is_full_screen() {
 std::string lost_key_text(core::Loss why, const LockKey& key) {
   if (why == core::Loss::foreign)
     return fmt::format("another client holds the key '{}' now", key.get());
-  return fmt::format("the key '{}' was deleted, or the server restarted without it", key.get());
+  return fmt::format(
+      "either --break was used, or the key '{}' was deleted, or the server restarted without it",
+      key.get());
 }
 
 }  // namespace

@@ -1,5 +1,7 @@
 #include "store/history.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <string_view>
@@ -16,6 +18,10 @@ namespace {
 
 /// In place of the value of a success. Older versions read it as no value.
 constexpr std::string_view kSignalMark = "signal=";
+
+/// In place of the user of a note, whose text then names who has used --break.
+constexpr std::string_view kBreakMark = "break";
+constexpr std::size_t kMaxBrokenByBytes = 80;
 
 /// MAX_ENTRIES_BYTES in the script.
 constexpr std::size_t kMaxEntriesBytes = 1984;
@@ -64,6 +70,12 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   std::optional<Holder> origin = parse_origin(line);
   if (!origin) return std::nullopt;
   run.origin = std::move(*origin);
+  if (std::exchange(run.origin.user, {}) == kBreakMark) {
+    run.broken_by = std::exchange(run.origin.note, {});
+  } else if (run.state == RunState::broken || (run.state == RunState::lost && run.lost_lock)) {
+    // A run never adds '!' to `lost`; the script does, after a --break.
+    run.broken_by = "";
+  }
   return run;
 }
 
@@ -115,14 +127,17 @@ std::string format_run_end(const core::RunEnd& end) {
   return end.lost_lock ? text + "!" : text;
 }
 
-redis::Command record_break_command(const LockKey& key, HistoryKey which,
-                                    const std::string& token) {
-  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)}, {token, "broken"});
+redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
+                                    const std::string& by) {
+  const std::string note = fmt::format(" [{}: {}]", kBreakMark, printable(by, kMaxBrokenByBytes));
+  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)},
+                             {token, "broken", note});
 }
 
 redis::Command record_unknown_command(const LockKey& key, HistoryKey which,
                                       const std::string& run) {
-  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)}, {run, "unknown"});
+  return redis::eval_command(scripts::kRecordBreak, {history_key(key, which)},
+                             {run, "unknown", ""});
 }
 
 std::optional<core::PastRun> parse_previous_run(std::string_view text) {

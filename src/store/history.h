@@ -60,6 +60,9 @@ struct HistoryEntry {
   bool lost_lock = false;
   /// success: see core::Verdict::forwarded_signal.
   int forwarded_signal = 0;
+  /// Set if --break is known to have removed the lock: who did it, as a printable USER@HOST, or
+  /// empty if that is not stored.
+  std::optional<std::string> broken_by = {};
 
   /// The name of `state`, as it is stored and as JSON shows it.
   std::string state_name() const;
@@ -91,8 +94,9 @@ HistoryEntry entry_of(const core::Start& start);
 std::string format_run_end(const core::RunEnd& end);
 
 /// The command that marks the run of `token` as `broken`, unless it has recorded its end.
-/// parse_holder() must accept `token`.
-redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token);
+/// parse_holder() must accept `token`. `by` is USER@HOST, and need not be sanitized.
+redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
+                                    const std::string& by);
 
 /// The same for `unknown`, after which no other run reports that `run`, a run ID, has no result.
 redis::Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);

@@ -1,12 +1,14 @@
 // --break with restricted permissions, partial failures and pauses, and its effect on the history.
 #include <doctest/doctest.h>
 #include <signal.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "os/identity.h"
 #include "support/gateway.h"
 #include "support/lock_run.h"
 #include "support/quorum.h"
@@ -81,6 +83,63 @@ TEST_CASE("the history shows a break until the holder records its end") {
     holder.wait();
     CHECK_MESSAGE(!contains(history(), "no end recorded"), history());
   }
+}
+
+TEST_CASE("the holder and the history name who has used --break") {
+  const std::string by = os::user_name() + "@" + os::host_name();
+  for (const std::size_t servers : {1U, 3U}) {
+    for (const Args& options :
+         {Args{"--slots", "1"}, Args{"--slots", "2"}, Args{"--once-for", "v1"}}) {
+      CAPTURE(servers);
+      CAPTURE(options[1]);
+      const Quorum quorum(servers);
+      Run holder = redlock(quorum, options)
+                       .args({"-q", "--ttl", "6s", "job", "sh", "-c", "echo; exec sleep 3600"})
+                       .start();
+      holder.run_until([&holder] { return !holder.out().empty(); });
+      const char* const slots = options[1] == "2" ? "2" : "1";
+      CHECK_EXIT(redlock(quorum, {"--slots", slots}).args(kBreak).run(), exit_with(0));
+      const ProcessResult result = holder.wait();
+      CHECK_EXIT(result, exit_with(122));
+      CHECK_MESSAGE(result.err.ends_with(": the lock was removed with --break by " + by + "\n"),
+                    result.err);
+      CHECK(contains(redlock(quorum, {"--history", "job"}).run().out,
+                     "stopped: lock removed with --break by " + by + "\n"));
+      const auto run = nlohmann::json::parse(
+          redlock(quorum, {"--history", "--json", "job"}).run().out)["runs"][0];
+      CHECK(run["outcome"] == "lost");
+      CHECK(run["host"] == os::host_name());
+      CHECK(run["broken_by"] == by);
+    }
+  }
+}
+
+TEST_CASE("a run that ends first reports a --break, but does not take a deleted key for one") {
+  RedisServer server;
+  const ProcessResult broken =
+      redlock(server, {"job", "sh", "-c", "\"$0\" -r \"$1\" --break --yes job; exit 3", binary(),
+                       server.url()})
+          .run();
+  CHECK_EXIT(broken, exit_with(3));
+  CHECK_MESSAGE(contains(broken.err, "the lock was removed with --break by "), broken.err);
+  CHECK(contains(redlock(server, {"--history", "job"}).run().out,
+                 "exit status 3, after the lock was removed with --break by "));
+  Run holder = start_holder(redlock(server, {}));
+  server.del(kJobKey);
+  holder.signal(SIGTERM);
+  const std::string err = holder.wait().err;
+  CHECK_MESSAGE(contains(err, "was deleted, or the server restarted without it"), err);
+  CHECK(!contains(err, "removed with --break"));
+}
+
+TEST_CASE("a full history records a --break without the name, and keeps its entries") {
+  RedisServer server;
+  const Run holder = start_holder(redlock(server, {}));
+  std::string text = server.get(kJobHistory).value() + "0a1b2c3d.1 1 5 success ";
+  text += std::string(2040 - text.size(), 'h') + ":1:2\n";
+  server.set_px(kJobHistory, text, 60'000);
+  CHECK_EXIT(redlock(server, kBreak).run(), exit_with(0));
+  CHECK(server.get(kJobHistory) == text.replace(text.find("running"), 7, "broken"));
 }
 
 TEST_CASE("--break removes a slot only if it is specified") {

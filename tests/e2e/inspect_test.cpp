@@ -242,7 +242,8 @@ TEST_CASE("the history shows a break that the holder has not noticed") {
                               "--yes", "job"})
                  .run(),
              exit_with(0));
-  CHECK(contains(redlock(server, {"--history", "job"}).run().out, "ok, after the lock was lost"));
+  CHECK(contains(redlock(server, {"--history", "job"}).run().out,
+                 "ok, after the lock was removed with --break by "));
 }
 
 }  // namespace

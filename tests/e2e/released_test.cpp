@@ -388,6 +388,43 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   CHECK(contains(once.manage({"--history"}).out, "skipped: lock held by"));
 }
 
+TEST_CASE("a --break is reported whichever version holds the lock or breaks it") {
+  SKIP_UNLESS(has_released());
+  for (const auto& pair : {std::pair(Version::format3, Version::current),
+                           std::pair(Version::current, Version::format3)}) {
+    CAPTURE(static_cast<int>(pair.first));
+    const Quorum quorum(1);
+    const TempDir dir;
+    const auto inspect = [&quorum](Version version, const ReleasedArgs& args) {
+      return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
+    };
+    Run holder =
+        job(pair.first, quorum, {"--ttl", "6s"}, {"touch", dir.file("in"), "await", dir.file("go")})
+            .start();
+    REQUIRE(wait_until([&] { return exists(dir.file("in")); }));
+    CHECK_EXIT(inspect(pair.second, {"--break", "--yes", "job"}), exit_with(0));
+    const ProcessResult result = holder.wait();
+    CHECK_EXIT(result, exit_with(122));
+    CHECK(result.err.ends_with("the lock was removed with --break\n") ==
+          (pair.first == Version::current));
+    CHECK(contains(inspect(Version::current, {"--history", "job"}).out,
+                   "stopped: lock removed with --break\n"));
+  }
+}
+
+TEST_CASE("1.0.0 reads the host and the result of a run whose entry names a --break") {
+  SKIP_UNLESS(has_released());
+  const RedisServer server;
+  CHECK_EXIT(redlock(server, {"job", "sh", "-c", "\"$0\" -r \"$1\" --break --yes job; exit 3",
+                              binary(), server.url()})
+                 .run(),
+             exit_with(3));
+  const ProcessResult result =
+      Launch({program_of(Version::format3), "-r", server.url(), "--history", "job"}).run();
+  CHECK_MESSAGE(contains(result.out, "exit status 3, after the lock was lost"), result.out);
+  CHECK(!contains(result.out, "break"));
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -7,14 +7,20 @@ local HISTORY_KEY = KEYS[1]
 local TOKEN = ARGV[1]
 -- 'broken' after --break, or 'unknown' once the missing result has been reported.
 local OUTCOME = ARGV[2]
+-- Inserted after HOST. May be empty.
+local NOTE = ARGV[3]
 
 local ID_DIGITS = 8
+local MAX_HISTORY_BYTES = 2048
 
 local text = redis.pcall('GET', HISTORY_KEY) or ''
 if is_error(text) then return text end
-local entry = '(\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s)running'
-local marked, count = text:gsub(entry, '%1' .. OUTCOME)
-if count == 0 then return {OK} end
+local entry = '\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s'
+local head, host, tail = text:match('^(.-' .. entry .. ')running([^\n]*)(:%d+:%d+\n.*)')
+if not head then return {OK} end
+local marked = head .. OUTCOME .. host .. NOTE .. tail
+-- The next run would discard a longer history as corrupt.
+if #marked > MAX_HISTORY_BYTES then marked = head .. OUTCOME .. host .. tail end
 
 -- The TTL is the clock of the history. KEEPTTL would require Redis 6.
 local ttl = redis.call('PTTL', HISTORY_KEY)

@@ -7,7 +7,8 @@
 -- successful run) and AT are on the same scale. Every update resets the key's TTL, so PTTL gives
 -- the elapsed time without the permission for TIME and without any client's clock. FENCE is the
 -- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
--- lock has slots. DURATION is '-' and AT is the start until the run records its end.
+-- lock has slots. DURATION is '-' and AT is the start until the run records its end. --break
+-- inserts ' [break: USER@HOST]' after HOST, where version 1.0.0 expects a note and ignores it.
 --
 -- The last failure that was displaced is kept as an additional last entry, with ATTEMPT 0. Older
 -- versions treat it as the oldest run.
@@ -98,13 +99,16 @@ local function record_run(result, slot, fence)
   local found = text:find('\n' .. id .. '.', 1, true)
 
   local entries, at = '', clock
+  -- The note is omitted, because it would displace other entries.
+  local origin = (TOKEN:match('@(.*)') or ''):gsub(' %[.*%]', ''):gsub('%c', '?')
   if found then
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
     -- A delayed release of a failed attempt must not remove a later attempt's entry.
     if result == '' and old_attempt ~= attempt then return end
     -- '!' marks a lost lock. A run that ends before its next renewal is unaware of a --break.
-    if text:find('^%S+ %d+ %- broken', found + 1) and result:find('^%d.*[^!]$') then
-      result = result .. '!'
+    local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
+    if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
+      result, origin = result:match('[^!]*') .. '!', old_origin
     end
     slot, count = slot or old_slot, count - 1
     -- Acquiring the key again in the same attempt keeps the start time.
@@ -114,8 +118,6 @@ local function record_run(result, slot, fence)
   end
   if result ~= '' then
     if result:find('success', 1, true) then success = clock end
-    -- The note is omitted, because it would displace other entries.
-    local origin = (TOKEN:match('@(.*)') or ''):gsub(' %[.*%]', ''):gsub('%c', '?')
     entries = ('%s%s%s %.0f %s %s\n'):format(id, attempt, slot or '', at, result, origin) .. entries
     count = count + 1
   elseif not found then

@@ -1,0 +1,58 @@
+#include "inspect/report_break.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+
+#include "client/batch_client.h"
+#include "report/holder_text.h"
+#include "store/history.h"
+
+namespace redlock::inspect {
+namespace {
+
+class BreakLookup : public client::Pipeline {
+ public:
+  BreakLookup(const LockKey& key, const std::string& run, std::size_t /*index*/)
+      : Pipeline(Routing::follow), id_(run.substr(0, store::kIdDigits)) {
+    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged})
+      send(store::history_command(key, which),
+           [this](const redis::Reply& reply) { on_history(reply); });
+  }
+
+  /// See store::HistoryEntry::broken_by.
+  std::optional<std::string> broken_by;
+
+ private:
+  void on_history(const redis::Reply& reply) {
+    const std::optional<store::History> history = store::parse_history(reply);
+    if (!history) return;
+    const auto run = std::ranges::find(history->runs, id_, &store::HistoryEntry::id);
+    if (run != history->runs.end() && run->broken_by) broken_by = run->broken_by;
+  }
+
+  const std::string id_;
+};
+
+}  // namespace
+
+void report_break(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
+                  const os::InheritedSignals& signals, Log& log) {
+  if (incidents.servers_after_loss.empty()) return;
+  redis::ServerConfig servers = config.servers;
+  servers.urls.clear();
+  for (const std::size_t index : incidents.servers_after_loss)
+    servers.urls.push_back(config.servers.urls[index]);
+  // Signals are blocked, and a failure costs only a detail.
+  core::Timing timing = config.lock.timing;
+  timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
+  client::BatchClient client(servers, timing, tls, signals);
+  // Some servers may have missed the --break, or have had no room for the name.
+  std::optional<std::string> by;
+  for (const BreakLookup& one :
+       client.query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run))
+    by = std::max(by, one.broken_by);
+  if (by) log.error("the lock was " + report::break_text(*by));
+}
+
+}  // namespace redlock::inspect
