@@ -345,26 +345,19 @@ class ServerChecks {
     const char* const setting = snapshots          ? "snapshots only"
                                 : facts_.snapshots ? "none"
                                                    : "AOF disabled, snapshot setting unknown";
-    const bool covers_ttl = config_.lock.min_uptime >= config_.lock.timing.ttl;
-    // --min-uptime protects a lease, but not a record.
-    if (config_.lock.occurrence.exists()) {
-      return add(Severity::warning, "persistence",
-                 fmt::format("{}: after a crash, {}a job can run again if no server still has its "
-                             "occurrence record; run {}",
-                             setting, covers_ttl ? "" : "a held lock can be acquired again, and ",
-                             aof_remedy()));
-    }
-    if (covers_ttl) {
-      return add(Severity::good, "persistence",
-                 "not needed for running jobs, because a restarted server is excluded from the "
-                 "quorum for one ttl; for --schedule, --once-for, --once-per and --min-hold, "
-                 "enable it in redis-cli, not in the "
-                 "configuration file: see PERSISTENCE in redlock-run-limits(7)");
-    }
+    const Duration ttl = config_.lock.timing.ttl;
+    // --min-uptime protects only a lease. The options of this invocation do not show whether other
+    // jobs depend on the remaining data.
+    const std::string lease =
+        config_.lock.min_uptime >= ttl
+            ? "--min-uptime protects only running jobs"
+            : fmt::format(
+                  "a held lock can also be acquired again, unless all hosts use --min-uptime {}",
+                  printable(ttl));
     add(Severity::warning, "persistence",
-        fmt::format("{}: after a crash, a held lock can be acquired again; use --min-uptime {} on "
-                    "all hosts, or run {}",
-                    setting, printable(config_.lock.timing.ttl), aof_remedy()));
+        fmt::format("{}: after a crash, a job can run again despite --schedule, --once-for, "
+                    "--once-per or --min-hold; {}; run {}",
+                    setting, lease, aof_remedy()));
   }
 
   void check_uptime() {

@@ -94,16 +94,19 @@ TEST_CASE("each fault produces exactly one finding") {
   }
 }
 
-TEST_CASE("missing persistence is a warning unless --min-uptime covers the ttl") {
+TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl") {
   ServerFacts facts = good_server();
   facts.info = info("uptime_in_seconds:90000\nmaxmemory_policy:noeviction\naof_enabled:0\n");
   REQUIRE(faults(facts).size() == 1);
   CHECK(faults(facts)[0].find("--min-uptime 30s") != std::string::npos);
   config::Config with_min_uptime = default_config();
   with_min_uptime.lock.min_uptime = with_min_uptime.lock.timing.ttl;
-  CHECK(faults(facts, with_min_uptime).empty());
+  REQUIRE(faults(facts, with_min_uptime).size() == 1);
+  CHECK(faults(facts, with_min_uptime)[0].find("held lock") == std::string::npos);
+  for (const config::Config& config : {default_config(), with_min_uptime})
+    CHECK(faults(facts, config)[0].find("can run again despite --schedule") != std::string::npos);
   facts.info = info("uptime_in_seconds:3\nmaxmemory_policy:noeviction\naof_enabled:0\n");
-  CHECK(faults(facts, with_min_uptime).size() == 1);
+  CHECK(faults(facts, with_min_uptime).size() == 2);
 }
 
 TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file") {
