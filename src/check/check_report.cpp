@@ -1,10 +1,13 @@
 // The output of --check, as text or JSON.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <climits>
+#include <cstdint>
 #include <cstdio>
 #include <string_view>
+#include <utility>
 
 #include "base/json.h"
 #include "base/printable.h"
@@ -51,6 +54,31 @@ std::string json_of(const ServerFindings& one) {
       .done();
 }
 
+/// The address and the database of each server, sorted so that the outputs of hosts can be
+/// compared.
+std::vector<std::pair<std::string, std::uint32_t>> databases_of(const config::Config& config) {
+  std::vector<std::pair<std::string, std::uint32_t>> databases;
+  databases.reserve(config.servers.urls.size());
+  for (const redis::Url& url : config.servers.urls) databases.emplace_back(url.address(), url.db);
+  std::ranges::sort(databases);
+  return databases;
+}
+
+std::string sharing_text(const config::Config& config) {
+  std::string text = "hosts share locks only if they use the same servers, databases and prefix:\n";
+  for (const auto& [address, db] : databases_of(config))
+    text += fmt::format("  server {}, database {}\n", address, db);
+  return text + fmt::format("  prefix '{}'\n", printable(config.lock.prefix, SIZE_MAX));
+}
+
+std::string databases_json(const config::Config& config) {
+  std::vector<std::string> all;
+  all.reserve(config.servers.urls.size());
+  for (const auto& [address, db] : databases_of(config))
+    all.push_back(JsonObject().text("url", address).number("database", db).done());
+  return json_array(all);
+}
+
 std::string sources_text(const config::Sources& sources) {
   std::string file = sources.file.empty() ? "none" : printable(sources.file, PATH_MAX);
   if (!sources.hidden_file.empty()) {
@@ -76,6 +104,8 @@ void print_findings(const config::Config& config, const std::vector<ServerFindin
     text = JsonObject()
                .json("servers", json_array(all))
                .json("findings", json_of(list))
+               .json("databases", databases_json(config))
+               .text("prefix", config.lock.prefix)
                .json("config_file", path_json(config.sources.file))
                .json("hidden_config_file", path_json(config.sources.hidden_file))
                .text("server_source", config.sources.servers)
@@ -87,7 +117,7 @@ void print_findings(const config::Config& config, const std::vector<ServerFindin
       text += text_of(one.findings);
     }
     if (!list.empty()) text += "all servers\n" + text_of(list);
-    text += sources_text(config.sources);
+    text += sharing_text(config) + sources_text(config.sources);
   }
   std::fwrite(text.data(), 1, text.size(), stdout);
 }

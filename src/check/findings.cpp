@@ -513,6 +513,9 @@ std::string summary_of(const ServerFacts& facts) {
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
   if (!redis.empty()) parts.push_back("up for " + format_duration(up));
+  // One host name can lead to different servers on different hosts.
+  const std::string id = facts.info.field("run_id");
+  if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));
   return report::comma_separated(parts);
 }
 

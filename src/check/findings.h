@@ -89,7 +89,7 @@ Finding check_sentinel_failover(std::optional<Duration> down_after, const core::
 /// be read.
 Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing);
 
-/// `redis 7.0.15, master, up for 12d01h`, as far as known.
+/// `redis 7.0.15, master, up for 12d01h, run_id 0a1b2c3d`, as far as known.
 std::string summary_of(const ServerFacts& facts);
 
 }  // namespace redlock::check

@@ -72,7 +72,7 @@ LeaseClient::LeaseClient(Url url, redis::SentinelCredentials sentinel_credential
       io_(io),
       lease_(lease),
       sinks_(std::move(sinks)),
-      name_(url_.display()),
+      name_(redis::with_database(url_.display(), url_.db)),
       sentinels_(io, url_, std::move(sentinel_credentials),
                  [this](const Sentinels::Found& found) { on_found(found); }),
       router_(url_),

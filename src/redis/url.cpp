@@ -360,6 +360,23 @@ std::string Url::display() const {
   return first;
 }
 
+std::string Url::address() const {
+  if (!endpoints.front().socket_path.empty())
+    return "unix://" + printable(endpoints.front().socket_path);
+  std::vector<std::string> nodes;
+  nodes.reserve(endpoints.size());
+  for (const Endpoint& endpoint : endpoints) nodes.push_back(endpoint.display());
+  std::ranges::sort(nodes);
+  std::string text = tls ? "rediss" : "redis";
+  if (kind != Kind::server) text += kind == Kind::sentinel ? "+sentinel" : "+cluster";
+  for (std::size_t i = 0; i < nodes.size(); ++i) text += (i == 0 ? "://" : ",") + nodes[i];
+  return kind == Kind::sentinel ? text + "/" + printable(master, 255) : text;
+}
+
+std::string with_database(const std::string& name, std::uint32_t db) {
+  return db == 0 ? name : fmt::format("{} (database {})", name, db);
+}
+
 bool is_same_server(const Url& a, const Url& b) {
   // Sentinels may watch several masters, and the URL of a cluster may lead to any of its nodes.
   if (a.kind != b.kind || a.master != b.master) return false;

@@ -45,7 +45,12 @@ struct Url {
 
   /// The name for messages; contains no credentials.
   std::string display() const;
+  /// The URL without credentials, database and query, and with its endpoints sorted.
+  std::string address() const;
 };
+
+/// Appends the database to the name of a server or node, unless it is 0.
+std::string with_database(const std::string& name, std::uint32_t db);
 
 /// Whether both refer to the same server, without resolving names and ignoring the database.
 bool is_same_server(const Url& a, const Url& b);

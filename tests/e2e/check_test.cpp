@@ -45,6 +45,36 @@ TEST_CASE("--check passes a correctly configured server and leaves no keys") {
   CHECK(server.keys().empty());
 }
 
+TEST_CASE("--check shows the servers, databases and prefix that hosts must have in common") {
+  Quorum quorum(2);
+  const auto sharing = [](const std::string& url, const StringList& options) {
+    const std::string out = check(url, options).out;
+    return out.substr(out.find("hosts share locks"));
+  };
+  const std::string url = quorum[0].url();
+  const std::string other = quorum[1].url();
+  CHECK(contains(sharing(url, {}), "  server " + url + ", database 0\n  prefix 'lock:'\n"));
+  CHECK(contains(sharing(url + "/1", {"--prefix", "a\x1b"}), ", database 1\n  prefix 'a\\x1b'\n"));
+  CHECK(sharing(url, {"-r", other}) == sharing(other, {"-r", url}));
+  CHECK(sharing(url, {"-r", other}) != sharing(url, {"-r", other + "/1"}));
+  CHECK(contains(check(url).out, "run_id " + quorum[0].info("server", "run_id").substr(0, 8)));
+  const auto json = nlohmann::json::parse(check(url + "/1", {"--json"}).out);
+  CHECK(json["databases"] == nlohmann::json::array({{{"url", url}, {"database", 1}}}));
+  CHECK(json["prefix"] == "lock:");
+  CHECK(json["servers"][0]["server"] == quorum[0].name());
+}
+
+TEST_CASE("the messages of a run name a database other than 0, and its result file does not") {
+  RedisServer server;
+  const TempDir dir;
+  const ProcessResult result =
+      redlock({"-r", server.url() + "/99", "--result-file", dir.file("result"), "job", "true"})
+          .run();
+  CHECK_MESSAGE(contains(result.err, server.name() + " (database 99): "), result.err);
+  CHECK(nlohmann::json::parse(read_file(dir.file("result")))["servers"][0]["server"] ==
+        server.name());
+}
+
 TEST_CASE("--check fails if any script of a run fails or has a wrong result, and leaves no keys") {
   namespace scripts = store::scripts;
   RedisServer server;

@@ -292,5 +292,13 @@ TEST_CASE("duplicate servers are detected without resolving names") {
   CHECK(!same("redis://a", "redis://a:6380"));
 }
 
+TEST_CASE("the address of a URL has no credentials, database or query, and sorted endpoints") {
+  const auto address = [](const char* text) { return parse_url(text).value().address(); };
+  CHECK(address("valkeys://u:secret@a/1") == "rediss://a:6379");
+  CHECK(address("redis+sentinel://:secret@b,a:1/main/2") == "redis+sentinel://a:1,b:26379/main");
+  CHECK(address("redis+cluster://b,[::1]:7") == "redis+cluster://[::1]:7,b:6379");
+  CHECK(address("unix:///run/s?password=secret") == "unix:///run/s");
+}
+
 }  // namespace
 }  // namespace redlock::redis
