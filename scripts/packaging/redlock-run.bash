@@ -83,14 +83,18 @@ _redlock_run_offer() {
   done
 }
 
-# Completes the names that `list_option` reports (held locks or all jobs), with a timeout of one second.
+# Completes the names that the options in `listings` report, with a timeout of one second for each. A listing that
+# fails may still be partly useful. Skips the names whose JSON matches `unwanted`, or has unprintable characters.
 _redlock_run_locks() {
-  local json names
-  json=$(timeout 1 "$program" "${servers[@]}" "$list_option" --json 2> /dev/null < /dev/null) || return 0
-  # Skip names that contain escaped, unprintable characters.
-  mapfile -t names < <(LC_ALL=C grep -aoE '"name" *: *"([^"\\]|\\["\\/])*"' <<< "$json" |
-    LC_ALL=C grep -avE '\\\\x[0-9a-f]{2}' |
-    LC_ALL=C sed -E 's/^"name" *: *"//; s/"$//; s/\\(.)/\1/g')
+  local json='' listing names
+  for listing in "${listings[@]}"; do
+    json+=$(timeout 1 "$program" "${servers[@]}" "$listing" --json 2> /dev/null < /dev/null) || (($? != 124)) || break
+  done
+  mapfile -t names < <(
+    LC_ALL=C grep -aoE '"name" *: *"([^"\\]|\\["\\/])*"(,"key":"([^"\\]|\\.)*","state":"paused")?' <<< "$json" |
+      LC_ALL=C grep -avE -e '\\\\x[0-9a-f]{2}' -e "$unwanted" |
+      LC_ALL=C sed -E 's/^"name" *: *"(([^"\\]|\\.)*)".*/\1/; s/\\(.)/\1/g' | LC_ALL=C sort -u
+  )
   _redlock_run_offer "${names[@]}"
 }
 
@@ -147,8 +151,9 @@ _redlock_run_option() {
       _redlock_run_unquote "$value"
       servers+=("$option" "$plain")
       ;;
-    --history | --pause | --forget) inspecting=1 list_option=--history ;;
-    --status | --list | --break | --resume | --check) inspecting=1 ;;
+    --break) inspecting=1 listings=(--list) unwanted='"state":"paused"$' ;;
+    --list) inspecting=1 listings=(--list) ;;
+    --status | --history | --pause | --resume | --forget | --check) inspecting=1 ;;
   esac
 }
 
@@ -190,7 +195,9 @@ _redlock_run() {
     words[-1]+=$part
     line=${line#"$part"}
   done
-  local value=${words[-1]} before='' kept plain quote outside kind='' inspecting='' servers=() list_option=--list
+  local value=${words[-1]} before='' kept plain quote outside kind='' inspecting='' servers=()
+  # --history omits the locks of other programs, and an ACL may deny it.
+  local listings=(--list --history) unwanted='^$'
   _redlock_run_unquote "$value"
   kept=$outside
   if [[ -z $quote ]]; then

@@ -27,7 +27,12 @@ case "$*" in
   *--list\ --json)
     printf '[%s]' "$@" >> ~/asked
     [ ! -e ~/hung ] || exec sleep 60
+    [ ! -e ~/real ] || exec ~/real "$@"
     exec cat ~/locks
+    ;;
+  *--history\ --json)
+    [ ! -e ~/hung ] || exec sleep 60
+    exec ~/real "$@"
     ;;
 esac
 printf '[%s]' "$@" > ~/ran
@@ -232,6 +237,27 @@ TEST_CASE("partially typed option values, NAME and COMMAND are completed") {
     if (kind == ShellKind::bash_alone) continue;  // COMMAND's arguments require bash-completion
     CHECK(shell.submit("job fetch ap\t") == "[job][fetch][apples]");
     CHECK(shell.submit("-n job -- fetch ap\t pe\t") == "[-n][job][--][fetch][apples][pears]");
+  }
+}
+
+TEST_CASE("all known jobs are completed, but only held locks for --break") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"pg-idle", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--min-hold", "1h", "pg-held", "true"}).run(), exit_with(0));
+  CHECK_EXIT(redlock(server, {"--pause", "1h", "pg-paused"}).run(), exit_with(0));
+  server.set_px("lock:pg-foreign", "other", 3'600'000);
+  const std::string all = "[pg-foreign][pg-held][pg-idle][pg-paused]";
+  for (const ShellKind kind : {ShellKind::bash_alone, ShellKind::zsh}) {
+    CAPTURE(static_cast<int>(kind));
+    CompletionShell shell(kind);
+    // The status is that of an incomplete listing.
+    shell.home().write(
+        "real", "#!/bin/sh\n'" + binary() + "' -r " + server.url() + " \"$@\"\nexit 69\n", 0755);
+    for (const std::string action :
+         {"--status", "--history", "--pause=1h", "--resume", "--forget", "-n"})
+      CHECK(shell.completions(action + " pg") == bracketed({action}) + all);
+    CHECK(shell.completions("--break pg") == "[--break][pg-foreign][pg-held]");
+    CHECK(shell.submit("--status pg-h\t") == "[--status][pg-held]");
   }
 }
 
