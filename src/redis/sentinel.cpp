@@ -20,7 +20,7 @@ constexpr Duration kMinGracePeriod = Duration::milliseconds(20);
 std::optional<Endpoint> parse_master_address(const Reply& reply) {
   if (reply.kind != Reply::Kind::array || reply.elements.size() != 2) return std::nullopt;
   const std::string& host = reply.elements[0].text;
-  const auto port = parse_integer<std::uint16_t>(reply.elements[1].text);
+  const auto port = parse_port(reply.elements[1].text);
   if (!port || host.empty()) return std::nullopt;
   return Endpoint{.host = host, .port = *port};
 }

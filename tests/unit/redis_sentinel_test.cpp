@@ -205,6 +205,7 @@ TEST_CASE("invalid replies and errors from a Sentinel are classified") {
       {resp::ok(), ReplyCode::misconfigured},
       {resp::array({}), ReplyCode::misconfigured},
       {resp::array({resp::bulk("h"), resp::bulk("x")}), ReplyCode::misconfigured},
+      {resp::array({resp::bulk("127.0.0.1"), resp::bulk("0")}), ReplyCode::misconfigured},
       {resp::error("ERR unknown command 'SENTINEL'"), ReplyCode::misconfigured},
       {resp::error("NOPERM no"), ReplyCode::refused},
       {resp::error("NOAUTH Authentication required."), ReplyCode::refused},
