@@ -276,13 +276,6 @@ class MasterCheck : public client::Pipeline {
   store::HistoryKey history_ = store::HistoryKey::standard;
 };
 
-bool is_local(const redis::Url& url) {
-  return std::all_of(url.endpoints.begin(), url.endpoints.end(), [](const redis::Endpoint& entry) {
-    return !entry.socket_path.empty() || entry.host == "localhost" || entry.host == "::1" ||
-           entry.host.starts_with("127.");
-  });
-}
-
 /// A script cannot create several keys in a migrating hash slot, so another key is tried then.
 std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client) {
   std::string key = config.lock.prefix + std::string(store::kScratchName);
@@ -333,7 +326,8 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   ServerFacts facts = node.facts;
   facts.certificate_expiry = node.certificate_expiry;
   facts.user = config.servers.urls[node.server_index].user;
-  facts.is_local = is_local(config.servers.urls[node.server_index]);
+  facts.is_local =
+      std::ranges::all_of(config.servers.urls[node.server_index].endpoints, redis::is_local);
   entry.summary = summary_of(facts);
   entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
   if (facts.in_cluster && (!node.replicas.empty() || facts.role.empty())) {

@@ -100,6 +100,12 @@ bool is_numeric(const std::string& host) {
   return numeric_address(host, 0).has_value();
 }
 
+bool is_local(const Endpoint& endpoint) {
+  if (!endpoint.socket_path.empty()) return true;
+  const std::deque<Address> addresses = known_addresses(endpoint);
+  return !addresses.empty() && read_address(addresses.front().storage).is_local;
+}
+
 bool is_same_server(const Endpoint& a, const Endpoint& b) {
   if (a.socket_path != b.socket_path) return false;
   if (!a.socket_path.empty()) return true;

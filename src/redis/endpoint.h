@@ -31,6 +31,9 @@ std::optional<std::uint16_t> parse_port(std::string_view digits);
 /// Whether `host` is an IPv4 or IPv6 address rather than a name.
 bool is_numeric(const std::string& host);
 
+/// Whether `endpoint` is a socket, localhost or a loopback address. Does not resolve names.
+bool is_local(const Endpoint& endpoint);
+
 /// Whether both are the same server, without resolving names.
 bool is_same_server(const Endpoint& a, const Endpoint& b);
 

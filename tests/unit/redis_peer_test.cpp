@@ -25,6 +25,15 @@ TEST_CASE("two local addresses may be the same server if the ports match") {
   CHECK(!may_be_same_server(v4, {"10.0.0.2", 6379, false}));
 }
 
+TEST_CASE("an endpoint is local if it is a socket, localhost or a loopback address") {
+  CHECK(is_local({.socket_path = "/run/redis.sock"}));
+  for (const std::string host :
+       {"localhost", "LOCALHOST", "localhost.", "127.0.0.2", "::1", "0::1"})
+    CHECK_MESSAGE(is_local({.host = host}), host);
+  for (const std::string host : {"127.example.com", "localhost.example.com", "10.0.0.1", "::2"})
+    CHECK_MESSAGE(!is_local({.host = host}), host);
+}
+
 TEST_CASE("a Unix socket may be the same server as any local port") {
   const Peer socket{"/run/redis.sock", 0, true};
   CHECK(may_be_same_server(socket, {"127.0.0.1", 6379, true}));
