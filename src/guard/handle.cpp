@@ -195,6 +195,8 @@ pid_t Handle::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
   // The guard may not have reported the pid yet.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
+  // The masks have no real-time signals; SIGRTMAX would not fit.
+  if (signal >= SIGRTMIN) return command[0];
   // Only the first instance of a signal can precede COMMAND: the next was sent after we read it.
   const std::uint64_t bit = std::uint64_t{1} << signal;
   const bool first = (std::exchange(seen_signals_, seen_signals_ | bit) & bit) == 0;

@@ -1,5 +1,6 @@
 // Signals are forwarded to the job exactly once, and the job has time to handle them.
 #include <doctest/doctest.h>
+#include <fcntl.h>
 #include <signal.h>
 
 #include <algorithm>
@@ -69,6 +70,17 @@ TEST_CASE("PIPE, TSTP, TTIN, TTOU and URG are forwarded when another process sen
     touch(dir.file("go"));
     CHECK_EXIT(run.wait(), exit_with(7));
   }
+}
+
+TEST_CASE("SIGRTMAX is forwarded when the kernel sends it") {
+  SignalLoggingJob job;
+  Run run = job.start(job.launch());
+  Pipe pipe;
+  REQUIRE(::fcntl(pipe.reader.get(), F_SETOWN, run.pid()) == 0);
+  REQUIRE(::fcntl(pipe.reader.get(), F_SETSIG, SIGRTMAX) == 0);
+  REQUIRE(::fcntl(pipe.reader.get(), F_SETFL, O_ASYNC) == 0);
+  pipe.writer.reset();
+  CHECK_EXIT(run.wait(), killed_by(SIGRTMAX));
 }
 
 TEST_CASE("a repeated signal is forwarded each time and does not escalate") {
