@@ -37,8 +37,12 @@ class PauseUpdate : public Update {
         store::pause_command(config.lock.key.get(), origin, config.inspect.pause);
     update(store::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
       replaced = code == Code::ok;
-      if (code != Code::held) return update(copy);
-      failure = redis::misconfigured(store::invalid_pause_text(key));
+      if (code == Code::held) {
+        failure = redis::misconfigured(store::invalid_pause_text(key));
+        return;
+      }
+      update(copy);
+      store_pause_end(this->config().lock.key, this->config().inspect.pause);
     });
   }
 
@@ -52,8 +56,10 @@ class ResumeUpdate : public Update {
     update(store::resume_command(store::pause_key(key)), [this, &key](Code pause) {
       update(store::resume_command(key.get()), [this, &key, pause](Code copy) {
         was_paused = pause == Code::ok || copy == Code::ok;
+        if (!was_paused) return;
+        store_pause_end(key, Duration());
         // If this fails, the waiters find out by polling.
-        if (was_paused) send(store::notify_command(key), [](const redis::Reply&) {});
+        send(store::notify_command(key), [](const redis::Reply&) {});
       });
     });
   }

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "base/text.h"
+#include "inspect/job_state.h"
 #include "inspect/update.h"
 #include "os/clock.h"
 #include "store/keys.h"
@@ -65,6 +66,8 @@ class PausePageUpdate : public Update {
     update_one(command(target, target.key.get()), job.error,
                [this, &target, &job](const redis::Reply& reply) {
                  job.add(store::parse_pause_reply(reply));
+                 if (job.is_changed && target.stores_end)
+                   store_pause_end(target.key, job.pause ? job.pause->remaining : Duration());
                  // If this fails, the waiters find out by polling.
                  if (job.is_changed && !job.pause)
                    send(store::notify_command(target.key), [](const redis::Reply&) {});
@@ -112,7 +115,10 @@ PauseResult merge_updates(const std::list<PausePageUpdate>& updates, std::size_t
 }  // namespace
 
 PauseTarget pause_target_of(const config::Config& config, const Job& job) {
-  PauseTarget target{.name = job.name, .key = job.key, .is_named = job.name == config.inspect.glob};
+  PauseTarget target{.name = job.name,
+                     .key = job.key,
+                     .is_named = job.name == config.inspect.glob,
+                     .stores_end = job.has_record && !is_behind(job)};
   for (std::size_t i = 0; i < job.server_count(); ++i) {
     if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
       target.nodes += job.lock().servers[i].name + ' ';

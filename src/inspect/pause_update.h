@@ -21,6 +21,9 @@ struct PauseTarget {
   std::string nodes = {};
   /// The glob is the job's name, so --resume also ends a pause that was set by name.
   bool is_named = false;
+  /// Whether to store the end of the pause. That would also excuse the earlier times of a job that
+  /// is already behind, and frequent deployment freezes would hide that it has stopped.
+  bool stores_end = false;
 };
 
 PauseTarget pause_target_of(const config::Config& config, const Job& job);

@@ -3,8 +3,10 @@
 #include <string>
 #include <utility>
 
+#include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
+#include "store/marks.h"
 
 namespace redlock::inspect {
 namespace {
@@ -41,6 +43,13 @@ void Update::update_one(redis::Command script, std::optional<redis::Failure>& er
          needs_wait_ = config_.servers.wait_replicas > 0;
          on_reply(reply);
        });
+}
+
+void Update::store_pause_end(const LockKey& key, Duration remaining) {
+  const std::int64_t now_ms = os::wall_ms();
+  store::PauseEnd pause{.time = now_ms / 1000};
+  if (!remaining.is_infinite()) pause.end = (now_ms + remaining.ms()) / 1000;
+  send(store::pause_end_command(key, pause), [](const redis::Reply&) {});
 }
 
 /// WAIT has no key and is never redirected, so it follows a batch that has found the right node.

@@ -25,6 +25,10 @@ class Update : public client::Pipeline {
   /// `error`, which must outlive the query, instead of `failure`.
   void update_one(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply);
 
+  /// Records that the pause of the lock `key` ends after `remaining`, which excuses the scheduled
+  /// times until then. An error is ignored, because an ACL may omit the occurrence record.
+  void store_pause_end(const LockKey& key, Duration remaining);
+
   const config::Config& config() const { return config_; }
 
  private:
