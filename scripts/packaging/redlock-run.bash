@@ -21,7 +21,8 @@ declare -gA _redlock_run_options=(
   [--result-file]=FILE [--metrics-file]=FILE [--json]=''
   [-q]='' [--quiet]='' [-v]='' [--verbose]=''
   [-x]='' [-e]='' [--exclusive]='' [-o]='' [--close]=''
-  [--status]='' [--list]='' [--history]='' [--within]=ANY [--break]='' [--yes]='' [--check]=''
+  [--status]='' [--list]='' [--history]='' [--overdue]=ANY [--within]=ANY
+  [--break]='' [--yes]='' [--check]=''
   [--pause]=ANY [--resume]='' [--forget]='' [--note]=ANY
 )
 

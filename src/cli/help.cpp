@@ -43,7 +43,7 @@ std::string long_help() {
   std::string text = R"(redlock-run [OPTION]... NAME [--] COMMAND [ARG]...
 redlock-run [OPTION]... NAME -c 'SHELL COMMAND'
 redlock-run [OPTION]... --status NAME | --list [GLOB] | --break NAME | --check
-redlock-run [OPTION]... --history [NAME | GLOB] [--within DUR]
+redlock-run [OPTION]... --history [NAME | GLOB] [--overdue DUR | --within DUR]
 redlock-run [OPTION]... --pause DUR {NAME | GLOB} | --resume {NAME | GLOB}
 redlock-run [OPTION]... --forget NAME
 

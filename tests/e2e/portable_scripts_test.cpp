@@ -82,6 +82,7 @@ void use_history(Fleet& fleet) {
   CHECK(fleet.outcomes("plain") == Args{"success", "failure", "success"});
   for (int i = 0; i < 20; ++i) fleet.run({"plain", "false"}, 1);
   CHECK(fleet.outcomes("plain") == Args(20, "failure"));
+  CHECK(contains(fleet.first().get("{lock:plain}:history{}:fence").value(), ".0 "));
   fleet.run({"--history", "plain", "--within", "1h"});
   fleet.run({"--once-per", "1h", "plain", "true"});
   fleet.run({"plain", "true"}, 75);
@@ -138,6 +139,9 @@ void use_occurrences(Fleet& fleet) {
   CHECK(job.starts() == expected);
   fleet.run({"--schedule", "@yearly", "yearly", "true"});
   fleet.run({"--schedule", "@yearly", "yearly", "false"});
+  fleet.run({"--pause", "1h", "yearly"});
+  fleet.run({"--schedule", "* * * * *", "yearly", "true"}, 75);
+  CHECK(fleet.json({"--history", "yearly"})["schedule"] == "* * * * *");
   fleet.forget();
   CHECK_EXIT(job.run("a", "false"), exit_with(1));
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/virtual_time.h"
 #include "support/gateway.h"
 #include "support/job_log.h"
 #include "support/lock_run.h"
@@ -423,6 +424,54 @@ TEST_CASE("1.0.0 reads the host and the result of a run whose entry names a --br
       Launch({program_of(Version::format3), "-r", server.url(), "--history", "job"}).run();
   CHECK_MESSAGE(contains(result.out, "exit status 3, after the lock was lost"), result.out);
   CHECK(!contains(result.out, "break"));
+}
+
+TEST_CASE("a job is monitored although 1.0.0 starts and pauses it") {
+  SKIP_UNLESS(has_released());
+  RedisServer server;
+  VirtualTime time(server);
+  const auto old = [&time](const ReleasedArgs& args) {
+    return time.launch(args, program_of(Version::format3)).run();
+  };
+  const ReleasedArgs line{"-q", "--schedule", "30 2 * * *", "job", "true"};
+  CHECK_EXIT(old(line), exit_with(0));
+  server.reset_counters();
+  CHECK_EXIT(time.run(line), exit_with(0));
+  CHECK(server.script_calls() == 1);
+  CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
+
+  time.advance_to(VirtualTime::kDay);
+  CHECK_EXIT(old(line), exit_with(0));
+  CHECK_EXIT(old({"--pause", "2d", "job"}), exit_with(0));
+  time.advance_to(2 * VirtualTime::kDay);
+  CHECK_EXIT(time.run(line), exit_with(75));
+  CHECK_EXIT(old({"--resume", "job"}), exit_with(0));
+  CHECK(time.history("job")["due"] == "2030-01-10T02:30:00Z");
+
+  // The end that is stored with this pause must not disable the monitoring.
+  CHECK_EXIT(time.run({"--pause", "inf", "job"}), exit_with(0));
+  CHECK_EXIT(old({"--resume", "job"}), exit_with(0));
+  time.advance_to(3 * VirtualTime::kDay + VirtualTime::kHour);
+  CHECK(time.monitor() == exit_with(1));
+  CHECK(contains(old({"--status", "job"}).out, "occurrence '2030-01-08T02:30': done"));
+  CHECK(old({"--history"}).err == "");
+}
+
+TEST_CASE("the released versions read and extend a history that keeps an old failure") {
+  SKIP_UNLESS(has_released());
+  for (const Version version : {Version::format2, Version::format3}) {
+    const Quorum quorum(1);
+    CHECK_EXIT(job(Version::current, quorum, {}, {"exit", "3"}).run(), exit_with(3));
+    for (int i = 0; i < 21; ++i)
+      CHECK_EXIT(job(Version::current, quorum, {}, {}).run(), exit_with(0));
+    for (const Version reader : {version, Version::current}) {
+      const ProcessResult history =
+          Launch({program_of(reader)}).args(quorum.arguments()).args({"--history", "job"}).run();
+      CHECK_EXIT(history, exit_with(0));
+      CHECK(std::ranges::count(history.out, '\n') == 21);
+      CHECK_EXIT(job(version, quorum, {}, {}).run(), exit_with(0));
+    }
+  }
 }
 
 }  // namespace

@@ -1,0 +1,342 @@
+// --history and --status show the jobs that did not run, and --overdue reports them.
+#include <doctest/doctest.h>
+
+#include <sstream>
+#include <string>
+#include <vector>
+
+#include "e2e/once_job.h"
+#include "e2e/virtual_time.h"
+#include "support/cluster.h"
+#include "support/quorum.h"
+#include "support/sentinel_group.h"
+#include "support/terminal.h"
+
+TEST_SUITE_BEGIN("overdue");
+
+namespace redlock::test::overdue {
+namespace {
+
+using Json = nlohmann::json;
+
+constexpr std::int64_t kMinute = VirtualTime::kMinute;
+constexpr std::int64_t kHour = VirtualTime::kHour;
+constexpr std::int64_t kDay = VirtualTime::kDay;
+const std::string kDaily = "30 2 * * *";
+
+void cron(const VirtualTime& time, const std::string& name, const std::string& schedule = kDaily,
+          int status = 0) {
+  const std::string script = "exit " + std::to_string(status);
+  CHECK_EXIT(time.run({"-q", "--schedule", schedule, name, "-c", script}), exit_with(status));
+}
+
+/// Returns once the job is running. It ends with the returned object.
+Run start_long_run(const VirtualTime& time, const std::string& name) {
+  Run run =
+      time.launch({"--ttl", "10m", "--schedule", kDaily, name, "-c", "echo on; sleep 600"}).start();
+  run.run_until([&run] { return !run.out().empty(); });
+  return run;
+}
+
+std::vector<std::string> lines_in(const std::string& text) {
+  std::vector<std::string> lines;
+  std::istringstream stream(text);
+  for (std::string line; std::getline(stream, line);) lines.push_back(line);
+  return lines;
+}
+
+void check_reports_stopped_job(VirtualTime time) {
+  cron(time, "backup");
+  cron(time, "monthly", "30 2 7 * *");
+  CHECK_EXIT(time.run({"plain", "true"}), exit_with(0));
+  time.advance_to(kDay + 14 * kMinute);
+  const ProcessResult late = time.run({"-q", "--history", "--overdue", "15m"});
+  CHECK_EXIT(late, exit_with(0));
+  CHECK(late.out + late.err == "");
+  CHECK(time.history("backup")["job_state"] == "late");
+
+  time.advance_to(kDay + 16 * kMinute);
+  const ProcessResult missed = time.run({"-q", "--history", "--overdue", "15m"});
+  CHECK_EXIT(missed, exit_with(1));
+  CHECK(missed.out.starts_with("backup: overdue by 16m"));
+  CHECK(contains(missed.out, "; due 2030-01-08 02:30:00; last run 2030-01-07 02:30:"));
+  CHECK(lines_in(missed.out).size() == 1);
+  CHECK(missed.err == "");
+  CHECK_EXIT(time.run({"--history", "backup", "--overdue", "15m"}), exit_with(1));
+  CHECK_EXIT(time.run({"--history", "--overdue", "1h"}), exit_with(0));
+  CHECK(time.run({"--history", "m*", "--overdue", "15m"}).out ==
+        "monthly: not overdue; due 2030-02-07 02:30:00\n");
+
+  CHECK_EXIT(time.run({"--pause", "2d", "backup"}), exit_with(0));
+  CHECK(time.monitor() == exit_with(0));
+  time.advance_to(3 * kDay + kHour);
+  CHECK(time.history("backup")["due"] == "2030-01-11T02:30:00Z");
+}
+
+TEST_CASE("a job that stops is reported after the grace period, and no other job") {
+  SUBCASE("one server") {
+    RedisServer server;
+    check_reports_stopped_job(VirtualTime(server));
+  }
+  SUBCASE("a quorum with a server down") {
+    Quorum quorum(3);
+    quorum[0].kill9();
+    check_reports_stopped_job({quorum.arguments(), {&quorum[1], &quorum[2]}});
+  }
+  SUBCASE("Sentinel") {
+    SentinelGroup group({.replicas = 1});
+    check_reports_stopped_job({{"-r", group.url()}, {&group.master()}});
+  }
+  SUBCASE("Cluster") {
+    Cluster cluster(3);
+    check_reports_stopped_job(
+        {{"-r", cluster.url()}, {&cluster.node(0), &cluster.node(1), &cluster.node(2)}});
+  }
+}
+
+TEST_CASE("a long run is not overdue, and a hung one is after one period") {
+  RedisServer server;
+  VirtualTime time(server);
+  const Run run = start_long_run(time, "job");
+  time.advance_to(kDay + 14 * kMinute);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("job")["job_state"] == "running");
+  time.advance_to(kDay + 16 * kMinute);
+  const ProcessResult hung = time.run({"-q", "--history", "--overdue", "15m"});
+  CHECK_EXIT(hung, exit_with(1));
+  CHECK(contains(hung.out, "; running on "));
+}
+
+TEST_CASE("a failed job stays overdue during its next run, until a manual run succeeds") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job", kDaily, 3);
+  time.advance_to(kDay);
+  cron(time, "job", kDaily, 3);
+  CHECK(time.history("job")["due"] == "2030-01-07T02:30:00Z");
+  CHECK(time.history("job")["job_state"] == "failed");
+  CHECK(contains(time.run({"--history", "--overdue", "15m"}).out, ": exit status 3\n"));
+  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("job")["job_state"] == "ok");
+}
+
+TEST_CASE("a pause by pattern excuses its own times, but does not hide a job that has stopped") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "stopped");
+  time.advance_to(kDay);
+  cron(time, "healthy");
+  time.advance_to(2 * kDay - kHour);
+  CHECK_EXIT(time.run({"--pause", "inf", "*"}), exit_with(0));
+  time.advance_to(2 * kDay + kHour);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("healthy")["job_state"] == "paused");
+  CHECK(time.history("healthy")["next"] == nullptr);
+  CHECK_EXIT(time.run({"--resume", "*"}), exit_with(0));
+  CHECK(time.history("healthy")["due"] == "2030-01-10T02:30:00Z");
+  CHECK_FALSE(time.history("healthy").contains("missed"));
+  CHECK(time.history("stopped")["job_state"] == "missed");
+}
+
+TEST_CASE("a job that is resumed early is due at its next time") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job");
+  CHECK_EXIT(time.run({"--pause", "30d1h", "job"}), exit_with(0));
+  CHECK(time.history("job")["next"] == "2030-02-07T02:30:00Z");
+  time.advance_to(2 * kDay + kHour);
+  CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
+  CHECK(time.history("job")["due"] == "2030-01-10T02:30:00Z");
+}
+
+TEST_CASE("running the new command line once tells the monitor of a changed schedule") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "job");
+  time.advance_to(kHour);
+  time.run({"--schedule", "30 2 * * 1", "job", "true"});
+  time.advance_to(6 * kDay);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("job")["due"] == "2030-01-14T02:30:00Z");
+}
+
+TEST_CASE("--history NAME and --status show the schedule, the next run and the missed times") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (const std::int64_t day : {0, 2}) {
+    time.advance_to(day * kDay + 1);
+    CHECK_EXIT(time.launch({"--schedule", "30 3 * * *", "job", "true"})
+                   .env("CRON_TZ", "Europe/Berlin")
+                   .run(),
+               exit_with(0));
+  }
+  time.advance_to(5 * kDay + kHour);
+  const std::vector<std::string> lines = lines_in(time.run({"--history", "job"}).out);
+  REQUIRE(lines.size() == 7);
+  CHECK(lines[3].starts_with(
+      "schedule '30 3 * * *' in Europe/Berlin; next run 2030-01-13 02:30:00, in 2"));
+  CHECK(lines[4] == "overdue by 2d01h; due 2030-01-10 02:30:00");
+  CHECK(lines[5] == "missed 3 times, from 2030-01-10 02:30:00 to 2030-01-12 02:30:00");
+  CHECK(lines[6] == "missed 2030-01-08 02:30:00");
+  CHECK(time.run({"--status", "job"})
+            .out.ends_with("job: " + lines[4] + "\njob: " + lines[5] + "\n"));
+  CHECK(time.run({"--history"}).out.ends_with("  ok; overdue by 2d01h\n"));
+  for (const char* const action : {"--history", "--status"}) {
+    const Json job = Json::parse(time.run({"--json", action, "job"}).out);
+    CHECK(job["job_state"] == "missed");
+    CHECK(job["schedule"] == "30 3 * * *");
+    CHECK(job["time_zone"] == "Europe/Berlin");
+    CHECK(job["due"] == "2030-01-10T02:30:00Z");
+    CHECK(job["next"] == "2030-01-13T02:30:00Z");
+    CHECK(job["overdue"] == true);
+    CHECK(job["missed"][0]["count"] == 3);
+  }
+}
+
+TEST_CASE("a yearly job stays listed after its history has expired") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "yearly", "30 2 7 1 *");
+  time.advance_to(364 * kDay);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(contains(time.run({"--history"}).out, "yearly  2030-01-07 02:30:"));
+  CHECK(time.history("yearly")["job_state"] == "ok");
+  CHECK(time.history("yearly")["last_success"].get<std::string>().starts_with("2030-01-07T02:30"));
+  time.advance_to(365 * kDay + kHour);
+  CHECK(time.monitor() == exit_with(1));
+}
+
+TEST_CASE("the last failure is shown after later runs have displaced it") {
+  for (const std::size_t servers : {1U, 3U}) {
+    const Quorum quorum(servers);
+    const OnceJob job(quorum.arguments());
+    for (const char* const script : {"exit 2", "exit 3"}) job.launch({}, script).run();
+    for (int i = 0; i < 24; ++i) CHECK_EXIT(job.launch({}).run(), exit_with(0));
+    const std::vector<std::string> lines = lines_in(job.manage({"--history"}).out);
+    REQUIRE(lines.size() == 22);
+    CHECK(lines[20].ends_with(" ok"));
+    CHECK(lines[21].starts_with("last failure "));
+    CHECK(job.manage({"--status"}).out.ends_with(": exit status 3\n"));
+    CHECK(Json::parse(job.manage({"--json", "--history"}).out)["last_failure"]["exit_status"] == 3);
+  }
+}
+
+TEST_CASE("no match and a job without a schedule are not reported as fine") {
+  RedisServer server;
+  const VirtualTime time(server);
+  CHECK_EXIT(time.run({"plain", "true"}), exit_with(0));
+  const ProcessResult none = time.run({"-q", "--history", "--overdue", "15m"});
+  CHECK_EXIT(none, exit_with(1));
+  CHECK(contains(none.err, "no runs with --schedule"));
+  const ProcessResult plain = time.run({"-q", "--history", "plain", "--overdue", "15m"});
+  CHECK_EXIT(plain, exit_with(78));
+  CHECK(contains(plain.out, "use --within"));
+  CHECK_EXIT(time.run({"-q", "--history", "plian", "--overdue", "15m"}), exit_with(1));
+  CHECK(time.history("plain")["schedule"] == nullptr);
+}
+
+TEST_CASE("--overdue exits with 69 or 77 if the servers or the schedule cannot be read") {
+  RedisServer server;
+  const VirtualTime time(server);
+  cron(time, "job");
+  server.command({"ACL", "SETUSER", "narrow", "on", ">secret", "+@all", "~lock:*",
+                  "~{lock:job}:fence", "~{lock:job}:waiters", "~{lock:job}:history*"});
+  const auto check = [](const std::string& url, int status) {
+    for (const char* const name : {"job", "*"}) {
+      const ProcessResult result =
+          redlock({"-r", url, "-q", "--history", name, "--overdue", "15m"}).run();
+      CHECK_EXIT(result, exit_with(status));
+      CHECK(result.out + result.err != "");
+    }
+  };
+  check(server.url("narrow:secret"), 77);
+  server.set(kJobRecord, "text");
+  check(server.url(), 69);
+  server.stop();
+  check(server.url(), 69);
+}
+
+TEST_CASE("a host without the job's zone reports a stopped job, and says what it cannot compute") {
+  RedisServer server;
+  VirtualTime time(server);
+  const TempDir no_zones;
+  const auto monitor = [&] {
+    return time.launch({"--history", "--overdue", "15m"}).env("TZDIR", no_zones.path()).run();
+  };
+  CHECK_EXIT(time.launch({"--schedule", "30 3 * * *", "job", "true"})
+                 .env("CRON_TZ", "Europe/Berlin")
+                 .run(),
+             exit_with(0));
+  CHECK_EXIT(monitor(), exit_with(0));
+  time.advance_to(kDay + kHour);
+  CHECK_EXIT(monitor(), exit_with(1));
+  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  time.advance_to(kDay + 2 * kHour);
+  CHECK_EXIT(monitor(), exit_with(78));
+  CHECK(contains(monitor().out, "unknown time zone 'Europe/Berlin'; install tzdata"));
+}
+
+TEST_CASE("--overdue requires --history, and excludes --within") {
+  CHECK_EXIT(redlock({"--overdue", "1h", "job", "true"}).run(), exit_with(64));
+  CHECK_EXIT(redlock({"--history", "--overdue", "1h", "--within", "1h"}).run(), exit_with(64));
+}
+
+TEST_CASE("--status warns about a name without runs") {
+  const RedisServer server;
+  const OnceJob job(server);
+  const ProcessResult unknown = job.manage({"--status"});
+  CHECK_EXIT(unknown, exit_with(0));
+  CHECK(unknown.out == "job: free\n");
+  CHECK(contains(unknown.err, "no runs are recorded under this name"));
+  CHECK_EXIT(job.launch({}).run(), exit_with(0));
+  CHECK(job.manage({"--status"}).err == "");
+}
+
+/// The output of --history on a terminal with 80 columns.
+std::string overview(const VirtualTime& time, const std::string& no_color) {
+  const Terminal terminal;
+  terminal.resize(24, 80);
+  Run run = time.launch({"--history"})
+                .env("TERM", "xterm")
+                .env("NO_COLOR", no_color)
+                .on_terminal(terminal.path())
+                .start();
+  std::string shown;
+  REQUIRE(wait_until([&] { return contains(shown += terminal.shown(), "\npoll "); }));
+  CHECK_EXIT(run.wait(), exit_with(0));
+  shown += terminal.shown();
+  std::erase(shown, '\r');
+  return shown;
+}
+
+TEST_CASE("the overview fits a terminal, and shows problems in colour") {
+  RedisServer server;
+  VirtualTime time(server);
+  const std::string long_name = "billing/" + std::string(60, 'x');
+  cron(time, "backup");
+  cron(time, long_name, "30 2 7 * *", 1);
+  cron(time, "invoices", "30 2 7 * *");
+  std::string history = server.get("{lock:invoices}:history{}:fence").value();
+  history.insert(history.find(" success ") + 9, std::string(60, 'h') + "-");
+  server.set_px("{lock:invoices}:history{}:fence", history, 90 * kDay * 1000);
+  time.advance_to(2 * kDay + 5 * kHour + 30 * kMinute);
+  const Run running = start_long_run(time, "poll");
+
+  const std::vector<std::string> lines = lines_in(overview(time, "1"));
+  REQUIRE(lines.size() == 6);
+  CHECK(lines[0] == "NAME      STATE    LAST RUN  TOOK  NEXT    HOST");
+  CHECK(lines[1].starts_with("backup    missed   2d ago "));
+  CHECK(contains(lines[1], "  in 18h  "));
+  CHECK(lines[2] == long_name);
+  CHECK(lines[3].starts_with("          failed   2d ago "));
+  CHECK(contains(lines[4], "  in 28d  ..."));
+  CHECK(lines[5].starts_with("poll      running  "));
+  for (const std::string& line : lines) CHECK(line.size() <= 80);
+  const std::string coloured = overview(time, "");
+  CHECK(contains(coloured, "backup    \x1b[31mmissed\x1b[0m   2d ago"));
+  CHECK(contains(coloured, "invoices  ok "));
+}
+
+}  // namespace
+}  // namespace redlock::test::overdue

@@ -1,0 +1,70 @@
+// Lets a test skip hours or months: the clocks of all programs and the TTLs of all keys advance.
+#pragma once
+
+#include <cstdint>
+#include <ctime>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "support/lock_run.h"
+#include "support/redis_server.h"
+
+namespace redlock::test {
+
+class VirtualTime {
+ public:
+  using Args = std::vector<std::string>;
+
+  static constexpr std::int64_t kMinute = 60;
+  static constexpr std::int64_t kHour = 60 * kMinute;
+  static constexpr std::int64_t kDay = 24 * kHour;
+  /// Monday, 2030-01-07 02:30 UTC: the time at construction.
+  static constexpr std::int64_t kStart = 1'893'983'400;
+
+  /// `options` select the servers, whose masters are `servers`. These must outlive this object.
+  VirtualTime(Args options, std::vector<RedisServer*> servers)
+      : options_(std::move(options)), servers_(std::move(servers)) {
+    // The servers' clocks cannot advance, and a run would report the difference.
+    for (RedisServer* server : servers_) server->command({"ACL", "SETUSER", "default", "-time"});
+  }
+  explicit VirtualTime(RedisServer& server) : VirtualTime({"-r", server.url()}, {&server}) {}
+
+  /// Advances to `seconds` after kStart. A lock keeps its lease, as if it had been renewed.
+  void advance_to(std::int64_t seconds) {
+    const std::int64_t step = kStart + seconds - (std::time(nullptr) + offset_);
+    offset_ += step;
+    for (RedisServer* server : servers_) {
+      for (const std::string& key : server->keys()) {
+        const long long ttl = server->pttl(key);
+        const bool is_lock = key.starts_with("lock:") && !server->get(key)->starts_with("paused");
+        if (ttl > 0 && !is_lock)
+          server->command({"PEXPIRE", key, std::to_string(ttl - step * 1000)});
+      }
+    }
+  }
+
+  /// `program` with `args` at the current time, in UTC.
+  Launch launch(const Args& args, const std::string& program = binary()) const {
+    return Launch({program})
+        .args(options_)
+        .args(args)
+        .env("TZ", "UTC")
+        .env("LD_PRELOAD", RR_CLOCK_AHEAD)
+        .env("RR_AHEAD", std::to_string(offset_));
+  }
+  ProcessResult run(const Args& args) const { return launch(args).run(); }
+  /// The exit status of the monitor in the manual.
+  std::string monitor() const { return run({"-q", "--history", "--overdue", "15m"}).termination; }
+  nlohmann::json history(const std::string& name) const {
+    return nlohmann::json::parse(run({"--json", "--history", name}).out);
+  }
+
+ private:
+  const Args options_;
+  const std::vector<RedisServer*> servers_;
+  std::int64_t offset_ = kStart - std::time(nullptr);
+};
+
+}  // namespace redlock::test
