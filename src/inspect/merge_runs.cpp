@@ -62,7 +62,9 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
       RunEntries& run = runs[entry.id];
       // Some servers may have missed the end, or a --break.
       const bool adds_result = entry.took || entry.state == RunState::broken;
-      if (run.start_ages.empty() || (adds_result && !run.entry.took)) run.entry = entry;
+      const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
+      if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
+        run.entry = entry;
       run.start_ages.push_back(start_age(entry) + (now.boot - copy->history_read_at));
       if (copy->history.is_full) ++run.in_full_histories;
     }

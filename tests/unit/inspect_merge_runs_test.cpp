@@ -68,6 +68,14 @@ TEST_CASE("a run without a recorded end is running while it holds the lock, then
   CHECK(shown(history_of({record({run})})) == "aaaaaaaa unknown;");
 }
 
+TEST_CASE("a --break is shown although the first server has missed it") {
+  const store::HistoryEntry unaware = run_of("aaaaaaaa", 20, 5);
+  store::HistoryEntry broken = unaware;
+  broken.broken_by = "alice@web1";
+  const auto job = history_of({record({unaware}), record({broken}), record({broken})});
+  CHECK(job.runs.at(0).broken_by == "alice@web1");
+}
+
 TEST_CASE("runs are sorted latest first, regardless of the stored order") {
   const auto job = history_of({record({run_of("aaaaaaaa", 90, 80), run_of("bbbbbbbb", 20, 5)})});
   CHECK(shown(job) == "bbbbbbbb success;aaaaaaaa success;");
