@@ -205,6 +205,7 @@ int perform_inspection(const config::Config& config, client::BatchClient& client
     case config::Action::resume:
       return inspect::resume_job(config, client, log);
     case config::Action::forget:
+      if (config.lock.occurrence.exists()) return inspect::forget_occurrence(config, client, log);
       return inspect::forget_job(config, client, log);
     case config::Action::run:
       break;

@@ -45,7 +45,8 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
         "{} cannot be used with --slots, because two slots could run the same occurrence", option));
   }
   using enum config::Action;
-  if (settings.action != run && settings.action != status && settings.action != check) {
+  if (settings.action != run && settings.action != status && settings.action != check &&
+      settings.action != forget) {
     fail(fmt::format("{} cannot be used with {}; --status shows a single occurrence", option,
                      settings.action_source));
   }

@@ -304,7 +304,9 @@ constexpr Option kOptions[] = {
     {kInspection, "--resume", "",
      "end the pause of NAME, or of the jobs matching\nGLOB unless it was set by name",
      store_action<Action::resume>, kAction | kNoVariable},
-    {kInspection, "--forget", "", "delete the history, occurrences and pause of NAME",
+    {kInspection, "--forget", "",
+     "delete the history, occurrences and pause of NAME;\n"
+     "with --once-for or --schedule, only let that\noccurrence run again",
      store_action<Action::forget>, kAction | kNoVariable},
     {kInspection, "--yes", "", "do not prompt with --break or --forget",
      [](Settings& s, Value v) { s.inspect.assume_yes = v.boolean(); }, kNoPreset},

@@ -23,7 +23,7 @@ inline constexpr std::uint32_t kMaxStarts = 100;
 struct Start {
   enum class State {
     running,    ///< no end is recorded: COMMAND is running, or its host has died
-    cancelled,  ///< COMMAND was not executed after all, so the start does not count
+    cancelled,  ///< does not count: COMMAND was not executed after all, or --forget was used
     failed,
     succeeded,
   };

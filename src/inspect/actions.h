@@ -41,4 +41,9 @@ int resume_job(const config::Config& config, client::BatchClient& client, Log& l
 /// user declined; 64 without a terminal for the prompt.
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log);
 
+/// --forget with an occurrence: prompts in the same way, cancels its starts on every server and
+/// ends its cooldown. 0 if no start counts any longer; 1 if none is recorded; 75 if it is running,
+/// runs are waiting for its cooldown or the user declined; 64 without a terminal for the prompt.
+int forget_occurrence(const config::Config& config, client::BatchClient& client, Log& log);
+
 }  // namespace redlock::inspect

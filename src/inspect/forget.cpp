@@ -64,18 +64,12 @@ class ForgetUpdate : public Update {
   }
 };
 
-/// The exit status after `problems` on any number of servers. If a quorum is left, a run would not
-/// fail, and the cause that all of them share decides.
-int forget_status(const Problems& problems, std::size_t servers) {
-  return exit_status(problems, std::min(problems.size(), blocking_count(servers)));
-}
-
 /// Returns the exit status: 0 if every server has replied and no run is active or about to be.
 int check_forgettable(const Job& job, Log& log) {
   if (!job.problems.empty()) {
     for (const Problem& problem : job.problems) log.error(problem.text());
     log.error("nothing was deleted, because --forget must be able to read every server");
-    return forget_status(job.problems, job.server_count());
+    return exit_status_of_any(job.problems, job.server_count());
   }
   if (job.is_slot) {
     log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
@@ -100,7 +94,7 @@ int check_forgettable(const Job& job, Log& log) {
 int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
   const Problems problems = problems_of(updates);
   for (const Problem& problem : problems) log.error(problem.text());
-  int code = problems.empty() ? 0 : forget_status(problems, updates.size());
+  int code = problems.empty() ? 0 : exit_status_of_any(problems, updates.size());
   for (const ForgetUpdate& update : updates) {
     if (!update.started) continue;
     log.error(update.server + ": the job has just started");

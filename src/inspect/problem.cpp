@@ -40,6 +40,10 @@ int exit_status(const Problems& problems, std::size_t blocking) {
   return count_servers(refused) >= blocking ? config::kExitDenied : config::kExitUnavailable;
 }
 
+int exit_status_of_any(const Problems& problems, std::size_t servers) {
+  return exit_status(problems, std::min(problems.size(), blocking_count(servers)));
+}
+
 int report_problems(const Problems& problems, std::size_t servers, bool succeeded, Log& log) {
   for (const Problem& problem : problems)
     log.write(succeeded ? LogLevel::warning : LogLevel::error, problem.text());

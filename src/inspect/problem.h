@@ -47,8 +47,11 @@ bool has_quorum(const Problems& problems, std::size_t servers);
 
 /// The exit status of an action that has failed because of `problems`, by the rule for a run: 78 if
 /// `blocking` servers are misconfigured, 77 if that many deny access, and otherwise 69, because a
-/// retry may succeed. `blocking` is the blocking_count(), unless the action needs every server.
+/// retry may succeed. `blocking` is normally the blocking_count().
 int exit_status(const Problems& problems, std::size_t blocking);
+/// The same for an action that needs all `servers`. If a quorum is left, a run would not fail, and
+/// the cause that all `problems` share decides.
+int exit_status_of_any(const Problems& problems, std::size_t servers);
 
 /// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as
 /// errors. Returns 0 or the exit_status().

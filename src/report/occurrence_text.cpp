@@ -19,6 +19,16 @@ std::string holder_origin_text(const std::optional<store::Holder>& origin) {
   return fmt::format("on {} at {}", origin->host, local_time(origin->since));
 }
 
+std::string shell_argument(std::string_view value, const char* placeholder) {
+  if (value.starts_with('-') || printable_occurrence(value) != value) return placeholder;
+  constexpr std::string_view kLiteral =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:@_";
+  if (value.find_first_not_of(kLiteral) == std::string_view::npos) return std::string(value);
+  std::string quoted = "'";
+  for (const char c : value) quoted += c == '\'' ? std::string(R"('\'')") : std::string(1, c);
+  return quoted + '\'';
+}
+
 }  // namespace
 
 std::string printable_occurrence(std::string_view id) {
@@ -60,7 +70,17 @@ const core::Start& latest_start(const core::Starts& starts) {
   return *std::ranges::max_element(starts, {}, start_time);
 }
 
-std::string exhausted_text(std::string_view id, const core::Starts& starts) {
+std::string forget_arguments(const LockName& name, std::string_view id) {
+  return fmt::format("--forget {} --once-for {}", shell_argument(name.get(), "NAME"),
+                     shell_argument(id, "ID"));
+}
+
+std::string already_done_text(const LockName& name, std::string_view id, std::string_view details) {
+  return fmt::format("already done: {} ran {}; to run it again, first use {}", occurrence_name(id),
+                     details, forget_arguments(name, id));
+}
+
+std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts) {
   std::string text = "no attempts left for " + occurrence_name(id);
   // A late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
@@ -70,8 +90,9 @@ std::string exhausted_text(std::string_view id, const core::Starts& starts) {
                         ending_text(last));
     if (last.state == core::Start::State::running) text += "; check whether its work was completed";
   }
-  text += "; to retry, use --attempts ";
-  return text + (starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf");
+  return fmt::format("{}; to retry, use --attempts {}, or first use {}", text,
+                     starts.size() < core::kMaxStarts ? std::to_string(starts.size() + 1) : "inf",
+                     forget_arguments(name, id));
 }
 
 std::string unfinished_text(std::string_view origin) {

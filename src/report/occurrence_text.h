@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/strong.h"
 #include "core/occurrence.h"
 
 namespace redlock::report {
@@ -26,8 +27,13 @@ std::int64_t start_time(const core::Start& start);
 /// The start with the latest time; the first of those in a tie. `starts` must not be empty.
 const core::Start& latest_start(const core::Starts& starts);
 
+/// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
+/// --once-for ID". A value that cannot be printed as such an argument is left as its placeholder.
+std::string forget_arguments(const LockName& name, std::string_view id);
+/// The message for a run that skips a done occurrence. `details` follows "ran".
+std::string already_done_text(const LockName& name, std::string_view id, std::string_view details);
 /// The message for an occurrence without attempts, given the starts that count.
-std::string exhausted_text(std::string_view id, const core::Starts& starts);
+std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts);
 /// The message for a previous holder without a result, given its core::PastRun::origin.
 std::string unfinished_text(std::string_view origin);
 

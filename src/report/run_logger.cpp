@@ -436,14 +436,16 @@ void RunLogger::log_occurrence_start() {
 void RunLogger::log_already_done() {
   const core::Start success = run_.lease().result().value_or(core::Start());
   const bool signalled = store::details_of(success).forwarded_signal != 0;
-  log_.warning(fmt::format("already done: {} ran {}{}", occurrence_name(), origin_text(success),
-                           signalled ? " and " + ending_text(success) : ""));
+  log_.warning(
+      already_done_text(config_.lock.name, config_.lock.occurrence.id,
+                        origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
 }
 
 /// A host reports its own failure. If it has died instead, that is an incident.
 void RunLogger::log_exhausted() {
   if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
-  log_.warning(exhausted_text(config_.lock.occurrence.id, run_.lease().other_starts()));
+  log_.warning(
+      exhausted_text(config_.lock.name, config_.lock.occurrence.id, run_.lease().other_starts()));
 }
 
 void RunLogger::log_unrecorded() {

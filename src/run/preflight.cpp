@@ -126,8 +126,7 @@ std::optional<report::RunResult> check_command(const config::Config& config, con
     log.error(problem);
     return {{{core::Ending::not_executable, error}, {config::exec_failure_code(error)}}};
   }
-  log.warning(fmt::format("already done: {} ran {}",
-                          report::occurrence_name(config.lock.occurrence.id), origin));
+  log.warning(report::already_done_text(config.lock.name, config.lock.occurrence.id, origin));
   log.warning(problem);
   notify_already_done(config.tree, get_env);
   return {{{core::Ending::already_done}, {0}}};

@@ -50,6 +50,7 @@ extern const char kSetGlobPause[];
 extern const char kForgetOccurrences[];
 extern const char kForgetArchive[];
 extern const char kForgetHistory[];
+extern const char kCancelStarts[];
 extern const char kQueue[];
 extern const char kQueueForSlots[];
 extern const char kStatus[];

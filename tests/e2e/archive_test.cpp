@@ -84,10 +84,16 @@ TEST_CASE("10,000 IDs stay done for runs and for --status, until --forget") {
   CHECK_EXIT(redlock(server, {"--once-for", "tenant-2", "job", "/missing"}).run(), exit_with(0));
   CHECK(std::ranges::count(redlock(server, {"--history", "--prefix", ""}).run().out, '\n') == 2);
 
+  CHECK_EXIT(job.manage({"--yes", "--forget", "--once-for", "tenant-1"}), exit_with(0));
+  // The archive must have been changed, whether or not the record still lists the ID.
+  server.del(kJobRecord);
+  for (const char* const id : {"tenant-1", "tenant-1", "tenant-10"}) job.run(id);
+  CHECK(job.starts() == "failed;new;tenant-1;");
+
   CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
   for (const std::string& key : server.keys()) CHECK_FALSE(contains(key, ":once{"));
   job.run("tenant-0");
-  CHECK(job.starts() == "failed;new;tenant-0;");
+  CHECK(job.starts() == "failed;new;tenant-1;tenant-0;");
 }
 
 TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is recent") {

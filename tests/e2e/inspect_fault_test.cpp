@@ -175,6 +175,8 @@ class FaultTest {
     const Args once{"--once-for", "v1", "--min-hold", "1h", "NAME", "true"};
     test_effect(once, {"--forget", "--yes"}, {"--once-for", "v1", "NAME", "false"}, 1);
     test_effect(once, {"--forget", "--yes"}, {"--history", "NAME", "--within", "1h"}, 1);
+    test_effect(once, {"--forget", "--yes", "--once-for", "v1"},
+                {"--once-for", "v1", "NAME", "false"}, 1);
   }
 
  private:

@@ -53,13 +53,14 @@ TEST_CASE("operations: a job is rerun after a failed occurrence and during a coo
   const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
   const Launch failing = sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false");
   CHECK_EXIT(failing.run(), exit_with(1));
-  run_procedure(sandbox, rerun.at(0));
+  run_procedure(sandbox, rerun.at(1));
   CHECK_EXIT(failing.run(), exit_with(75));
-  run_procedure(sandbox, zone + rerun.at(1));
+  run_procedure(sandbox, zone + rerun.at(0));
+  run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly /srv/report");
   CHECK_EXIT(failing.run(), exit_with(0));
 
   run_procedure(sandbox, "redlock-run --once-per 1h nightly true");
-  CHECK_EXIT(sandbox.shell(rerun.at(0)).run(), exit_with(75));
+  CHECK_EXIT(sandbox.shell(rerun.at(1)).run(), exit_with(75));
   run_procedure(sandbox, rerun.at(2));
   CHECK(sandbox.ran() == "nightly: report\nnightly: report\nnightly: report\n");
 }

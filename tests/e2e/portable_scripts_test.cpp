@@ -139,6 +139,11 @@ void use_occurrences(Fleet& fleet) {
   CHECK(job.starts() == expected);
   fleet.run({"--schedule", "@yearly", "yearly", "true"});
   fleet.run({"--schedule", "@yearly", "yearly", "false"});
+  // A run exits when a quorum has released the lock.
+  const Launch forget =
+      redlock(fleet.options).args({"--forget", "--yes", "--schedule", "@yearly", "yearly"});
+  REQUIRE(wait_until([&forget] { return forget.run().termination == exit_with(0); }));
+  fleet.run({"--schedule", "@yearly", "yearly", "false"}, 1);
   fleet.run({"--pause", "1h", "yearly"});
   fleet.run({"--schedule", "* * * * *", "yearly", "true"}, 75);
   CHECK(fleet.json({"--history", "yearly"})["schedule"] == "* * * * *");

@@ -141,7 +141,8 @@ TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but t
   sandbox.write("/srv/repaired", "");
   host.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "attempt\n");
-  CHECK_EXIT(sandbox.shell(TimerRecipe().retry).env("CRON_TZ", zone).run(), exit_with(0));
+  Launch retry = host.shell("set -e\n" + TimerRecipe().retry);
+  CHECK_EXIT(retry.without_env("REDLOCK_RUN_CONFIG").env("CRON_TZ", zone).run(), exit_with(0));
   CHECK(sandbox.ran() == "attempt\nattempt\n");
 }
 

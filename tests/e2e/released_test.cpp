@@ -344,6 +344,37 @@ TEST_CASE("version 1.0.0 shares successes and attempts in both directions") {
   }
 }
 
+TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version has started it") {
+  SKIP_UNLESS(has_released());
+  for (const std::size_t servers : {1U, 3U}) {
+    for (const Version first : {Version::format3, Version::current}) {
+      CAPTURE(servers);
+      CAPTURE(static_cast<int>(first));
+      const Quorum quorum(servers);
+      const auto attempt = [&quorum](Version version, const char* command) {
+        return run_version(version, quorum, {"--schedule", "0 0 29 2 *", "job", command});
+      };
+      const auto forget = [&quorum](Version version) {
+        return run_version(version, quorum,
+                           {"--forget", "job", "--schedule", "0 0 29 2 *", "--yes"})
+            .termination;
+      };
+      CHECK_EXIT(attempt(first, "true"), exit_with(0));
+      // It must not mistake this for a request to forget the whole job.
+      CHECK(forget(Version::format3) == exit_with(64));
+      REQUIRE(wait_until([&] { return forget(Version::current) == exit_with(0); }));
+      CHECK_EXIT(run_version(Version::format3, quorum, {"--history", "job", "--within", "1h"}),
+                 exit_with(0));
+      CHECK_EXIT(attempt(Version::format3, "false"), exit_with(1));
+      // The archive does not have the start of version 1.0.0.
+      CHECK_SAFETY(contains(attempt(Version::current, "true").err, "attempt 1 started on "));
+      REQUIRE(wait_until([&] { return forget(Version::current) == exit_with(0); }));
+      CHECK_EXIT(attempt(Version::current, "true"), exit_with(0));
+      CHECK_SAFETY(contains(attempt(Version::format3, "false").err, "already done"));
+    }
+  }
+}
+
 TEST_CASE("the IDs of version 1.0.0 stay done after an upgrade, and it cannot evict newer ones") {
   SKIP_UNLESS(has_released());
   const Quorum quorum(1);

@@ -23,10 +23,6 @@ local MAX_ARCHIVED = 140
 local MAX_STARTS = 100
 local MAX_CANCELLED = 8
 
--- As the first start of a line in the record, this shows that the archive has the same starts. A
--- writer that does not update the archive puts its own start before it.
-local archived = '\tcancelled 0.0@archived'
-
 -- Returns the state, the run ID and a rank. Of two starts of one run, the higher rank is kept.
 local function parse_start(start)
   local state, run, attempt = start:match('^(%S+) (%x+)%.(%d+)')

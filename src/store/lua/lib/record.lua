@@ -17,6 +17,10 @@ local RECORD_TTL_MS = 34560000000
 
 local header = 'occurrences\n'
 
+-- As the first start of a line in the record, this shows that the archive has the same starts. A
+-- writer that does not update the archive puts its own start before it.
+local archived = '\tcancelled 0.0@archived'
+
 -- Returns the starts of `id`, with a tab before each, and the other lines. `text` is the reply to
 -- GET. Returns nil if it is anything other than a record.
 local function split_record(text, id)

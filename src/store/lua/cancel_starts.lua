@@ -1,0 +1,45 @@
+-- Cancels starts of one occurrence in a record or an archive, whatever their results. The other
+-- starts and the order of the lines are kept. Returns an error, {INVALID_RECORD} or {OK}.
+--
+-- A cancelled start keeps its attempt number. It therefore has the rank of any result that arrives
+-- late, which merge_start() in lib/occurrence.lua then ignores, as does version 1.0.0. For the same
+-- reason, starts that the key does not have are added.
+--#include lib/common.lua
+--#include lib/record.lua
+
+local RECORD_KEY = KEYS[1]
+local OCCURRENCE = ARGV[1]
+-- 'cancelled TOKEN' for each start, with a tab before each.
+local STARTS = ARGV[2]
+
+-- No line is added to a key with this many, which is within the limits of lib/occurrence.lua.
+local MAX_LINES = 128
+
+local text = redis.pcall('GET', RECORD_KEY) or header
+if is_error(text) and not is_wrong_type(text) then return text end
+local stored = split_record(text, OCCURRENCE)
+if not stored then return {INVALID_RECORD} end
+
+-- The archive is updated separately, and the ACL may deny that.
+local starts = stored:gsub(archived, '')
+for start, run, attempt in STARTS:gmatch('(\t%S+ (%x+)%.(%d+)[^\t]*)') do
+  local first, last, token, its_attempt = starts:find('\t%S+ (' .. run .. '%.(%d+)[^\t]*)')
+  if not first then
+    starts = starts .. start
+  elseif tonumber(its_attempt) <= tonumber(attempt) then
+    local cancelled = its_attempt == attempt and '\tcancelled ' .. token or start
+    starts = starts:sub(1, first - 1) .. cancelled .. starts:sub(last + 1)
+  end
+end
+
+local before, after = text:find('\n' .. OCCURRENCE .. stored .. '\n', 1, true)
+if stored == '' then
+  local _, newlines = text:gsub('\n', '')
+  if newlines > MAX_LINES then return {OK} end
+  before, after = #text, #text
+end
+text = text:sub(1, before) .. OCCURRENCE .. starts .. '\n' .. text:sub(after + 1)
+-- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+local reply = redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+if not is_error(reply) then reply = redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
+return is_error(reply) and reply or {OK}
