@@ -84,7 +84,7 @@ class HistoryOutput {
  public:
   HistoryOutput(const config::Config& config, Log& log) : config_(config), log_(log) {
     if (config.inspect.within || config.inspect.overdue) check_.emplace(config);
-    if (!config.inspect.metrics_file.empty()) metrics_.emplace();
+    if (!config.inspect.metrics_file.empty()) metrics_.emplace(config);
   }
 
   /// Returns false if the result depends on servers that have failed.
@@ -155,8 +155,7 @@ class HistoryOutput {
     const std::int64_t now = current_time().seconds;
     const std::optional<Error> error =
         report::update_metrics_file(config_.inspect.metrics_file, [&](const std::string& before) {
-          return is_complete ? metrics_->text(before, now)
-                             : HistoryMetrics::text_after_failure(before);
+          return is_complete ? metrics_->text(before, now) : metrics_->text_after_failure(before);
         });
     if (error) log_.error(error->message);
     return error ? config::kExitOsError : 0;

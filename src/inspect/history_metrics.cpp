@@ -24,6 +24,18 @@ std::string_view metric_of(std::string_view line) {
   return take_field(line, " {");
 }
 
+/// The lines of `text` that an export does not write.
+std::string other_lines(std::string_view text) {
+  std::string others;
+  for (const std::string_view line : split_words(text, "\n")) {
+    const std::string_view metric = metric_of(line);
+    if (metric != kExportMetric && metric != kSuccessMetric && metric != kDueMetric &&
+        metric != kPausedMetric)
+      others.append(line) += '\n';
+  }
+  return others;
+}
+
 /// Do not reword a help text: node_exporter drops a metric whose text differs between files.
 std::string gauge_text(std::string_view metric, std::string_view help, const std::string& series) {
   if (series.empty()) return "";
@@ -39,10 +51,17 @@ bool is_success_expected(const Job& job) {
 
 }  // namespace
 
+HistoryMetrics::HistoryMetrics(const config::Config& config) {
+  const std::string& name = config.lock.name.get();
+  const std::string& glob = name.empty() ? config.inspect.glob : name;
+  if (glob != "*") glob_label_ = report::metric_label("glob", glob);
+}
+
 void HistoryMetrics::add(const Job& job) {
-  const std::string label = report::name_label(job.name);
-  const auto series = [&label](std::string_view metric, std::int64_t value) {
-    return fmt::format("{}{{{}}} {}\n", metric, label, value);
+  std::string labels = report::metric_label("name", job.name);
+  if (!glob_label_.empty()) labels += ',' + glob_label_;
+  const auto series = [&labels](std::string_view metric, std::int64_t value) {
+    return fmt::format("{}{{{}}} {}\n", metric, labels, value);
   };
   if (job.last_success() || is_success_expected(job))
     last_success_ += series(kSuccessMetric, job.last_success().value_or(0));
@@ -52,26 +71,23 @@ void HistoryMetrics::add(const Job& job) {
 }
 
 std::string HistoryMetrics::text(const std::string& before, std::int64_t now) const {
-  std::string text;
-  for (const std::string_view line : split_words(before, "\n")) {
-    const std::string_view metric = metric_of(line);
-    if (metric != kExportMetric && metric != kSuccessMetric && metric != kDueMetric &&
-        metric != kPausedMetric)
-      text.append(line) += '\n';
-  }
-  return text +
-         gauge_text(kExportMetric, "Time of the last complete export; 0: none yet.",
-                    fmt::format("{} {}\n", kExportMetric, now)) +
+  return other_lines(before) + export_time_text(now) +
          gauge_text(kSuccessMetric, "End of the last success on any host; 0: none yet.",
                     last_success_) +
          gauge_text(kDueMetric, "Scheduled time for which the job still has to succeed.", due_) +
          gauge_text(kPausedMetric, "1 if the job is paused, otherwise 0.", paused_);
 }
 
-std::string HistoryMetrics::text_after_failure(const std::string& before) {
+std::string HistoryMetrics::text_after_failure(const std::string& before) const {
   const bool has_export =
       std::ranges::count(split_words(before, "\n"), kExportMetric, metric_of) > 0;
-  return has_export ? before : HistoryMetrics().text(before, 0);
+  return has_export ? before : other_lines(before) + export_time_text(0);
+}
+
+std::string HistoryMetrics::export_time_text(std::int64_t time) const {
+  const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
+  return gauge_text(kExportMetric, "Time of the last complete export; 0: none yet.",
+                    fmt::format("{}{} {}\n", kExportMetric, labels, time));
 }
 
 }  // namespace redlock::inspect

@@ -84,10 +84,10 @@ std::string seconds(Duration span) {
 
 }  // namespace
 
-std::string name_label(std::string_view name) {
+std::string metric_label(std::string_view label, std::string_view value) {
   // The longest NAME, if every byte is escaped.
   constexpr std::size_t kMaxBytes = 4096;
-  return "name=\"" + escaped_label(printable(name, kMaxBytes)) + '"';
+  return fmt::format(R"({}="{}")", label, escaped_label(printable(value, kMaxBytes)));
 }
 
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
@@ -95,7 +95,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
                          const std::string& before) {
   std::string text;
   Values values = parse(before, text);
-  const std::string label = name_label(lock.name.get());
+  const std::string label = metric_label("name", lock.name.get());
   const auto set = [&](std::string_view metric, std::string value) {
     values[fmt::format("{}{{{}}}", metric, label)] = std::move(value);
   };

@@ -78,8 +78,8 @@ class Recorder {
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end);
 
-/// The label `name="NAME"` of all metrics of a job.
-std::string name_label(std::string_view name);
+/// `LABEL="VALUE"`, with `value` sanitized and escaped.
+std::string metric_label(std::string_view label, std::string_view value);
 
 /// Returns the content `before` of the metrics file, updated for this run (metrics.cpp). Preserves
 /// the series of other locks and, if COMMAND did not run, the gauges of its last execution.

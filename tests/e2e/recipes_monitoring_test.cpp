@@ -1,6 +1,7 @@
 // Runs the monitoring recipe, and evaluates the shipped alert rules on the metrics that it exports.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <ctime>
 #include <sstream>
 #include <string>
@@ -18,6 +19,29 @@ namespace {
 
 const std::string kDumpAlert = R"(alertname="JobWithoutSuccess",name="dump")";
 const std::string kExportAlert = R"(alertname="HistoryExportStale")";
+const std::string kOverdueAlert = R"(alertname="JobOverdue",name="report")";
+
+/// The export script that the manual of version 1.0.0 has recommended.
+constexpr const char* kJqExporter = R"script(file=/srv/jobs.prom
+[ -e "$file" ] || echo redlock_history_export_timestamp_seconds 0 > "$file"
+redlock-run --history --json > "$file.json" &&
+  TZ=UTC jq -r '"redlock_history_export_timestamp_seconds \(now | floor)", (.[] |
+    select(.last_success or any(.runs[]; .outcome != "running" or (.started | fromdate) < now - 86400)) |
+    "redlock_history_last_success_timestamp_seconds{name=\(.name | gsub("[[:cntrl:]]"; "?") | tojson)} \(
+      .last_success // "1970-01-01T00:00:00Z" | fromdate)")' "$file.json" > "$file.new" &&
+  mv "$file.new" "$file")script";
+
+/// The command in the crontab of the recipe's code block `index`.
+std::string monitoring_command(std::size_t index) {
+  const std::string crontab = recipe("Monitoring").at(index);
+  return crontab.substr(crontab.find("redlock-run "));
+}
+
+/// The start of a command line for a daily job that was due two to three hours ago.
+std::string run_due_earlier() {
+  const std::time_t hour = (std::time(nullptr) / 3600 - 2) % 24;
+  return "CRON_TZ=UTC redlock-run --schedule '0 " + std::to_string(hour) + " * * *' ";
+}
 
 struct MonitoringHost {
   explicit MonitoringHost(const std::string& user = kGroupMember) : sandbox(user) {}
@@ -27,12 +51,14 @@ struct MonitoringHost {
   Launch shell(const std::string& script) const { return sandbox.shell(script); }
   Launch exporter() const {
     const std::string directory = "/var/lib/prometheus/node-exporter";
-    std::string script = recipe("Monitoring").at(1);
+    std::string script = monitoring_command(2);
     return shell(script.replace(script.find(directory), directory.size(), "/srv"));
   }
   std::string metrics() const { return sandbox.read("/srv/jobs.prom"); }
   std::string export_metrics() const {
-    CHECK_EXIT(exporter().run(), exit_with(0));
+    const ProcessResult result = exporter().run();
+    CHECK_EXIT(result, exit_with(0));
+    CHECK(result.out + result.err == "");
     return metrics();
   }
 
@@ -41,12 +67,14 @@ struct MonitoringHost {
     std::ostringstream test;
     test << "rule_files: [" RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml]\n"
          << "tests:\n- interval: 1m\n  input_series:\n";
-    std::istringstream samples(metrics());
-    std::string series;
-    // The clock of promtool starts at 0.
-    for (std::time_t value = 0; samples >> series >> value;) {
-      test << "  - {series: '" << series << "', values: '" << value - std::time(nullptr) << "+0x"
-           << minutes << "'}\n";
+    std::istringstream lines(metrics());
+    for (std::string line; std::getline(lines, line);) {
+      if (line.starts_with('#')) continue;
+      const std::string series = line.substr(0, line.rfind(' '));
+      std::time_t value = std::stol(line.substr(series.size()));
+      // The clock of promtool starts at 0.
+      if (contains(series, "_timestamp_")) value -= std::time(nullptr);
+      test << "  - {series: '" << series << "', values: '" << value << "+0x" << minutes << "'}\n";
     }
     test << "  promql_expr_test:\n  - expr: ALERTS\n    eval_time: " << minutes
          << "m\n    exp_samples:\n";
@@ -62,30 +90,63 @@ struct MonitoringHost {
   }
 };
 
-TEST_CASE("monitoring: cron and Prometheus report a job until it succeeds") {
+TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is paused or succeeds") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host(root_and_group_member());
-  const std::string crontab = recipe("Monitoring").at(0);
-  const Launch check = host.shell(crontab.substr(crontab.find("redlock-run ")));
-  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
-  CHECK(contains(check.run().out, "dump: no success recorded; last run 20"));
+  const Launch check = host.shell(monitoring_command(0));
+  CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
+  for (const char* name : {"report", "paused"})
+    CHECK_EXIT(host.shell(run_due_earlier() + name + " false").run(), exit_with(1));
+  CHECK_EXIT(host.shell("redlock-run --pause 1h paused").run(), exit_with(0));
+  const ProcessResult overdue = check.run();
+  CHECK_EXIT(overdue, exit_with(1));
+  CHECK(overdue.out.starts_with("report: overdue by "));
+  CHECK(std::ranges::count(overdue.out, '\n') == 1);
   host.export_metrics();
-  host.check_alerts({kDumpAlert});
+  host.check_alerts({kOverdueAlert});
 
-  CHECK_EXIT(host.shell("redlock-run dump true").run(), exit_with(0));
+  CHECK_EXIT(host.shell("redlock-run report true").run(), exit_with(0));
   const ProcessResult healthy = check.run();
   CHECK_EXIT(healthy, exit_with(0));
   CHECK(healthy.out + healthy.err == "");
-  const std::string metrics = host.export_metrics();
+  host.export_metrics();
   host.check_alerts({});
+}
 
-  // On any date, one of these zones is on daylight saving time.
-  const std::string sample = metrics.substr(metrics.find("{name=\"dump\"}"));
-  for (const char* zone : {"CET-1CEST,M3.5.0,M10.5.0", "AEST-10AEDT,M10.1.0,M4.1.0"}) {
-    CHECK_EXIT(host.exporter().env("TZ", zone).run(), exit_with(0));
-    CHECK(host.metrics().ends_with(sample));
-  }
+TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until it succeeds") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
+  const MonitoringHost host(root_and_group_member());
+  const Launch check = host.shell(monitoring_command(1));
+  CHECK_EXIT(host.shell("redlock-run refresh false").run(), exit_with(1));
+  CHECK(contains(check.run().out, "refresh: no success recorded; last run 20"));
+  host.export_metrics();
+  host.check_alerts({R"(alertname="JobWithoutSuccess",name="refresh")"});
+
+  CHECK_EXIT(host.shell("redlock-run refresh true").run(), exit_with(0));
+  const ProcessResult healthy = check.run();
+  CHECK_EXIT(healthy, exit_with(0));
+  CHECK(healthy.out + healthy.err == "");
+  host.export_metrics();
+  host.check_alerts({});
+}
+
+TEST_CASE("monitoring: the jq script of version 1.0.0 still works, and the export takes its file") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
+  const MonitoringHost host;
+  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
+  CHECK_EXIT(host.shell(run_due_earlier() + "report true").run(), exit_with(0));
+  CHECK_EXIT(host.shell(kJqExporter).run(), exit_with(0));
+  CHECK(contains(host.metrics(), R"(last_success_timestamp_seconds{name="report"} 1)"));
+  host.check_alerts({kDumpAlert});
+  host.check_alerts({kDumpAlert, kExportAlert}, 11);
+
+  const std::string metrics = host.export_metrics();
+  const std::string sample = "redlock_history_last_success_timestamp_seconds{name=\"dump\"} 0\n";
+  CHECK(metrics.find(sample) == metrics.rfind(sample));
+  host.check_alerts({kDumpAlert});
 }
 
 TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
@@ -93,12 +154,14 @@ TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   MonitoringHost host;
   RedisServer& server = host.sandbox.server();
-  CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
+  CHECK_EXIT(host.shell(run_due_earlier() + "dump true").run(), exit_with(0));
   const std::string history = "{lock:dump}:history{}:fence";
+  const std::string record = "{lock:dump}:once{lock:dump}:fence";
   REQUIRE(server.exists(history));
+  REQUIRE(server.exists(record));
   server.command({"CONFIG", "SET", "maxmemory-policy", "volatile-lru"});
   server.command({"CONFIG", "SET", "maxmemory", "1"});
-  REQUIRE(wait_until([&] { return !server.exists(history); }));
+  REQUIRE(wait_until([&] { return !server.exists(history) && !server.exists(record); }));
   server.command({"CONFIG", "SET", "maxmemory", "0"});
   host.export_metrics();
   host.check_alerts({kDumpAlert});
@@ -125,7 +188,7 @@ TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears 
   host.check_alerts({kDumpAlert, kExportAlert}, 11);
 }
 
-TEST_CASE("monitoring: a first run is omitted until it has lasted a day") {
+TEST_CASE("monitoring: a first run has no time of success until it has lasted a day") {
   SKIP_UNLESS(is_privileged());
   MonitoringHost host;
   const auto export_after_hours = [&host](std::time_t hours) {
@@ -135,11 +198,12 @@ TEST_CASE("monitoring: a first run is omitted until it has lasted a day") {
     host.sandbox.server().set("{lock:dump}:fence", since + "000");
     return host.export_metrics();
   };
-  CHECK(!contains(export_after_hours(23), "dump"));
-  CHECK(contains(export_after_hours(25), "{name=\"dump\"} 0\n"));
+  const std::string series = "redlock_history_last_success_timestamp_seconds{name=\"dump\"}";
+  CHECK(!contains(export_after_hours(23), series));
+  CHECK(contains(export_after_hours(25), series + " 0\n"));
 }
 
-TEST_CASE("monitoring: --pause neither adds nor removes a job, and --forget removes it") {
+TEST_CASE("monitoring: --pause neither adds nor clears JobWithoutSuccess, and --forget clears it") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host;
@@ -149,7 +213,10 @@ TEST_CASE("monitoring: --pause neither adds nor removes a job, and --forget remo
   host.export_metrics();
   host.check_alerts({kDumpAlert});
   CHECK_EXIT(host.shell("redlock-run --forget dump --yes").run(), exit_with(0));
-  CHECK(!contains(host.export_metrics(), "name="));
+  const std::string metrics = host.export_metrics();
+  CHECK(!contains(metrics, "dump"));
+  CHECK(!contains(metrics, "seconds{name="));
+  CHECK(contains(metrics, "redlock_history_paused{name=\"new\"} 1\n"));
 }
 
 }  // namespace

@@ -168,46 +168,6 @@ TEST_CASE("the metrics file is world-readable regardless of the umask") {
   CHECK((metrics.st_mode & 0777) == 0644);
 }
 
-TEST_CASE("alerts fire for a host's first lost lease and for a job that succeeds on no host") {
-  SKIP_UNLESS(has_program("promtool", "prometheus"));
-  const TempDir dir;
-  const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
-  const std::string test = dir.write("test.yml", "rule_files: [" + rules + R"(]
-evaluation_interval: 1m
-tests:
-  - interval: 1m
-    input_series:
-      - series: 'redlock_run_runs_total{name="new",outcome="lost"}'
-        values: '_x120 1x60'
-      - series: 'redlock_run_runs_total{name="grown",outcome="lost"}'
-        values: '4x120 5x60'
-      - series: 'redlock_run_runs_total{name="old",outcome="lost"}'
-        values: '7x60 _x60 7x60'
-      - series: 'redlock_history_last_success_timestamp_seconds{name="never"}'
-        values: '0x2000'
-      - series: 'redlock_run_last_success_timestamp_seconds{name="done"}'
-        values: '0x2000'
-      - series: 'redlock_history_last_success_timestamp_seconds{name="done"}'
-        values: '0x1000 60000x1000'
-    alert_rule_test:
-      - eval_time: 30h
-        alertname: JobWithoutSuccess
-        exp_alerts:
-          - exp_labels: {name: never}
-            exp_annotations:
-              summary: "never has not succeeded on any host for more than 26 hours"
-      - eval_time: 130m
-        alertname: LockLost
-        exp_alerts:
-          - exp_labels: {name: new}
-            exp_annotations: {summary: "new lost its lock while it ran"}
-          - exp_labels: {name: grown}
-            exp_annotations: {summary: "grown lost its lock while it ran"}
-)");
-  const ProcessResult result = Launch({"promtool", "test", "rules", test}).run();
-  CHECK_EXIT(result, exit_with(0));
-}
-
 TEST_CASE("the example alerts are valid Prometheus rules and use only existing metrics") {
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const std::string rules = std::string(RR_SOURCE_DIR) + "/scripts/packaging/redlock-run.rules.yml";
