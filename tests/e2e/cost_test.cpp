@@ -2,6 +2,9 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
+#include <atomic>
+
+#include "support/gateway.h"
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/quorum.h"
@@ -31,6 +34,27 @@ TEST_CASE("with 5 servers, acquire and release take one request per server in ev
     CHECK(server.script_calls() == 6);
     CHECK(server.calls("role") == 0);
   });
+}
+
+TEST_CASE("a run with --schedule sends no more commands than a run without") {
+  const RedisServer server;
+  std::atomic<int> commands = 0;
+  const Gateway gateway(server.port(), [&commands](const Gateway::Command& command, bool) {
+    ++commands;
+    return command;
+  });
+  const auto commands_of = [&](const Launch& launch) {
+    CHECK_EXIT(launch.run(), exit_with(0));
+    return commands.exchange(0);
+  };
+  const auto yearly = [&gateway](const std::string& name) {
+    return redlock({"-r", gateway.url(), "--schedule", "@yearly", name, "true"});
+  };
+  CHECK(commands_of(redlock({"-r", gateway.url(), "plain", "true"})) == 2);
+  CHECK(commands_of(yearly("new")) == 2);
+  // The run of the previous year is not counted, because it reports its clock as wrong.
+  commands_of(yearly("old").env("LD_PRELOAD", RR_CLOCK_AHEAD).env("RR_AHEAD", "-31622400"));
+  CHECK(commands_of(yearly("old")) == 2);
 }
 
 TEST_CASE("a run uses one connection") {
