@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "core/occurrence.h"
+#include "core/requests.h"
 
 namespace redlock::store {
 
