@@ -14,7 +14,7 @@ declare -gA _redlock_run_options=(
   [-n]='' [--nonblock]='' [-w]=ANY [--wait]=ANY [-E]=ANY [--conflict-exit-code]=ANY
   [--on-error]='fail skip run' [--on-lost]='stop retake warn'
   [--connect-timeout]=ANY [--min-hold]=ANY [--once-per]=ANY [--max-run]=ANY
-  [--schedule]=ANY [--once-for]=ANY [--attempts]=ANY
+  [--schedule]=ANY [--once-for]=ANY [--attempts]=ANY [--max-delay]=ANY
   [--signal]=SIGNAL [-k]=ANY [--kill-after]=ANY [--kill-margin]=ANY
   [--leftover]='wait kill release' [--pgrp]='auto share own' [--notify]='self child off'
   [--cgroup]='off auto DIR' [--forward]='all main'

@@ -1,4 +1,4 @@
-// Combines --once-for, --schedule and --attempts with the other options.
+// Combines --once-for, --schedule, --attempts and --max-delay with the other options.
 #include <fmt/format.h>
 
 #include "cli/settings.h"
@@ -33,6 +33,7 @@ void apply_schedule(config::LockConfig& lock, const std::string& expression, con
 
 void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t now_ms) {
   config::OccurrenceConfig& occurrence = settings.lock.occurrence;
+  if (settings.max_delay && !settings.schedule) fail("--max-delay requires --schedule");
   if (!settings.schedule && !occurrence.exists()) {
     if (settings.attempts) fail("--attempts requires --schedule or --once-for");
     return;
@@ -51,6 +52,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
                      settings.action_source));
   }
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
+  occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
   if (settings.schedule) apply_schedule(settings.lock, *settings.schedule, get_env, now_ms);
 }
 

@@ -60,6 +60,13 @@ void store_occurrence(Settings& settings, Value value) {
   settings.lock.occurrence.id = value.text;
 }
 
+void store_max_delay(Settings& settings, Value value) {
+  settings.max_delay = value.duration();
+  // 0 could mean no limit, as for --max-run, or a job that never starts.
+  if (settings.max_delay < Duration::seconds(1))
+    value.reject("the duration must be at least 1s; use inf for no limit");
+}
+
 /// A duration of at most the maximum TTL.
 Duration lease_duration(Value value, Duration min = Duration()) {
   const Duration duration = value.duration();
@@ -193,6 +200,9 @@ constexpr Option kOptions[] = {
        s.attempts = v.text == "inf" ? 0 : v.integer(1, core::kMaxStarts);
      },
      kNoVariable},
+    {kOnce, "--max-delay", "DUR",
+     "with --schedule: do not start COMMAND later than\nDUR after the scheduled time [inf]",
+     store_max_delay, kNoVariable},
     {kOnce, "--once-per", "DUR", "after a success, retain the lock for 0.9 x DUR",
      [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }},
 
@@ -205,7 +215,7 @@ constexpr Option kOptions[] = {
        s.wait_origin = v.origin;
      },
      kCommon},
-    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held, paused or exhausted [75]",
+    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held, paused, exhausted, late [75]",
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
     {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",

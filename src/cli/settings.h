@@ -30,6 +30,7 @@ struct Settings : config::Config {
 
   std::optional<std::string> schedule;
   std::optional<std::uint32_t> attempts;  ///< 0: no limit
+  std::optional<Duration> max_delay;
 
   /// Where each of these opposing options was enabled.
   Origin wait_origin = Origin::none;

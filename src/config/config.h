@@ -54,6 +54,8 @@ struct OccurrenceConfig {
   std::string id;
   /// --attempts; 0: no limit.
   std::uint32_t max_starts = 0;
+  /// --max-delay, counted from `details.due`. Infinite without --schedule.
+  Duration max_delay = Duration::infinite();
   /// LockConfig::wait was shortened to end when the next occurrence is due.
   bool limits_wait = false;
   /// The part that --schedule determines.

@@ -22,6 +22,7 @@ ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_
     case core::Ending::held:
     case core::Ending::paused:
     case core::Ending::exhausted:
+    case core::Ending::late:
       return {.code = held_code};
     case core::Ending::unavailable:
       return {.code = skip_on_error ? held_code : kExitUnavailable};

@@ -16,6 +16,7 @@ Lease::Lease(const LeaseConfig& config, const Random& random)
     : config_(config), random_(random), servers_(config.servers), backoff_(config.timing.ttl) {
   RR_ASSERT(config.servers > 0 && config.slots > 0);
   RR_ASSERT(!config.once || (config.slots == 1 && !config.id.empty()));
+  RR_ASSERT(config.once || config.late_at.is_never());
   RR_ASSERT(check(config.timing) == TimingError::none);
 }
 
@@ -155,6 +156,7 @@ void Lease::on(const Abandon&) {
 /// Backdates the pending requests. A held lease is not shortened, because the clock may only have
 /// been set; an immediate renewal checks it against the servers instead.
 void Lease::on(const ClockJumped& jump) {
+  late_at_ = late_at_ - jump.missed;
   for (ServerState& server : servers_) {
     if (server.pending) server.pending->sent = server.pending->sent - jump.missed;
     if (state_ == State::acquiring) server.lease_end = server.lease_end - jump.missed;

@@ -27,6 +27,8 @@
 //     restores the key of a granted lease.
 // (10) GaveUp is `held` or `contended` only if a quorum has reported one holder, or a pause, just
 //     before the end of the wait, and no attempt has failed for lack of servers since.
+// (11) Once the run is late, Granted is not emitted, and no acquire that is sent can set a key.
+//     GaveUp is `late` only if an attempt that began late has found the lock free on a quorum.
 #pragma once
 
 #include <algorithm>
@@ -76,6 +78,10 @@ class Lease {
   Duration connect_limit() const;
   /// past() unless a quorum holds our token.
   TimePoint valid_until() const;
+  /// LeaseConfig::late_at, corrected for forward jumps of the wall clock.
+  TimePoint late_at() const { return late_at_; }
+  /// Whether late_at() had been reached at the last step.
+  bool is_late() const { return now_ >= late_at_; }
   /// The latest reply of `server`. The reference is valid for the lifetime of the lease.
   const ServerReport& report(ServerIndex server) const { return servers_.at(server.get()).report; }
   /// Whether a request may have set our key on `server`, and no reply has shown it to be gone.
@@ -261,6 +267,13 @@ class Lease {
   TimePoint attempt_deadline() const;
   /// Whether the replies prove that the occurrence has used up --attempts (core/exhaustion.h).
   bool is_exhausted() const;
+  /// Whether the current attempt began late, so that it only reads.
+  bool is_late_attempt() const { return attempt_began_ >= late_at_; }
+  /// Whether a late attempt has had the replies with which a timely one would have won the vote.
+  bool is_free_too_late() const;
+  /// Whether a late attempt has found a pause or other work, so that waiting serves no purpose. A
+  /// late run still waits for the result of another start of its occurrence.
+  bool is_held_too_late() const;
   /// Whether the holder may be about to record a start of our occurrence, or to release the lock
   /// without one. Until then it is unknown whether giving up would drop the occurrence.
   bool awaits_start_of_holder() const;
@@ -448,6 +461,7 @@ class Lease {
   TimePoint records_until_ = TimePoint::never();
   /// The servers' separate counts of the starts have caused an attempt to fail.
   bool ignores_server_counts_ = false;
+  TimePoint late_at_ = config_.late_at;  ///< see late_at()
 
   // Retry policy.
   Backoff backoff_;                            ///< the growing part of next_backoff()

@@ -170,6 +170,7 @@ void Lease::evaluate_attempt() {
   if (waits_for_records()) return;
   if (result_) return fail_attempt(Refusal::already_done, Retry::never);
   if (is_exhausted()) return fail_attempt(Refusal::exhausted, Retry::never);
+  if (is_free_too_late()) return fail_attempt(Refusal::late, Retry::never);
   const std::size_t held = count_replies(ReplyCode::held);
   const std::size_t finished = count_replies(ReplyCode::finished);
   const std::size_t outstanding = count_servers(
@@ -194,8 +195,9 @@ void Lease::evaluate_attempt() {
   Refusal why = refusal_of_votes();
   if (why == Refusal::unavailable && grant_count() + held + finished >= quorum()) {
     // The merged records permit a start, although some servers have counted too many.
-    if (finished > 0) ignores_server_counts_ = true;
-    if (finished == 0 && (is_blocked_on_purpose() || may_be_held_on_unreachable())) {
+    const bool miscounted = finished > 0 && !is_late();
+    if (miscounted) ignores_server_counts_ = true;
+    if (!miscounted && (is_blocked_on_purpose() || may_be_held_on_unreachable())) {
       return fail_attempt(Refusal::unconfirmed, Retry::briefly);
     }
     why = Refusal::split;
@@ -304,6 +306,8 @@ bool Lease::may_be_held_on_unreachable() const {
 /// Taking the maximum without raising the other counters, or counting servers that do not hold our
 /// key, would produce duplicate tokens.
 void Lease::grant_or_raise() {
+  // The replies may be old, so the next attempt decides whether the occurrence is dropped.
+  if (is_late()) return fail_attempt(Refusal::unavailable, Retry::until_timeout);
   if (waits_for_stragglers(kStragglerFraction)) return;
   for (const ServerState& server : servers_) {
     if (server.holds) fence_ = std::max(fence_, server.counter);
@@ -427,7 +431,7 @@ void Lease::fail_attempt(Refusal why, Retry retry) {
   plan_retry(retry);
   // Notify waiters if we had a quorum or are giving up, not when merely releasing a minority.
   handing_over_ = grant_count() >= quorum() || give_up_at_ <= now_ ||
-                  why == Refusal::already_done || why == Refusal::exhausted;
+                  why == Refusal::already_done || why == Refusal::exhausted || why == Refusal::late;
   state_ = State::rolling_back;
   const TimePoint last = std::max(give_up_at_, now_) + kFinalRollbackTimeout;
   begin_releases(std::min(now_ + config_.timing.node_timeout, last), Duration());

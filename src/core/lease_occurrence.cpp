@@ -26,7 +26,8 @@ void Lease::add_occurrence(Request& request, const ServerState& server) const {
     request.reads_starts = request.kind == RequestKind::acquire;
     // A run without attempts must not take the lock even briefly, or other runs would be refused.
     if (!ignores_server_counts_) request.max_starts = config_.max_starts;
-    if (!request.reads_starts || servers_.size() == 1) request.start = own;
+    request.reads_only = request.reads_starts && is_late();
+    if (!request.reads_starts || (servers_.size() == 1 && !request.reads_only)) request.start = own;
   }
 }
 
@@ -95,7 +96,7 @@ TimePoint Lease::attempt_deadline() const {
 bool Lease::is_exhausted() const {
   if (config_.max_starts == 0) return false;
   std::vector<std::string> holders;
-  if (grant_count() < quorum()) {
+  if (grant_count() < quorum() && !is_free_too_late()) {
     // A pause hides the holder.
     if (records_read() < quorum() || paused_count() > 0) return false;
     for (const ServerState& server : servers_) {
@@ -103,6 +104,15 @@ bool Lease::is_exhausted() const {
     }
   }
   return core::is_exhausted(other_starts(), config_.max_starts, holders);
+}
+
+bool Lease::is_free_too_late() const {
+  return is_late_attempt() && count_servers(&ServerState::was_free) >= quorum() &&
+         !other_holder_outlasts_ttl();
+}
+
+bool Lease::is_held_too_late() const {
+  return is_late_attempt() && is_held() && !is_held_for_occurrence() && !awaits_start_of_holder();
 }
 
 bool Lease::is_held_for_occurrence() const {

@@ -35,6 +35,8 @@ struct LeaseConfig {
   bool once = false;
   /// How often the occurrence may be started by all runs together; 0: no limit.
   std::uint32_t max_starts = 0;
+  /// From this time on, the run is late and only reads the record (--max-delay). Requires `once`.
+  TimePoint late_at = TimePoint::never();
 };
 
 /// Why a lock was not obtained.
@@ -48,6 +50,7 @@ enum class Refusal {
   misconfigured,  ///< too many servers cannot hold a lock, or the list names one server twice
   already_done,   ///< the occurrence has succeeded
   exhausted,      ///< the occurrence has had `max_starts` starts, and none of them holds the lock
+  late,           ///< the lock is free and the occurrence could start, but `late_at` has passed
 };
 
 /// Why a lease was lost.
@@ -137,6 +140,8 @@ struct GaveUp {
   bool seen_held = false;
   /// That holder is a pause.
   bool paused = false;
+  /// COMMAND must not start any more, even without the lock.
+  bool late = false;
 };
 /// Completes a Release.
 struct Released {

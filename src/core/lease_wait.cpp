@@ -51,8 +51,9 @@ void Lease::finish_rollback() {
   if (suspending_) return finish_suspending();
   if (result_ && last_refusal_ != Refusal::misconfigured) last_refusal_ = Refusal::already_done;
   const bool final = result_ || last_refusal_ == Refusal::exhausted ||
-                     last_refusal_ == Refusal::denied || last_refusal_ == Refusal::misconfigured;
-  const bool waiting = config_.wait > Duration();
+                     last_refusal_ == Refusal::late || last_refusal_ == Refusal::denied ||
+                     last_refusal_ == Refusal::misconfigured;
+  const bool waiting = config_.wait > Duration() && !is_held_too_late();
   // If another slot was just reported free, try it now: that yields the lock or the error to
   // report. Not after a split vote, because all contenders would move to that slot together.
   const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_backoff_;
@@ -70,7 +71,8 @@ void Lease::finish_rollback() {
     last_held_ = confirmed_holder_;
   effects_.emplace_back(GaveUp{.why = why,
                                .seen_held = last_held_ && last_held_->may_be_held(now_),
-                               .paused = last_held_ && last_held_->holder.is_pause});
+                               .paused = last_held_ && last_held_->holder.is_pause,
+                               .late = is_late()});
 }
 
 void Lease::confirm_holder() {
@@ -217,6 +219,7 @@ void Lease::plan_next_attempt() {
   // Wait for the queue replies: they report whether the lock is now free, and our position.
   const bool too_early = servers_.size() - awaited < quorum();
   if (too_early) next = std::max(next, backoff_began_ + config_.timing.node_timeout);
+  if (!is_late_attempt()) next = std::min(next, late_at_);
   next = std::max(next, throttled_until_);
   if (!give_up_at_.is_never()) {
     const Duration lead_time =

@@ -55,6 +55,8 @@ struct Request {
   bool reads_starts = false;
   /// acquire with `reads_starts`: nor if this many starts of other runs count. 0: no limit.
   std::uint32_t max_starts = 0;
+  /// acquire with `reads_starts`: nor in any other case. A free lock is reported as `finished`.
+  bool reads_only = false;
   /// Merged into the occurrence's record: by acquire and renew if granted, by release always.
   std::optional<Start> start = {};
   /// release with `hand_over`: also notify all that wait for this occurrence.

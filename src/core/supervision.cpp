@@ -29,6 +29,8 @@ Ending ending_of(const GaveUp& gave_up) {
       return Ending::already_done;
     case Refusal::exhausted:
       return Ending::exhausted;
+    case Refusal::late:
+      return Ending::late;
   }
   RR_UNREACHABLE();
 }
@@ -123,9 +125,10 @@ void Supervision::on(const Lost& lost) {
 
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
-  const Ending ending = ending_of(gave_up);
+  verdict_ = {.ending = ending_of(gave_up)};
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
-  if (!unusable || gave_up.seen_held || !config_.runs_unlocked) return finish({.ending = ending});
+  if (!unusable || gave_up.seen_held || gave_up.late || !config_.runs_unlocked)
+    return finish(verdict_);
   state_ = State::running;
   unlocked_ = true;
   effects_.emplace_back(Spawn{});
@@ -155,6 +158,8 @@ void Supervision::on(const StartDeclined&) {
     release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
     return;
   }
+  // The run has become late since GaveUp, and the lease has ended.
+  if (unlocked_) return finish(verdict_);
   // Nothing ran, so nothing was lost.
   state_ = State::waiting;
   lost_ = false;

@@ -57,7 +57,8 @@ struct Started {};
 struct ExecFailed {
   int error = 0;
 };
-/// COMMAND was not run: the lease had nearly expired before exec, or a signal arrived first.
+/// COMMAND was not run: before exec, the lease had nearly expired, the run had become late, or a
+/// signal arrived.
 struct StartDeclined {};
 /// COMMAND or the guard could not be forked.
 struct StartFailed {

@@ -8,7 +8,7 @@ bool is_routine(const Verdict& verdict) {
   const Ending ending = verdict.ending;
   if (ending == Ending::command_exited) return verdict.forwarded_signal == 0;
   return ending == Ending::held || ending == Ending::paused || ending == Ending::already_done ||
-         ending == Ending::exhausted;
+         ending == Ending::exhausted || ending == Ending::late;
 }
 
 const char* result_name(const Verdict& verdict) {
@@ -25,6 +25,8 @@ const char* result_name(const Verdict& verdict) {
       return "already_done";
     case Ending::exhausted:
       return "exhausted";
+    case Ending::late:
+      return "late";
     case Ending::unavailable:
       return "unavailable";
     case Ending::denied:

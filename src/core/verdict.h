@@ -19,6 +19,7 @@ enum class Ending {
   paused,          ///< the job is paused
   already_done,    ///< the occurrence has succeeded in another run
   exhausted,       ///< the occurrence has used up --attempts
+  late,            ///< --max-delay has passed, and nothing else prevents the start
   unavailable,     ///< no quorum of servers, or a split vote
   denied,          ///< authentication or permission error
   misconfigured,   ///< the servers cannot hold a lock
@@ -48,9 +49,9 @@ bool is_routine(const Verdict& verdict);
 /// Returns one of kResultNames.
 const char* result_name(const Verdict& verdict);
 inline constexpr const char* kResultNames[] = {
-    "success", "failure",       "killed",       "held",        "unavailable",
-    "denied",  "misconfigured", "interrupted",  "not_started", "max_run",
-    "lost",    "survivors",     "already_done", "exhausted",   "paused"};
+    "success",       "failure",     "killed",      "held",    "unavailable", "denied",
+    "misconfigured", "interrupted", "not_started", "max_run", "lost",        "survivors",
+    "already_done",  "exhausted",   "paused",      "late"};
 
 /// The result of a run as stored in the servers' history.
 struct RunEnd {

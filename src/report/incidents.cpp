@@ -46,7 +46,8 @@ std::string offset_text(std::int64_t offset) {
 }
 
 bool is_skipped(const core::Verdict& verdict) {
-  return verdict.ending == core::Ending::already_done || verdict.ending == core::Ending::exhausted;
+  return verdict.ending == core::Ending::already_done ||
+         verdict.ending == core::Ending::exhausted || verdict.ending == core::Ending::late;
 }
 
 /// False if either is unknown.
@@ -115,8 +116,10 @@ void IncidentFinder::on_input(const core::RunInput& input) {
 }
 
 void IncidentFinder::on_effect(const core::RunEffect& effect) {
-  if (const auto* send = std::get_if<core::Send>(&effect))
+  if (const auto* send = std::get_if<core::Send>(&effect)) {
     clocks_.on_request(*send, wall_seconds());
+    if (send->request.reads_starts && !send->request.reads_only) began_in_time_ = true;
+  }
   if (std::holds_alternative<core::Granted>(effect)) granted_ = true;
   if (const auto* lost = std::get_if<core::Lost>(&effect))
     has_lost_key_ = lost->why != core::Loss::expired;
@@ -132,7 +135,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   if (!occurrence_.exists()) return found;
   for (std::optional<Incident> incident :
        {blocked(verdict, now), other_schedule(verdict), unfinished(verdict), wrong_clock(verdict),
-        dialect(verdict), eviction()}) {
+        dialect(verdict), late(verdict), eviction()}) {
     if (!incident) continue;
     incident->notice.host = os::host_name();
     incident->notice.time = wall_seconds();
@@ -162,17 +165,38 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 }
 
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
-  if (!drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
+  if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
   const core::KeyHolder& holder = lease_.last_held()->holder;
   // The value of another program's lock may be long, or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
   return dropped(Kind::held, is_run ? holder.id : hash_of(holder.token),
                  is_run ? store::without_note(holder.token) : "",
-                 fmt::format("{} (use {}; --history lists further skips): {}",
+                 fmt::format("{} (use {} or {}; --history lists further skips): {}",
                              holder.is_retained ? "the lock is retained after an earlier start"
                                                 : "the lock is taken by other work",
-                             holder.is_retained ? "-w or a shorter cooldown" : "-w or --max-run",
+                             lease_.is_late() ? "a longer --max-delay" : "-w",
+                             holder.is_retained ? "a shorter cooldown" : "--max-run",
                              holder_text(lease_, config_.lock.slot_keys, now)));
+}
+
+/// Each occurrence is a separate cause. A cause without a colon also merges this notice with that
+/// of blocked(), so the occurrence is reported once even if some runs were in time.
+std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
+  if (!lease_.is_late()) return std::nullopt;
+  const std::string cause = "late-" + hash_of(occurrence_.id);
+  // Runs after the end of the pause must not report what was skipped on purpose.
+  if (verdict.ending == core::Ending::paused)
+    return Incident{{.cause = cause, .subject = occurrence_.id}, ""};
+  const bool held = !began_in_time_ && drops_occurrence(config_.lock, lease_, verdict);
+  if (verdict.ending != core::Ending::late && !held) return std::nullopt;
+  const std::size_t starts = lease_.other_starts().size();
+  const std::string limit = format_duration(occurrence_.max_delay);
+  return dropped(
+      Kind::late, cause, limit,
+      fmt::format("{} did not start within {} (--max-delay) of the scheduled time, which was {} "
+                  "ago; to run it now, omit --max-delay",
+                  starts == 0 ? "it" : fmt::format("attempt {}", starts + 1), limit,
+                  format_duration(Duration::seconds(wall_seconds() - occurrence_.details.due))));
 }
 
 std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {

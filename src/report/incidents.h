@@ -84,6 +84,7 @@ class IncidentFinder {
 
  private:
   std::optional<Incident> blocked(const core::Verdict& verdict, TimePoint now) const;
+  std::optional<Incident> late(const core::Verdict& verdict) const;
   std::optional<Incident> unfinished(const core::Verdict& verdict) const;
   std::optional<Incident> other_schedule(const core::Verdict& verdict) const;
   std::optional<Incident> wrong_clock(const core::Verdict& verdict) const;
@@ -103,6 +104,8 @@ class IncidentFinder {
   std::string evicted_;
   bool granted_ = false;
   bool has_lost_key_ = false;
+  /// The run has requested the lock before the end of --max-delay.
+  bool began_in_time_ = false;
 };
 
 /// Whether the run must report its occurrence as dropped. This refines core::is_dropped().

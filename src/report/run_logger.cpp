@@ -169,7 +169,8 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
   } else if (std::holds_alternative<core::StartDeclined>(input)) {
     loss_logged_ = false;
     start_declined_ = true;
-    log_.info("not enough lease time left to start COMMAND; retrying");
+    log_.info(run_.lease().is_late() ? "--max-delay has passed just before the start of COMMAND"
+                                     : "not enough lease time left to start COMMAND; retrying");
   }
 }
 
@@ -230,6 +231,8 @@ std::string RunLogger::timeout_prefix(TimePoint now) const {
     return fmt::format("gave up after {} because the next occurrence is due: ",
                        format_duration(waited));
   }
+  if (run_.lease().is_late() && run_.lease().is_last_seen_held() && waited < config_.lock.wait)
+    return fmt::format("gave up after {} (--max-delay): ", format_duration(waited));
   if (config_.lock.wait > Duration())
     return fmt::format("gave up after {}: ", format_duration(waited));
   if (waited < config_.lock.timing.connect_timeout) return {};
@@ -301,6 +304,9 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       break;
     case core::Refusal::exhausted:
       log_exhausted();
+      break;
+    case core::Refusal::late:
+      // This is an incident, which has its own message.
       break;
     case core::Refusal::unconfirmed:
       log_.error(fmt::format(
@@ -586,6 +592,10 @@ void RunLogger::log_finished(const core::Verdict& verdict) {
   } else if (verdict.ending == core::Ending::interrupted ||
              verdict.ending == core::Ending::command_killed || verdict.forwarded_signal != 0) {
     log_signal(verdict);
+  } else if ((verdict.ending == core::Ending::unavailable ||
+              verdict.ending == core::Ending::denied) &&
+             config_.lock.on_error == config::OnError::run && run_.lease().is_late()) {
+    log_.error("COMMAND was not started despite --on-error run, because --max-delay has passed");
   }
 }
 

@@ -58,6 +58,7 @@ bool was_killed(const core::Verdict& verdict) {
     case core::Ending::paused:
     case core::Ending::already_done:
     case core::Ending::exhausted:
+    case core::Ending::late:
     case core::Ending::unavailable:
     case core::Ending::denied:
     case core::Ending::misconfigured:
@@ -74,6 +75,17 @@ bool was_killed(const core::Verdict& verdict) {
 constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
+Duration wall_clock_offset() {
+  return Duration::milliseconds(os::wall_ms()) - (os::boot_now() - TimePoint::from_ns(0));
+}
+
+/// The end of --max-delay, on the clock of os::boot_now().
+TimePoint late_at(const config::OccurrenceConfig& occurrence) {
+  if (occurrence.max_delay.is_infinite()) return TimePoint::never();
+  const Duration due = Duration::seconds(occurrence.details.due) - wall_clock_offset();
+  return TimePoint::from_ns(0) + due + occurrence.max_delay;
+}
+
 core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
   const bool kills_leftovers = config.tree.leftover == core::Leftover::kill;
   return {
@@ -85,7 +97,8 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                 .min_hold = config.lock.min_hold,
                 .id = os::random_id(),
                 .once = config.lock.occurrence.exists(),
-                .max_starts = config.lock.occurrence.max_starts},
+                .max_starts = config.lock.occurrence.max_starts,
+                .late_at = late_at(config.lock.occurrence)},
       .supervision = {.timing = config.lock.timing,
                       .max_run = config.tree.max_run,
                       .min_hold = config.lock.min_hold,
@@ -97,10 +110,6 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                       .leftover_signal = kills_leftovers ? config.tree.stop_signal : 0,
                       .shares_terminal = shares_terminal},
   };
-}
-
-Duration wall_clock_offset() {
-  return Duration::milliseconds(os::wall_ms()) - (os::boot_now() - TimePoint::from_ns(0));
 }
 
 constexpr Duration kCheckQuotaAfter = Duration::milliseconds(200);
@@ -409,7 +418,8 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 
 void Runtime::spawn(const core::Spawn& effect) {
   const guard::ExecArguments command(config_.tree.command, command_environment(effect));
-  const TimePoint latest_start = effect.start_by - config_.lock.timing.renew_interval;
+  const TimePoint latest_start =
+      std::min(effect.start_by - config_.lock.timing.renew_interval, run_.lease().late_at());
   record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());

@@ -90,8 +90,9 @@ Command acquire_command(const LeaseParameters& lease, const Request& request) {
   const bool alone = request.pause == PauseCheck::alone;
   if (alone) keys.assign(keys.size(), pause_key(lease.key));
   if (request.reads_starts) {
-    Command command = with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
-                                      std::to_string(request.max_starts));
+    Command command =
+        with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
+                        request.reads_only ? "-1" : std::to_string(request.max_starts));
     if (!lease.details.schedule.empty()) command.push_back(format_schedule(lease.details));
     return command;
   }

@@ -158,6 +158,30 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
   CHECK(sandbox.mail() == "");
 }
 
+TEST_CASE("polling crontab: later runs are silent, except for one mail if the job was missed") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/vacuum");
+  const NightlyZones zones;
+  const auto poll = [&sandbox](const std::string& zone) {
+    sandbox.server().reset_counters();
+    Run cron = start_cron(sandbox, recipe("Catching up within a time limit").at(0), zone);
+    wait_for_jobs(sandbox, cron, 1);
+  };
+  poll(zones.first_night());
+  poll(zones.first_morning());
+  CHECK(sandbox.mail() == "");
+
+  CHECK_EXIT(sandbox.shell("redlock-run --yes --forget vacuum").run(), exit_with(0));
+  poll(zones.first_morning());
+  const std::string mail = sandbox.mail();
+  CHECK(contains(mail, "did not start within"));
+  poll(zones.first_morning());
+  CHECK(sandbox.mail() == mail);
+  CHECK(sandbox.ran() == "vacuum: vacuum\n");
+}
+
 }  // namespace
 }  // namespace redlock::test
 

@@ -15,24 +15,24 @@ namespace redlock::test {
 namespace {
 
 TEST_CASE("every recipe has a test") {
-  const std::vector<std::string> tested{// recipes_cron_test.cpp
-                                        "Cron jobs", "Retries on other hosts",
-                                        // this file
-                                        "Jobs without a fixed schedule",
-                                        // recipes_systemd_test.cpp
-                                        "systemd timer", "Existing systemd unit", "Leader election",
-                                        // recipes_monitoring_test.cpp
-                                        "Monitoring",
-                                        // recipes_script_test.cpp
-                                        "Locking a whole script", "Locking part of a script",
-                                        // recipes_ci_test.cpp
-                                        "GitHub Actions", "GitLab CI/CD",
-                                        // recipes_container_test.cpp
-                                        "Container image", "Database migration",
-                                        "Kubernetes init container",
-                                        "Kubernetes CronJob in two clusters",
-                                        // recipes_script_test.cpp
-                                        "Replacing other lock wrappers"};
+  const std::vector<std::string> tested{
+      // recipes_cron_test.cpp
+      "Cron jobs", "Retries on other hosts", "Catching up within a time limit",
+      // this file
+      "Jobs without a fixed schedule",
+      // recipes_systemd_test.cpp
+      "systemd timer", "Existing systemd unit", "Leader election",
+      // recipes_monitoring_test.cpp
+      "Monitoring",
+      // recipes_script_test.cpp
+      "Locking a whole script", "Locking part of a script",
+      // recipes_ci_test.cpp
+      "GitHub Actions", "GitLab CI/CD",
+      // recipes_container_test.cpp
+      "Container image", "Database migration", "Kubernetes init container",
+      "Kubernetes CronJob in two clusters",
+      // recipes_script_test.cpp
+      "Replacing other lock wrappers"};
   CHECK(recipe_titles() == tested);
 }
 

@@ -14,6 +14,8 @@ namespace redlock::test {
 class NightlyZones {
  public:
   std::string first_night() const { return zone(seconds_west_); }
+  /// 04:30:00 on the first day.
+  std::string first_morning() const { return zone(seconds_west_ - 2L * 3600); }
   std::string second_night() const { return zone(seconds_west_ - kDay); }
 
  private:

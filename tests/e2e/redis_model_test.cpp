@@ -334,6 +334,8 @@ class Sequence {
     } else if (request.kind == RequestKind::acquire || request.kind == RequestKind::renew) {
       request.reads_starts = request.kind == RequestKind::acquire;
       request.max_starts = pick(3);
+      // The model checker has no late runs.
+      request.reads_only = request.reads_starts && !basic_ && pick(8) == 0;
       // A renewal that records a start always has a fencing token.
       request.fence = std::max(request.fence, FencingToken(1));
       if (pick(4) != 0) request.start = make_start(message.run, request.attempt, running);
@@ -349,9 +351,10 @@ class Sequence {
         r.ticket, r.hand_over, r.keep.ms(), r.checks_pause, message.keeps_history,
         r.end.has_value());
     if (!message.occurrence.empty()) {
-      transcript += fmt::format("  id={} limit={} notify_all={} start={}\n",
-                                store::encode_occurrence(message.occurrence), r.max_starts,
-                                r.notifies_all, r.start ? store::format_start(*r.start) : "");
+      transcript +=
+          fmt::format("  id={} limit={} reads_only={} notify_all={} start={}\n",
+                      store::encode_occurrence(message.occurrence), r.max_starts, r.reads_only,
+                      r.notifies_all, r.start ? store::format_start(*r.start) : "");
     }
     const core::Outcome real = execute_script(message);
     covered.emplace(r.kind, real.reply_code);

@@ -10,12 +10,12 @@ namespace redlock::sim {
 
 const char* name_of(Check check) {
   static constexpr const char* kNames[kChecks] = {
-      "exclusion",    "validity",   "early start",     "outlived",         "foreign key",
-      "leaked key",   "heal",       "fencing",         "pending requests", "request rate",
-      "busy loop",    "wait",       "liveness",        "false loss",       "early exit",
-      "history",      "missed run", "silent miss",     "repeated",         "start limit",
-      "false start",  "false done", "false exhausted", "false recorded",   "late skip",
-      "false paused", "unreported"};
+      "exclusion",   "validity",     "early start",     "outlived",         "foreign key",
+      "leaked key",  "heal",         "fencing",         "pending requests", "request rate",
+      "busy loop",   "wait",         "liveness",        "false loss",       "early exit",
+      "history",     "missed run",   "silent miss",     "repeated",         "start limit",
+      "false start", "false done",   "false exhausted", "false late",       "false recorded",
+      "late skip",   "false paused", "unreported"};
   return kNames[static_cast<int>(check)];
 }
 

@@ -45,12 +45,13 @@ enum class Check {
   false_start,       ///< neither a lost vote nor a COMMAND that was not executed counts as a start
   false_done,        ///< "already done" implies that a job has succeeded
   false_exhausted,   ///< "exhausted" implies enough starts, none of which holds the lock
+  false_late,        ///< "late" implies that the occurrence is neither done nor running
   false_recorded,    ///< a result is reported as recorded only if a quorum has stored it
   late_skip,         ///< without faults, the waiters for a finished occurrence exit promptly
   false_paused,      ///< "paused" implies that a quorum had a pause during the run
   unreported,        ///< no occurrence fails silently; see report_checks.h
 };
-inline constexpr int kChecks = 27;
+inline constexpr int kChecks = 28;
 
 const char* name_of(Check check);
 

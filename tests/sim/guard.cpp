@@ -23,6 +23,7 @@ TimePoint Guard::local() const {
 }
 
 void Guard::start(const core::Spawn& spawn, const Job& job) {
+  late_at_ = host_.run()->lease().late_at();
   state_ = State::starting;
   spawn_ = spawn;
   spec_ = job;
@@ -40,7 +41,7 @@ void Guard::start(const core::Spawn& spawn, const Job& job) {
 }
 
 void Guard::begin_job() {
-  if (local() > spawn_->deadlines.stop - world_.plan.timing.renew_interval) {
+  if (local() > std::min(spawn_->deadlines.stop - world_.plan.timing.renew_interval, late_at_)) {
     state_ = State::none;
     runner_gone_ ? host_.guard_ended() : host_.post(core::StartDeclined{});
     return;

@@ -70,6 +70,7 @@ class Guard {
   core::Deadlines page_;
   TimePoint must_be_dead_at_ = TimePoint::never();
   std::optional<core::Spawn> spawn_;
+  TimePoint late_at_ = TimePoint::never();  ///< see core::Lease::late_at()
   std::optional<core::StopSequence> schedule_;
   Job spec_;
   std::vector<std::function<void()>> requests_;  ///< runner requests queued during startup

@@ -59,6 +59,7 @@ void Host::begin(const Command& command) {
                   .id = run_name(run_id_),
                   .once = !command.occurrence.empty(),
                   .max_starts = command.max_starts};
+  if (command.late_in) config.lease.late_at = local() + *command.late_in;
   if (world_.plan.broken.gives_up_early) {
     config.lease.timing.connect_timeout = Duration::milliseconds(100);
   }
@@ -225,11 +226,11 @@ void Host::finish(const core::Verdict& what) {
   static constexpr const char* kMessages[] = {"ends: exit status %v", "ends: killed by signal %v",
                                               "ends: held elsewhere", "ends: paused",
                                               "ends: already done",   "ends: exhausted",
-                                              "ends: no quorum",      "ends: denied",
-                                              "ends: misconfigured",  "ends: interrupted",
-                                              "ends: not executable", "ends: not started",
-                                              "ends: max-run",        "ends: lost",
-                                              "ends: survivors"};
+                                              "ends: late",           "ends: no quorum",
+                                              "ends: denied",         "ends: misconfigured",
+                                              "ends: interrupted",    "ends: not executable",
+                                              "ends: not started",    "ends: max-run",
+                                              "ends: lost",           "ends: survivors"};
   static_assert(std::size(kMessages) == static_cast<std::size_t>(core::Ending::survivors) + 1);
   world_.record(index, kMessages[static_cast<int>(what.ending)], Trace::kNone,
                 static_cast<std::uint64_t>(what.value));

@@ -29,6 +29,8 @@ struct Command {
   std::uint32_t max_starts = 0;  ///< as in core::LeaseConfig
   /// Replaces the TTL of the plan. The checks of rates and progress still assume that one.
   std::optional<Duration> ttl = {};
+  /// The part of --max-delay that is left when the run begins; negative if it begins late.
+  std::optional<Duration> late_in = {};
 };
 
 class Host {

@@ -41,8 +41,12 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
     const std::string cause = cause_of_drop(lease);
     report_once(host, {run, cause, id}, {Mail::Kind::dropped, host.index, id, cause}, "");
   }
-  const bool skipped =
-      verdict.ending == core::Ending::already_done || verdict.ending == core::Ending::exhausted;
+  if (verdict.ending == core::Ending::late)
+    report_once(host, {run, "late-" + id, id}, {Mail::Kind::dropped, host.index, id, "late-" + id},
+                "");
+  const bool skipped = verdict.ending == core::Ending::late ||
+                       verdict.ending == core::Ending::already_done ||
+                       verdict.ending == core::Ending::exhausted;
   std::string unfinished;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease, verdict)) {
     unfinished = last->run;

@@ -154,6 +154,7 @@ void OccurrenceChecks::on_run_end(const Host& host, const core::Verdict& verdict
     check_cancelled(host);
   }
   if (verdict.ending == core::Ending::exhausted) check_exhausted(host, facts);
+  if (verdict.ending == core::Ending::late) check_late(host, facts);
   if (is_fault_free()) check_prompt_exit(host, facts);
 }
 
@@ -173,6 +174,24 @@ void OccurrenceChecks::check_exhausted(const Host& host, const Facts& facts) {
         other->valid_until() > other->local() && facts.data_lost_at < other->attempt_began();
     if (healthy && (is_fault_free() || other->job_began < host.attempt_began())) {
       world_.checks.violate(Check::false_exhausted, host_name(other->index) + " may still succeed");
+    }
+  }
+}
+
+/// A run with a longer --max-delay may start the job after the attempt has begun.
+void OccurrenceChecks::check_late(const Host& host, const Facts& facts) {
+  ++world_.counts.late;
+  const auto is_success = [](const core::Start& start) {
+    return start.state == core::Start::State::succeeded;
+  };
+  if (must_find(host, is_success))
+    world_.checks.violate(Check::false_late, host_name(host.index) + " ignores a success");
+  for (const auto& other : world_.hosts) {
+    if (other->command().occurrence != host.command().occurrence || !other->guard.job_alive())
+      continue;
+    if (other->valid_until() > other->local() && facts.data_lost_at < other->attempt_began() &&
+        other->job_began < host.attempt_began()) {
+      world_.checks.violate(Check::false_late, host_name(other->index) + " is running the job");
     }
   }
 }

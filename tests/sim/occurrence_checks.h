@@ -68,6 +68,7 @@ class OccurrenceChecks {
   bool must_find(const Host& host, Predicate matches) const;
   bool is_responsive(const Host& host, std::size_t server) const;
   void check_exhausted(const Host& host, const Facts& facts);
+  void check_late(const Host& host, const Facts& facts);
   void check_cancelled(const Host& host);
   void check_prompt_exit(const Host& host, const Facts& facts);
   bool is_fault_free() const;

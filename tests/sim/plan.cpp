@@ -97,4 +97,10 @@ Plan reporting_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan late_plan_from_seed(std::uint64_t seed) {
+  Plan plan = reporting_plan_from_seed(seed);
+  plan.late_runs = true;
+  return plan;
+}
+
 }  // namespace redlock::sim

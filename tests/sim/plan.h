@@ -136,6 +136,7 @@ struct Plan {
   bool wait_timeouts = false;  ///< some runs have a wait timeout or do not wait
   bool max_run = false;        ///< some runs use --max-run
   bool job_pauses = false;     ///< --pause and --resume, which may miss servers
+  bool late_runs = false;      ///< some runs use --max-delay
 
   Defects broken;
 };
@@ -146,5 +147,7 @@ Plan plan_from_seed(std::uint64_t seed);
 Plan occurrence_plan_from_seed(std::uint64_t seed);
 /// The same with --pause, and with so many occurrences that a single failure often decides one.
 Plan reporting_plan_from_seed(std::uint64_t seed);
+/// The same with --max-delay.
+Plan late_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

@@ -31,6 +31,7 @@ void add(Counts& sum, const Counts& counts) {
   sum.already_done += counts.already_done;
   sum.exhausted += counts.exhausted;
   sum.paused += counts.paused;
+  sum.late += counts.late;
   sum.heals += counts.heals;
   sum.restarts += counts.restarts;
   sum.deaths += counts.deaths;
@@ -95,6 +96,7 @@ void check_random_plans(Plan (*plan_of)(std::uint64_t), std::uint64_t default_co
     CHECK(sum.exhausted > 0);
   }
   if (count >= 100 && plan_of == reporting_plan_from_seed) CHECK(sum.paused > 0);
+  if (count >= 100 && plan_of == late_plan_from_seed) CHECK(sum.late > 0);
   CHECK(sum.jobs > 0);
 }
 
@@ -108,6 +110,10 @@ TEST_CASE("random simulation runs with occurrences satisfy all invariants and ar
 
 TEST_CASE("random simulation runs with pauses report every occurrence that fails") {
   check_random_plans(reporting_plan_from_seed, test::full_or_quick(1500U, 300U));
+}
+
+TEST_CASE("random simulation runs with --max-delay report only occurrences that nobody runs") {
+  check_random_plans(late_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
 TEST_CASE("a minority hides neither a holder behind a pause nor a dead holder") {

@@ -24,6 +24,8 @@ void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
   const core::Lease& lease = host.run()->lease();
   if (core::is_dropped(lease, verdict) && lease.last_held())
     facts.blockers.insert(cause_of_drop(lease));
+  if (verdict.ending == core::Ending::late)
+    facts.blockers.insert("late-" + host.command().occurrence);
   if (verdict.ending != core::Ending::paused) return;
   ++world_.counts.paused;
   facts.excused = true;

@@ -197,7 +197,8 @@ core::Outcome Server::acquire_once(const Message& message) {
   const std::string& id = message.occurrence;
   const std::uint32_t limit =
       world_.plan.broken.start_limit_is_ignored ? 0 : message.request.max_starts;
-  const bool finished = record().is_finished(id, run_name(message.run), limit);
+  const bool finished =
+      message.request.reads_only || record().is_finished(id, run_name(message.run), limit);
   core::Outcome outcome = acquire(message, finished && !world_.plan.broken.finished_is_ignored);
   if (outcome.reply_code == core::ReplyCode::granted) record_start(message);
   record().expires = local() + kRecordTtl;

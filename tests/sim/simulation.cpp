@@ -30,6 +30,10 @@ void choose_occurrence(World& world, Command& command) {
   command.max_starts = limits[index];
   command.job.status = rng.one_in(2) ? 1 : 0;
   command.job.executable = !rng.one_in(8);
+  if (!world.plan.late_runs || rng.one_in(4)) return;
+  // Late from the beginning, during the first attempt, or during a wait.
+  const Duration span = rng.one_in(2) ? world.plan.max_connect_time * 4 : world.plan.timing.ttl * 3;
+  command.late_in = rng.up_to(span) - world.plan.max_connect_time;
 }
 
 Command random_command(World& world) {

@@ -28,6 +28,7 @@ struct Counts {
   std::uint64_t gave_up = 0;
   std::uint64_t already_done = 0;
   std::uint64_t exhausted = 0;
+  std::uint64_t late = 0;
   std::uint64_t paused = 0;
   std::uint64_t heals = 0;
   std::uint64_t restarts = 0;

@@ -1,4 +1,4 @@
-// The options --once-for, --schedule and --attempts.
+// The options --once-for, --schedule, --attempts and --max-delay.
 #include <doctest/doctest.h>
 
 #include <string>
@@ -28,6 +28,9 @@ TEST_CASE("invalid occurrence options are usage errors that name the cause") {
       {{"--attempts", "2"}, "requires --schedule or --once-for"},
       {{"--once-for", "x", "--attempts", "0"}, "--attempts"},
       {{"--once-for", "x", "--attempts", "101"}, "100"},
+      {{"--max-delay", "1h"}, "requires --schedule"},
+      {{"--once-for", "x", "--max-delay", "1h"}, "requires --schedule"},
+      {{"--schedule", "@daily", "--max-delay", "0"}, "use inf for no limit"},
   };
   for (auto [args, cause] : cases) {
     args.insert(args.end(), {"job", "true"});
@@ -51,6 +54,20 @@ TEST_CASE("--attempts defaults to 1 with --schedule, and to no limit with --once
   CHECK(limit({"--schedule", "@daily", "--attempts", "inf"}) == 0);
   CHECK(limit({"--once-for", "x"}) == 0);
   CHECK(limit({"--once-for", "x", "--attempts", "3"}) == 3);
+}
+
+TEST_CASE("--max-delay has no limit by default, and is valid wherever --schedule is") {
+  variables = {};
+  const auto limit = [](Words args) {
+    args.insert(args.begin(), {"--schedule", "@daily"});
+    return std::get<config::Config>(parse_options(args, fake_getenv)).lock.occurrence.max_delay;
+  };
+  CHECK(limit({"job", "true"}).is_infinite());
+  CHECK(limit({"--max-delay", "inf", "job", "true"}).is_infinite());
+  CHECK(limit({"--max-delay", "1m", "--status", "job"}) == Duration::seconds(60));
+  CHECK(limit({"--max-delay", "1m", "--check"}) == Duration::seconds(60));
+  CHECK(test::contains(usage_error({"job", "true"}, {{"REDLOCK_RUN_MAX_DELAY", "1h"}}).message,
+                       "use --max-delay on the command line"));
 }
 
 TEST_CASE("the wait ends when the next occurrence is due") {

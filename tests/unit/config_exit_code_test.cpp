@@ -30,6 +30,7 @@ TEST_CASE("each outcome has its documented exit status") {
       {Ending::command_killed, SIGSEGV, 139, SIGSEGV},
       {Ending::interrupted, SIGINT, 130, SIGINT},
       {Ending::held, 0, 75, 0},
+      {Ending::late, 0, 75, 0},
       {Ending::unavailable, 0, 69, 0},
       {Ending::denied, 0, 77, 0},
       {Ending::misconfigured, 0, 78, 0},

@@ -100,6 +100,17 @@ TEST_CASE("a held lock or an invalid server list never causes an unlocked run") 
   }
 }
 
+TEST_CASE("a late run does not start without the lock, even if only the guard finds it late") {
+  Driver late(unlocked());
+  CHECK(effect_names(late.step(GaveUp{.why = Refusal::unavailable, .late = true})) == "finish");
+
+  Driver declined(unlocked());
+  CHECK(effect_names(declined.step(GaveUp{Refusal::denied})) == "spawn");
+  const auto effects = declined.step(StartDeclined{});
+  REQUIRE(effect_names(effects) == "finish");
+  CHECK(find<Finish>(effects)->verdict.ending == Ending::denied);
+}
+
 TEST_CASE("a release after a stop signal is not retried until the lease ends") {
   Driver d = running();
   static_cast<void>(d.step(SignalArrived{.number = SIGTERM}));

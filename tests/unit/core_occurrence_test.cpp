@@ -120,6 +120,64 @@ TEST_CASE("a waiter that finds the last attempt dead notifies the others, even a
   CHECK(driver.sent.back().request.notifies_all);
 }
 
+core::LeaseConfig late_config(std::size_t servers, Duration late_in) {
+  core::LeaseConfig config = once_config(servers, 1);
+  config.late_at = kStart + late_in;
+  return config;
+}
+
+/// The reply to a late acquire if the lock is free.
+core::Outcome found_free(core::Starts starts = {}) {
+  core::Outcome outcome;
+  outcome.reply_code = core::ReplyCode::finished;
+  outcome.starts = std::move(starts);
+  return outcome;
+}
+
+TEST_CASE("a run that is not started in time cancels its start, and reads the record again") {
+  for (const bool declined : {false, true}) {
+    CAPTURE(declined);
+    LeaseDriver driver(late_config(1, Duration::milliseconds(10)));
+    driver.begin();
+    CHECK_FALSE(driver.sent.back().request.reads_only);
+    if (!declined) driver.after(Duration::milliseconds(10));
+    CHECK(only<core::Granted>(driver.reply(0, with_starts({{.run = "own"}}))).has_value() ==
+          declined);
+    if (declined) {
+      driver.after(Duration::milliseconds(10));
+      driver.step(core::TryAgain{});
+    }
+    CHECK(driver.sent.back().request.start.value_or(core::Start()).state ==
+          core::Start::State::cancelled);
+    driver.grant(0);
+    driver.tick();
+    CHECK(driver.sent.back().request.reads_only);
+    CHECK_FALSE(driver.sent.back().request.start);
+    CHECK(only<core::GaveUp>(driver.reply(0, found_free())).value_or(core::GaveUp{}).why ==
+          core::Refusal::late);
+  }
+}
+
+TEST_CASE("a late run drops nothing while a holder may have a quorum that it cannot see") {
+  LeaseDriver driver(late_config(3, Duration()));
+  driver.begin();
+  driver.reply(0, found_free());
+  driver.reply(1, with_starts({{.run = "a"}}, "a"));
+  CHECK_FALSE(only<core::GaveUp>(driver.reply(2, core::ReplyCode::unknown)));
+}
+
+TEST_CASE("a pause on a minority does not make an exhausted occurrence late") {
+  const core::Starts failed{{.run = "a", .state = core::Start::State::failed}};
+  core::Outcome paused = with_starts(failed, "pause");
+  paused.holder.is_pause = true;
+  LeaseDriver driver(late_config(3, Duration()));
+  driver.begin();
+  driver.reply(0, paused);
+  driver.reply(1, found_free(failed));
+  CHECK(only<core::GaveUp>(driver.reply(2, found_free(failed))).value_or(core::GaveUp{}).why ==
+        core::Refusal::exhausted);
+}
+
 }  // namespace
 }  // namespace redlock::test
 

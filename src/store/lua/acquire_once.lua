@@ -11,7 +11,8 @@
 --#include lib/occurrence.lua
 --#include lib/marks.lua
 
--- The lock is not acquired after this many starts by other runs. '0' means no limit.
+-- The lock is not acquired after this many starts by other runs. '0' means no limit, and with
+-- '-1' the lock is never acquired.
 local LIMIT = ARGV[7]
 -- With --schedule: the part of this run's StartDetails that it determines. This also requests the
 -- server's time.
