@@ -26,7 +26,7 @@ const char* result_name(const Verdict& verdict) {
     case Ending::exhausted:
       return "exhausted";
     case Ending::late:
-      return "late";
+      return "too_late";
     case Ending::unavailable:
       return "unavailable";
     case Ending::denied:

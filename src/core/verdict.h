@@ -51,7 +51,7 @@ const char* result_name(const Verdict& verdict);
 inline constexpr const char* kResultNames[] = {
     "success",       "failure",     "killed",      "held",    "unavailable", "denied",
     "misconfigured", "interrupted", "not_started", "max_run", "lost",        "survivors",
-    "already_done",  "exhausted",   "paused",      "late"};
+    "already_done",  "exhausted",   "paused",      "too_late"};
 
 /// The result of a run as stored in the servers' history.
 struct RunEnd {

@@ -15,7 +15,7 @@ namespace {
 
 /// By Notice::Kind.
 constexpr const char* kKindNames[] = {"held",    "other_schedule", "wrong_clock",
-                                      "dialect", "late",           "other"};
+                                      "dialect", "too_late",       "other"};
 /// The placeholder for an empty field.
 constexpr std::string_view kNone = "-";
 

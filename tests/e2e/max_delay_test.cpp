@@ -74,7 +74,7 @@ void check_dropped_once(const OnceJob& job) {
   const Json before = history(job);
   CHECK(before["runs"].empty());
   REQUIRE(before["skipped"].size() == 1);
-  CHECK(before["skipped"][0]["reason"] == "late");
+  CHECK(before["skipped"][0]["reason"] == "too_late");
   CHECK(contains(job.manage({"--history"}).out, "skipped: not started within 1h00m"));
 
   // The only attempt is still available, and a done occurrence is never late.
@@ -115,9 +115,9 @@ TEST_CASE("a late run never takes the lock, and its files have the outcome late"
   CHECK_EXIT(cron(job, limit("1h", files)).run(), exit_with(75));
   CHECK_FALSE(server.get(kJobFence));
   const Json result = Json::parse(read_file(dir.file("r")));
-  CHECK(result["outcome"] == "late");
-  CHECK(result["skip_reason"] == "late");
-  CHECK(contains(read_file(dir.file("m")), R"(runs_total{name="job",outcome="late"} 1)"));
+  CHECK(result["outcome"] == "too_late");
+  CHECK(result["skip_reason"] == "too_late");
+  CHECK(contains(read_file(dir.file("m")), R"(runs_total{name="job",outcome="too_late"} 1)"));
 }
 
 TEST_CASE("each dropped occurrence has its own report") {
