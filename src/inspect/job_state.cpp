@@ -2,6 +2,8 @@
 
 #include <cstddef>
 
+#include "schedule/occurrence.h"
+
 namespace redlock::inspect {
 namespace {
 
@@ -24,7 +26,8 @@ Answer is_overdue(const Job& job, Duration grace) {
 bool is_behind(const Job& job) {
   if (!job.schedule) return false;
   return job.schedule->due < job.now - kDefaultGrace.ms() / 1000 ||
-         (job.schedule->is_due_started && has_last_run_failed(job));
+         (has_last_run_failed(job) &&
+          job.last_ended()->started + schedule::kLookAheadSeconds >= job.schedule->due);
 }
 
 JobState state_of(const Job& job, Duration grace) {

@@ -14,7 +14,7 @@ inline constexpr Duration kDefaultGrace = Duration::seconds(15LL * 60);
 /// are not.
 Answer is_overdue(const Job& job, Duration grace);
 
-/// Whether `job` is overdue by kDefaultGrace, or its run for the due time has failed, regardless of
+/// Whether `job` is overdue by kDefaultGrace, or a run has failed since its due time, regardless of
 /// a current pause. False if it has no schedule. A pause by pattern must not hide such a job.
 bool is_behind(const Job& job);
 

@@ -1,9 +1,11 @@
 // Decides the schedule of a job and its due time: the first scheduled time that nothing covers.
 //   - A success covers the times until its end, and its own scheduled time, because it may have
 //     started early. This includes manual runs.
-//   - The first run of a job, or the first after a success under another schedule, covers the times
-//     before its own.
-//   - A pause covers the times until its end; see store/marks.h.
+//   - The first run of a job covers the times before its own. So does the first after a success,
+//     unless that is known to have had the same schedule.
+//   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
+//   run
+//     that has failed since the last --pause or --resume was recorded.
 //   - A run that holds the lock covers one more time, if it has started before the following one.
 //     A long job thus needs no threshold, and a hung job is overdue one period later. Later runs of
 //     a job that keeps failing cover nothing, so its alert does not flap.
@@ -148,6 +150,12 @@ Time own_time(const Event& event) {
   return (by_host <= event.end() + kMaxEarlySeconds ? by_host : event.time) + kLookAheadSeconds;
 }
 
+/// The scheduled time of `event`, if that is known.
+Time scheduled_time(const Event& event, ScheduledTimes& times) {
+  const Time own = own_time(event);
+  return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
+}
+
 std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
   std::optional<Time> covered;
   if (job.history.success_age) covered = job.now - job.history.success_age->ms() / 1000;
@@ -162,8 +170,10 @@ std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
 /// For a job that has never succeeded.
 Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
                           ScheduledTimes& times) {
-  const Event& first = events.back();
-  Time time = first.has_schedule() ? own_time(first) : times.occurrence_at(first.time);
+  Time time = scheduled_time(events.back(), times);
+  for (const Event& event : events) {
+    if (event.counts) time = std::min(time, scheduled_time(event, times));
+  }
   for (const JobCopy& copy : copies) {
     if (copy.starts.size() < kFullRecord || copy.history.runs.empty()) continue;
     time = std::min(time, times.occurrence_at(job.now - copy.history.age.ms() / 1000));
@@ -173,37 +183,70 @@ Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events&
 
 /// `success` is the result of covered_by_successes().
 Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time success) {
-  const Event* first = nullptr;
+  const auto is_later = [success](const Event& event) {
+    return event.time > success && !event.is_success();
+  };
+  const auto last = std::ranges::find_if(events, [&](const Event& event) {
+    return !is_later(event) && (event.has_schedule() || event.is_success());
+  });
+  if (last != events.end() && times.includes(last->details)) return success;
+  Time covered = kUnknownTime;
+  std::size_t starts = 0;
   for (const Event& event : events) {
-    const bool is_later = event.time > success && !event.is_success();
-    if (is_later && (event.counts || event.has_schedule())) first = &event;
-    if (is_later || !event.has_schedule()) continue;
-    if (first == nullptr || times.includes(event.details) || !times.includes(first->details)) break;
-    // A refused run shows only that the schedule has changed by then.
-    return std::max(success, first->counts ? own_time(*first) - 1 : first->time);
+    if (!is_later(event)) continue;
+    if (event.counts) {
+      covered = std::min(covered, scheduled_time(event, times) - 1);
+      ++starts;
+    } else if (times.includes(event.details)) {
+      // A refused run shows only that the schedule has changed by then.
+      covered = std::min(covered, event.time);
+    }
   }
-  return success;
+  return covered == kUnknownTime || starts >= kFullRecord ? success : std::max(success, covered);
 }
 
-/// 0 if no pause is recorded.
-Time covered_by_pauses(const Job& job, const JobCopies& copies) {
-  Time covered = 0;
+std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& copies) {
+  // Of two marks from the same second, the earlier end is that of --resume.
+  const auto rank = [](const store::PauseEnd& pause) {
+    return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
+  };
   std::optional<store::PauseEnd> last;
   for (const JobCopy& copy : copies) {
-    const store::Marks& marks = copy.record.marks;
-    if (marks.paused && marks.paused->details.due <= job.now + kMaxEarlySeconds)
-      covered = std::max(covered, marks.paused->details.due);
-    // Of two marks from the same second, the earlier end is that of --resume.
-    const auto rank = [](const store::PauseEnd& pause) {
-      return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
-    };
-    if (marks.pause_end && (!last || rank(*marks.pause_end) > rank(*last))) last = marks.pause_end;
+    const std::optional<store::PauseEnd>& mark = copy.record.marks.pause_end;
+    if (!mark || mark->time > job.now + kMaxEarlySeconds) continue;
+    if (!last || rank(*mark) > rank(*last)) last = mark;
   }
-  if (!last || last->time > job.now + kMaxEarlySeconds) return covered;
-  if (job.pause) return std::max(covered, last->end.value_or(job.now));
+  return last;
+}
+
+/// The latest time that is known to have been in a pause; 0 if there is none.
+Time paused_until(const Job& job, const JobCopies& copies) {
+  Time time = 0;
+  for (const JobCopy& copy : copies) {
+    const std::optional<store::Refusal>& mark = copy.record.marks.paused;
+    if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
+      time = std::max(time, mark->details.due);
+  }
+  const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
+  if (!last) return time;
+  if (job.pause) return std::max(time, last->end.value_or(job.now));
   // Otherwise an older version has ended the pause early, at an unknown time.
   const bool has_expired = last->end && *last->end <= job.now + kMaxEarlySeconds;
-  return std::max(covered, std::min(has_expired ? *last->end : last->time, job.now));
+  return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
+}
+
+/// `by_runs` is the time until which the runs cover the schedule.
+Time covered_by_pauses(const Job& job, const JobCopies& copies, const Events& events,
+                       ScheduledTimes& times, Time by_runs) {
+  Time covered = paused_until(job, copies);
+  if (covered <= by_runs) return by_runs;
+  const Time acknowledged = last_pause_end(job, copies).value_or(store::PauseEnd()).time;
+  for (const Event& event : events) {
+    if (!event.counts || !event.run->is_failure() || event.end() <= acknowledged) continue;
+    const Time failed = scheduled_time(event, times);
+    if (failed > by_runs) covered = std::min(covered, failed - 1);
+  }
+  return covered;
 }
 
 /// The latest time until which the job may have succeeded without that being certain.
@@ -229,19 +272,21 @@ Time latest_own_time(const Run& run, const Events& events) {
 void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
                   ScheduledTimes& times) {
   const std::optional<Time> success = covered_by_successes(job, events);
-  const Time paused = covered_by_pauses(job, copies);
-  Time covered = std::max(paused, success ? covered_by_new_schedule(events, times, *success)
-                                          : covered_by_first_run(job, copies, events, times));
+  const Time by_runs = success ? covered_by_new_schedule(events, times, *success)
+                               : covered_by_first_run(job, copies, events, times);
+  Time covered = covered_by_pauses(job, copies, events, times, by_runs);
   Time due = times.first_after(covered);
   const Run* const running = job.history.running();
-  if (running != nullptr && running->started >= paused && due != kUnknownTime) {
+  // If each pause gave a hung run another period, frequent pauses would hide it.
+  if (running != nullptr && due != kUnknownTime &&
+      (running->started >= covered || times.first_after(by_runs) == due)) {
     const Time following = times.first_after(due);
     if (latest_own_time(*running, events) < following) covered = std::exchange(due, following);
   }
   schedule.due = due == kUnknownTime ? covered : due;
   const Time possible = possibly_covered(job, schedule);
   schedule.latest_due = possible > covered ? times.first_after(possible) : due;
-  schedule.valid_after = std::max(schedule.valid_after, paused);
+  schedule.valid_after = std::max(schedule.valid_after, paused_until(job, copies));
   if (due > job.now + kLookAheadSeconds) return;
   const Time following = times.first_after(due);
   const auto is_for_due = [&](Time time) { return time >= due && time < following; };
