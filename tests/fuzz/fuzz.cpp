@@ -1,5 +1,6 @@
-// libFuzzer target for the parsers of external input: URLs, durations, names, tokens, replies and
-// schedules. The first byte selects the parser. Built and run by scripts/fuzz.
+// libFuzzer target for the parsers of external input: URLs, durations, names, tokens, replies,
+// schedules and occurrence records. The first byte selects the parser. Built and run by
+// scripts/fuzz.
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -17,9 +18,11 @@
 #include "schedule/dialects.h"
 #include "schedule/occurrence.h"
 #include "schedule/time_zone.h"
+#include "store/history.h"
 #include "store/keys.h"
 #include "store/lease_scripts.h"
 #include "store/lock_status.h"
+#include "store/occurrences.h"
 #include "store/pause.h"
 #include "store/token.h"
 
@@ -119,6 +122,15 @@ void fuzz_schedule(std::string_view text) {
   if (check.start) require(!check.is_unexplained && is_printable(check.start->explanation));
 }
 
+void fuzz_record(std::string_view text) {
+  store::parse_marks(text);
+  for (const core::Start& start : store::parse_starts(text).value_or(core::Starts()))
+    require(is_printable(store::entry_of(start).origin.host));
+  const store::StartDetails details = store::parse_details(text);
+  const std::string stored = store::format_schedule(details);
+  require(is_printable(stored) && store::format_schedule(store::parse_details(stored)) == stored);
+}
+
 void fuzz_posix_tz(std::string_view text) {
   if (schedule::is_posix_tz(text)) require(is_printable(std::string(text)));
 }
@@ -194,7 +206,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   using namespace redlock;
   if (size == 0) return 0;
   constexpr std::array kTargets = {fuzz_url,   fuzz_password_redaction, fuzz_duration, fuzz_names,
-                                   fuzz_reply, fuzz_schedule,           fuzz_posix_tz};
+                                   fuzz_reply, fuzz_schedule,           fuzz_posix_tz, fuzz_record};
   const std::string_view text(reinterpret_cast<const char*>(data) + 1, size - 1);
   kTargets.at(data[0] % kTargets.size())(text);
   return 0;

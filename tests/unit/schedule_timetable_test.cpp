@@ -1,0 +1,84 @@
+// The times of a stored schedule, compared with those that its hosts compute. Requires tzdata.
+#include <doctest/doctest.h>
+
+#include <cstdint>
+#include <limits>
+#include <string>
+#include <utility>
+
+#include "schedule/occurrence.h"
+#include "schedule/timetable.h"
+#include "unit/civil_time.h"
+
+TEST_SUITE_BEGIN("schedule.timetable");
+
+namespace redlock::schedule::timetable_test {
+namespace {
+
+/// Each zone with the time of a transition, in UTC.
+constexpr std::pair<const char*, const char*> kTransitions[] = {
+    {"Europe/Berlin", "2027-03-28T01:00"},
+    {"Europe/Berlin", "2027-10-31T01:00"},
+    {"America/Santiago", "2024-09-08T04:00"},
+    {"Australia/Lord_Howe", "2024-04-06T15:00"},
+    {"Pacific/Apia", "2011-12-30T10:00"},
+    {"AAA0BBB,M3.5.0/0,M10.5.0/1", "2027-03-28T00:00"},
+    {"EST5EDT,M3.2.0,M11.1.0", "2027-11-07T06:00"},
+};
+
+TEST_CASE("a shared zone changes its offset in the same second as the zone of a host") {
+  for (const auto& transition : kTransitions) {
+    CAPTURE(std::string(transition.first));
+    const UtcOffset host = time_zone(transition.first, nullptr).value();
+    const UtcOffset shared = shared_zone(transition.first).value();
+    const std::int64_t at = test::parse_utc(transition.second);
+    REQUIRE(host(at - 1) != host(at));
+    for (const int distance : {-86'401, -86'400, -3600, -1, 0, 1, 3600, 86'399, 86'400})
+      CHECK(shared(at + distance) == host(at + distance));
+  }
+}
+
+TEST_CASE("a timetable has the times of current_occurrence() around a transition") {
+  for (const auto& transition : kTransitions) {
+    for (const char* expression : {"30 2 * * *", "*/30 0-3 * * *", "15 * * * *"}) {
+      CAPTURE(std::string(transition.first));
+      CAPTURE(std::string(expression));
+      const UtcOffset host = time_zone(transition.first, nullptr).value();
+      const Cron cron = parse_cron(expression).value();
+      const Timetable times = Timetable::parse(cron.text(), transition.first).value();
+      std::int64_t time = test::parse_utc(transition.second) - 7200;
+      for (int i = 0; i < 6; ++i) {
+        const Occurrence expected = current_occurrence(cron, host, time);
+        CHECK(times.last_until(expected.due) == expected.due);
+        CHECK(times.last_until(expected.next_due - 1) == expected.due);
+        CHECK(times.first_after(expected.due - 1) == expected.due);
+        CHECK(times.first_after(expected.due) == expected.next_due);
+        time = expected.next_due;
+      }
+    }
+  }
+}
+
+TEST_CASE("a timetable accepts any time") {
+  using Limits = std::numeric_limits<std::int64_t>;
+  const Timetable times = Timetable::parse("0 0 29 2 *", "Europe/Berlin").value();
+  for (const std::int64_t time : {Limits::min(), Limits::max()})
+    CHECK(times.last_until(time) < times.first_after(time));
+}
+
+TEST_CASE("a stored zone cannot name a file outside of tzdata") {
+  for (const char* name : {"/etc/localtime", ":/etc/localtime", ":Europe/Berlin", "localtime",
+                           "../zoneinfo/Europe/Berlin", "Europe", "Mars/Olympus", ""}) {
+    CAPTURE(std::string(name));
+    CHECK_FALSE(shared_zone(name).ok());
+  }
+}
+
+TEST_CASE("an unreadable schedule is a printable error") {
+  CHECK(Timetable::parse("0 2 * * \x1b", "UTC").error().message.find('\x1b') == std::string::npos);
+}
+
+}  // namespace
+}  // namespace redlock::schedule::timetable_test
+
+TEST_SUITE_END();
