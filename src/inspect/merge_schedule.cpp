@@ -2,7 +2,7 @@
 //   - A success covers the times until its end, and its own scheduled time, because it may have
 //     started early. This includes manual runs.
 //   - The first run of a job covers the times before its own. So does the first after a success,
-//     unless that is known to have had the same schedule.
+//     unless the schedule is known to have been the same since then.
 //   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
 //   run
 //     that has failed since the last --pause or --resume was recorded.
@@ -187,7 +187,8 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time s
     return event.time > success && !event.is_success();
   };
   const auto last = std::ranges::find_if(events, [&](const Event& event) {
-    return !is_later(event) && (event.has_schedule() || event.is_success());
+    if (is_later(event)) return event.has_schedule() && !times.includes(event.details);
+    return event.has_schedule() || event.is_success();
   });
   if (last != events.end() && times.includes(last->details)) return success;
   Time covered = kUnknownTime;

@@ -195,6 +195,12 @@ TEST_CASE("the first run of a new schedule is not late for earlier times of that
   SUBCASE("after a success under another schedule") {
     job.succeed(night(0));
   }
+  SUBCASE("after a change that was reverted") {
+    job.expression = "0 * * * *";
+    job.succeed(night(0));
+    job.expression = "30 2 * * *";
+    job.refuse(night(0) + (30 * kMinute), true);
+  }
   SUBCASE("after a success without a schedule") {
     job.finish(job.manual_run(night(0), kMinute));
   }

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <list>
 #include <map>
 #include <queue>
 #include <random>
