@@ -506,7 +506,7 @@ class World {
 
   void acknowledge() {
     // The skew hides whether a failure at about this time has come first.
-    const auto is_recent = [this](const Run& run) { return run.age.ms() <= kMaxSkew * 1000; };
+    const auto is_recent = [](const Run& run) { return run.age.ms() <= kMaxSkew * 1000; };
     const bool is_unclear = running_ || std::ranges::any_of(read().history.runs, is_recent);
     make_optional(kBeforePause, [](Time, const Owed&) { return true; });
     owed_.update([is_unclear](Time, const Owed&) { return is_unclear; });
