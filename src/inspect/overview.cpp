@@ -56,6 +56,7 @@ void Overview::add(const Job& job) {
   if (const Run* const run = job.last_run()) {
     cells[kLastRun] = rough_duration(run->age + run->took.value_or(Duration())) + " ago";
     if (run->took) cells[kTook] = rough_duration(*run->took);
+    if (run->is_running() && state != JobState::running) cells[kTook] = "running";
     if (!run->origin.host.empty()) cells[kHost] = run->origin.host;
   }
   if (job.schedule && job.schedule->next) {

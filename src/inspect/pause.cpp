@@ -155,7 +155,8 @@ std::optional<std::string> escaped_name(std::string_view glob) {
   std::string name;
   for (std::size_t i = 0; i < glob.size(); ++i) {
     if (glob[i] == '*' || glob[i] == '?' || glob[i] == '[') return std::nullopt;
-    if (glob[i] == '\\' && ++i == glob.size()) return std::nullopt;
+    if (glob[i] == '\\') ++i;
+    if (i == glob.size()) return std::nullopt;
     name += glob[i];
   }
   return name;

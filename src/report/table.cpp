@@ -3,8 +3,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <clocale>
 #include <cstdlib>
+#include <cwchar>
 
+#include "base/printable.h"
 #include "base/text.h"
 #include "os/terminal.h"
 
@@ -16,8 +19,20 @@ constexpr std::size_t kColumns = 80;
 }  // namespace
 
 std::size_t display_width(std::string_view text) {
-  return static_cast<std::size_t>(std::count_if(
-      text.begin(), text.end(), [](char c) { return (static_cast<unsigned char>(c) >> 6) != 2; }));
+  if (std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
+    return text.size();
+  // The user's locale is not used, because the text is UTF-8 in any case.
+  static locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
+  locale_t previous = ::uselocale(utf8);
+  std::size_t columns = 0;
+  while (!text.empty()) {
+    const Utf8Character character = first_character(text);
+    const int width = ::wcwidth(static_cast<wchar_t>(character.code_point));
+    columns += width < 0 ? 1 : static_cast<std::size_t>(width);
+    text.remove_prefix(std::max<std::size_t>(character.bytes, 1));
+  }
+  ::uselocale(previous);
+  return columns;
 }
 
 std::string format_table(const std::vector<std::vector<std::string>>& rows, std::size_t indent) {

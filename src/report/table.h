@@ -8,7 +8,8 @@
 
 namespace redlock::report {
 
-/// Assumes valid UTF-8 and one column per code point.
+/// The columns that printable `text` takes on a terminal. Without the locale C.UTF-8, each
+/// character counts as one.
 std::size_t display_width(std::string_view text);
 
 /// Formats `rows` as left-aligned columns, two spaces apart and indented by `indent` spaces.
