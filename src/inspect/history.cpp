@@ -120,7 +120,7 @@ class HistoryOutput {
 
  private:
   void show(const Job& job, bool may_miss_jobs) {
-    has_runs_ = has_runs_ || is_listing() || job.last_run() != nullptr;
+    has_runs_ = has_runs_ || is_listing() || job.last_run() != nullptr || job.schedule;
     if (!config_.inspect.overdue || !job.is_schedule_unknown) warn_about_record(job, log_);
     if (check_) check_->add(job);
     if (config_.output.json) return show_json(job, job.history.is_complete && !may_miss_jobs);

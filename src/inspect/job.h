@@ -200,7 +200,8 @@ struct Job {
   RunHistory history = {};
   /// The requested occurrence, or else that of the holder, or else the most recent one.
   std::optional<Occurrence> occurrence = {};
-  /// The occurrence record of some server has a start. The record outlives the history.
+  /// The occurrence record of some server has a start or a schedule. The record outlives the
+  /// history.
   bool has_record = false;
   /// nullopt if no run with --schedule is recorded.
   std::optional<Schedule> schedule = {};

@@ -5,14 +5,6 @@
 #include "schedule/occurrence.h"
 
 namespace redlock::inspect {
-namespace {
-
-bool has_last_run_failed(const Job& job) {
-  const Run* const ended = job.last_ended();
-  return ended != nullptr && ended->is_failure();
-}
-
-}  // namespace
 
 Answer is_overdue(const Job& job, Duration grace) {
   if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
@@ -24,23 +16,20 @@ Answer is_overdue(const Job& job, Duration grace) {
 }
 
 bool is_behind(const Job& job) {
-  if (!job.schedule) return false;
-  return job.schedule->due < job.now - kDefaultGrace.ms() / 1000 ||
-         (has_last_run_failed(job) &&
-          job.last_ended()->started + schedule::kLookAheadSeconds >= job.schedule->due);
+  return job.schedule && job.schedule->due <= job.now + schedule::kLookAheadSeconds;
 }
 
 JobState state_of(const Job& job, Duration grace) {
   const Answer overdue = is_overdue(job, grace);
   if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;
   if (job.pause) return JobState::paused;
-  const bool has_failed = has_last_run_failed(job);
+  const Run* const ended = job.last_ended();
+  const bool has_failed = ended != nullptr && ended->is_failure();
   if (overdue == Answer::yes && !(has_failed && job.schedule->is_due_started))
     return JobState::missed;
   if (has_failed) return JobState::failed;
   if (job.history.running() != nullptr) return JobState::running;
   if (job.schedule && job.schedule->latest_due < job.now) return JobState::late;
-  const Run* const ended = job.last_ended();
   return ended != nullptr && ended->is_success() ? JobState::ok : JobState::unknown;
 }
 

@@ -14,8 +14,8 @@ inline constexpr Duration kDefaultGrace = Duration::seconds(15LL * 60);
 /// are not.
 Answer is_overdue(const Job& job, Duration grace);
 
-/// Whether `job` is overdue by kDefaultGrace, or a run has failed since its due time, regardless of
-/// a current pause. False if it has no schedule. A pause by pattern must not hide such a job.
+/// Whether the due time of `job` has been reached, regardless of a current pause. False if it has
+/// no schedule. A pause by pattern must not hide such a job.
 bool is_behind(const Job& job);
 
 /// A job has the first state that applies.

@@ -133,9 +133,10 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   job.history = merge_runs(job, copies, now);
   if (!job.has_slots_option())
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
-  job.has_record =
-      std::ranges::any_of(copies, [](const JobCopy& copy) { return !copy.occurrence_ids.empty(); });
   job.schedule = merge_schedule(job, copies);
+  job.has_record = job.schedule || std::ranges::any_of(copies, [](const JobCopy& copy) {
+                     return !copy.occurrence_ids.empty();
+                   });
   job.is_available = availability_of(job);
   return job;
 }

@@ -3,9 +3,9 @@
 //     started early. This includes manual runs.
 //   - The first run of a job covers the times before its own. So does the first after a success,
 //     unless the schedule is known to have been the same since then.
+//     A run that was refused shows only that its schedule applies from then on.
 //   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
-//   run
-//     that has failed since the last --pause or --resume was recorded.
+//     run that has failed since the last --pause or --resume was recorded.
 //   - A run that holds the lock covers one more time, if it has started before the following one.
 //     A long job thus needs no threshold, and a hung job is overdue one period later. Later runs of
 //     a job that keeps failing cover nothing, so its alert does not flap.
@@ -15,6 +15,7 @@
 #include <map>
 #include <utility>
 
+#include "core/deadlines.h"
 #include "inspect/merge.h"
 #include "schedule/occurrence.h"
 #include "schedule/timetable.h"
@@ -167,10 +168,22 @@ std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
   return covered;
 }
 
+/// The time of the first run after `after` that was refused like that of `mark`. Each such run
+/// replaces the mark, but the skipped occurrences remain.
+Time first_refusal(const Job& job, const Event& mark, Time after) {
+  Time time = mark.time;
+  for (const store::Notice& notice : job.history.skipped) {
+    if (notice.time > after) time = std::min(time, notice.time);
+  }
+  return time;
+}
+
 /// For a job that has never succeeded.
 Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
                           ScheduledTimes& times) {
-  Time time = scheduled_time(events.back(), times);
+  const Event& first = events.back();
+  Time time = first.run ? scheduled_time(first, times)
+                        : first_refusal(job, first, 0) + kLookAheadSeconds + 1;
   for (const Event& event : events) {
     if (event.counts) time = std::min(time, scheduled_time(event, times));
   }
@@ -182,7 +195,8 @@ Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events&
 }
 
 /// `success` is the result of covered_by_successes().
-Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time success) {
+Time covered_by_new_schedule(const Job& job, const Events& events, ScheduledTimes& times,
+                             Time success) {
   const auto is_later = [success](const Event& event) {
     return event.time > success && !event.is_success();
   };
@@ -199,35 +213,45 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time s
       covered = std::min(covered, scheduled_time(event, times) - 1);
       ++starts;
     } else if (times.includes(event.details)) {
-      // A refused run shows only that the schedule has changed by then.
-      covered = std::min(covered, event.time);
+      covered = std::min(covered, first_refusal(job, event, success));
     }
   }
   return covered == kUnknownTime || starts >= kFullRecord ? success : std::max(success, covered);
 }
 
+/// The latest of the servers' `marks` that enough of them have reached. A pause that only a
+/// minority has stored has not prevented anything.
+template <class Mark, class Rank>
+std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, const Rank& rank) {
+  const std::size_t quorum = core::quorum_of(job.server_count());
+  const std::size_t unread = job.problems.size() + job.record_problems.size();
+  const std::size_t needed = quorum - std::min(unread, quorum - 1);
+  if (marks.size() < needed) return std::nullopt;
+  std::ranges::sort(marks, std::greater(), rank);
+  return marks[needed - 1];
+}
+
 std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& copies) {
-  // Of two marks from the same second, the earlier end is that of --resume.
-  const auto rank = [](const store::PauseEnd& pause) {
-    return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
-  };
-  std::optional<store::PauseEnd> last;
+  std::vector<store::PauseEnd> marks;
   for (const JobCopy& copy : copies) {
     const std::optional<store::PauseEnd>& mark = copy.record.marks.pause_end;
-    if (!mark || mark->time > job.now + kMaxEarlySeconds) continue;
-    if (!last || rank(*mark) > rank(*last)) last = mark;
+    if (mark && mark->time <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
   }
-  return last;
+  // Of two marks from the same second, the earlier end is that of --resume.
+  return confirmed_mark(job, std::move(marks), [](const store::PauseEnd& pause) {
+    return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
+  });
 }
 
 /// The latest time that is known to have been in a pause; 0 if there is none.
 Time paused_until(const Job& job, const JobCopies& copies) {
-  Time time = 0;
+  std::vector<Time> refused;
   for (const JobCopy& copy : copies) {
     const std::optional<store::Refusal>& mark = copy.record.marks.paused;
     if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
-      time = std::max(time, mark->details.due);
+      refused.push_back(mark->details.due);
   }
+  const Time time = confirmed_mark(job, std::move(refused), std::identity()).value_or(0);
   const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
   if (!last) return time;
   if (job.pause) return std::max(time, last->end.value_or(job.now));
@@ -273,7 +297,7 @@ Time latest_own_time(const Run& run, const Events& events) {
 void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
                   ScheduledTimes& times) {
   const std::optional<Time> success = covered_by_successes(job, events);
-  const Time by_runs = success ? covered_by_new_schedule(events, times, *success)
+  const Time by_runs = success ? covered_by_new_schedule(job, events, times, *success)
                                : covered_by_first_run(job, copies, events, times);
   Time covered = covered_by_pauses(job, copies, events, times, by_runs);
   Time due = times.first_after(covered);

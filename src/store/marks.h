@@ -31,8 +31,8 @@ struct PauseEnd {
 };
 
 struct Marks {
-  /// The last run whose occurrence was started by version 1.0.0, which stores no schedule, or under
-  /// another schedule.
+  /// The last run whose occurrence had no start with its schedule: it was blocked or too late, or
+  /// was started under another schedule or by version 1.0.0, which stores none.
   std::optional<Refusal> schedule = {};
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
   std::optional<Refusal> paused = {};

@@ -139,6 +139,36 @@ TEST_CASE("a pause by pattern excuses its own times, but does not hide a job tha
   CHECK(time.history("stopped")["job_state"] == "missed");
 }
 
+TEST_CASE("a pause by pattern hides neither a late job nor a run that fails after it") {
+  RedisServer server;
+  VirtualTime time(server);
+  cron(time, "late");
+  time.advance_to(kDay + 10 * kMinute);
+  cron(time, "waits", "30 2 7 * *");
+  CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
+  time.advance_to(kDay + 20 * kMinute);
+  CHECK(time.history("late")["job_state"] == "missed");
+
+  time.advance_to(31 * kDay + kMinute);
+  CHECK_EXIT(time.run({"--pause", "1m", "waits"}), exit_with(0));
+  CHECK_EXIT(time.run({"--schedule", "30 2 7 * *", "waits", "true"}), exit_with(75));
+  time.advance_to(31 * kDay + kHour);
+  cron(time, "waits", "30 2 7 * *", 1);
+  CHECK(time.history("waits")["overdue"] == true);
+}
+
+TEST_CASE("a job that is always too late to start is overdue from its second time on") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (const std::int64_t day : {0, 1, 2}) {
+    time.advance_to(day * kDay + kHour);
+    CHECK_EXIT(time.run({"--schedule", kDaily, "--max-delay", "1m", "job", "true"}), exit_with(75));
+    CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
+    CHECK(time.monitor() == exit_with(day == 0 ? 0 : 1));
+  }
+  CHECK_EXIT(time.run({"--pause", "1h", "j*"}), exit_with(0));
+}
+
 TEST_CASE("a job that is resumed early is due at its next time") {
   RedisServer server;
   VirtualTime time(server);
@@ -336,6 +366,12 @@ TEST_CASE("the overview fits a terminal, and shows problems in colour") {
   const std::string coloured = overview(time, "");
   CHECK(contains(coloured, "backup    \x1b[31mmissed\x1b[0m   2d ago"));
   CHECK(contains(coloured, "invoices  ok "));
+
+  time.advance_to(3 * kDay + kHour);
+  cron(time, "\u65e5\u672c");
+  const std::string later = overview(time, "1");
+  CHECK(contains(later, "\npoll      missed  19h ago   running  "));
+  CHECK(contains(later, "\n\u65e5\u672c      ok  "));
 }
 
 }  // namespace

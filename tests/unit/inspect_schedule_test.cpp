@@ -297,11 +297,25 @@ TEST_CASE("a pause between two times does not affect a manual run") {
   CHECK(job.state(night(1) + kHour) == "running");
 }
 
-TEST_CASE("a job is behind if it is overdue or has failed for its due time, even during a pause") {
+TEST_CASE("a pause that only a minority has stored covers nothing") {
+  Nightly paused = healthy();
+  paused.pause(night(1) - kHour, night(1) + kHour);
+  paused.refuse(night(1), /*is_paused=*/true);
+  const JobCopy with = paused.server.read(night(1) + (2 * kHour));
+  const JobCopy without = healthy().server.read(night(1) + (2 * kHour));
+  const auto due = [](const JobCopies& copies) {
+    return test::merged(copies, {}, night(1) + (2 * kHour)).schedule.value().due;
+  };
+  CHECK(due({with, without, without}) == night(1));
+  CHECK(due({with, with, without}) == night(2));
+  CHECK(due({with, test::failed_copy(), without}) == night(2));
+}
+
+TEST_CASE("a job is behind from its due time on, even during a pause") {
   Nightly job = healthy();
   job.server.set_pause(night(9));
-  CHECK_FALSE(is_behind(job.at(night(1) + kGrace)));
-  CHECK(is_behind(job.at(night(1) + kGrace + 1)));
+  CHECK_FALSE(is_behind(job.at(night(1) - kMinute)));
+  CHECK(is_behind(job.at(night(1))));
   job.fail(night(1));
   CHECK(is_behind(job.at(night(1) + kMinute)));
   job.pause(night(1) + (2 * kMinute), night(9));

@@ -41,7 +41,7 @@ constexpr Reason kUnmarkedPause = "a pause has left no mark";
 constexpr Reason kExpiredSuccess = "the history with a manual success has expired";
 // Misses that are not reported, or one period later.
 constexpr Reason kUnknownSchedule = "the schedule was not stored at that time";
-constexpr Reason kBeforePause = "not yet overdue when a pause began";
+constexpr Reason kBeforePause = "running when a pause began, or acknowledged by it";
 constexpr Reason kBeforeRefusal = "never started, and a pause has refused a later run";
 constexpr Reason kBeforeFirstRun = "never started, and no success has stored this schedule";
 constexpr Reason kExpiredRecord = "the record has expired";
@@ -489,10 +489,8 @@ class World {
     note(fmt::format("pause {}, marked {}", static_cast<int>(pause_), is_pause_marked_));
     if (pause_ == Pause::pattern && !is_paused()) {
       // This does not depend on is_behind(), which is under test.
-      const bool is_overdue = owed_.report(Kind::required, running_since()).after + kGrace < now_;
-      make_optional(kBeforePause, [&](Time, const Owed& owed) {
-        return !is_overdue && (!owed.has_failed || running_);
-      });
+      const bool is_due = owed_.report(Kind::required, running_since()).after < now_;
+      make_optional(kBeforePause, [is_due](Time, const Owed&) { return !is_due; });
     }
     if (pause_ == Pause::name && is_pause_marked_) acknowledge();
     if (is_pause_marked_) marked_at_ = now_;

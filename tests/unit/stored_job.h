@@ -53,14 +53,16 @@ class StoredJob {
 
   /// A run with --schedule that does not get the lock. Returns whether it leaves a mark.
   bool refuse(const StoredRun& run, bool is_paused) {
-    if (!touch_record(run.start) || run.details.schedule.empty()) return false;
+    touch_record(run.start);
+    if (run.details.schedule.empty()) return false;
+    create_record(run.start);
     const auto is_same = [&run](const store::StartDetails& other) {
       return other.due == run.details.due && other.schedule == run.details.schedule &&
              other.zone == run.details.zone;
     };
     const std::vector<Entry>& starts = starts_of(run.occurrence);
     const auto has_details = [&](const Entry& entry) { return is_same(entry.run->details); };
-    if (!is_paused && (starts.empty() || std::ranges::any_of(starts, has_details))) return false;
+    if (!is_paused && std::ranges::any_of(starts, has_details)) return false;
     std::optional<store::Refusal>& mark = is_paused ? marks_.paused : marks_.schedule;
     if (!mark || !is_same(mark->details)) mark = {run.start + run.skew, run.details};
     return true;
@@ -148,6 +150,14 @@ class StoredJob {
     return true;
   }
 
+  void create_record(std::int64_t now) {
+    if (!has_record(now)) {
+      lines_.clear();
+      marks_ = {};
+    }
+    record_expiry_ = now + kRecordSeconds;
+  }
+
   void write(std::int64_t now, const Entry& entry) {
     if (!has_history(now)) history_ = {.created = now};
     history_.expiry = now + kHistorySeconds;
@@ -159,11 +169,7 @@ class StoredJob {
 
     const std::string& id = entry.run->occurrence;
     if (id.empty()) return;
-    if (!has_record(now)) {
-      lines_.clear();
-      marks_ = {};
-    }
-    record_expiry_ = now + kRecordSeconds;
+    create_record(now);
     if (starts_of(id).empty()) lines_.push_front({id});
     lines_.splice(lines_.begin(), lines_, std::ranges::find(lines_, id, &Line::id));
     std::vector<Entry>& starts = lines_.front().starts;

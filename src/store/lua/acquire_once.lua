@@ -31,7 +31,7 @@ end
 -- A run that does not acquire the lock records no start. It leaves a mark if the record would
 -- otherwise lack its schedule, or the pause that has prevented the occurrence.
 local function mark_refusal(starts, paused)
-  if not paused and (starts == '' or starts:find(SCHEDULE, 1, true)) then return end
+  if not paused and starts:find(SCHEDULE, 1, true) then return end
   local name = paused and 'paused' or 'schedule'
   local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
   if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end

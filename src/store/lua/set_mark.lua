@@ -10,7 +10,7 @@ local VALUE = ARGV[3]
 
 local text = redis.pcall('GET', RECORD_KEY)
 if is_error(text) and not is_wrong_type(text) then return text end
-text = with_mark(text, NAME, TIME, VALUE)
+text = text and with_mark(text, NAME, TIME, VALUE)
 if not text then return {OK} end
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)

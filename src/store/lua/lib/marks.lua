@@ -5,10 +5,9 @@
 --#include lib/common.lua
 --#include lib/record.lua
 
--- Replaces the mark `name` in the record `text`. Returns the new record, or nil if there is no
--- valid record or the mark already has this value.
+-- Replaces the mark `name` in `text`, the reply to GET. Returns the new record, or nil if the key
+-- contains other data or the mark already has this value.
 local function with_mark(text, name, time, value)
-  if not text then return end
   local marks, others = split_record(text, '%00marks')
   local pattern = '\tcancelled 0%.0@' .. name .. ' %d+ ([^\t]*)'
   if not marks or marks:match(pattern) == value then return end
