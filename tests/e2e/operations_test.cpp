@@ -30,10 +30,12 @@ TEST_CASE("operations: a job is checked, paused, resumed and retired") {
   const std::vector<std::string> check = procedure("Check whether a job ran");
   const Launch job = sandbox.shell("redlock-run nightly true");
   CHECK_EXIT(sandbox.shell(check.at(1)).run(), exit_with(1));
-  CHECK_EXIT(job.run(), exit_with(0));
+  CHECK_EXIT(sandbox.shell(check.at(2)).run(), exit_with(1));
+  CHECK_EXIT(sandbox.shell("redlock-run --schedule @daily nightly true").run(), exit_with(0));
   CHECK(contains(run_procedure(sandbox, check.at(0)), "  ok\n"));
-  run_procedure(sandbox, check.at(1));
-  CHECK(contains(run_procedure(sandbox, check.at(2)), "nightly: free"));
+  CHECK(run_procedure(sandbox, check.at(1)) == "");
+  run_procedure(sandbox, check.at(2));
+  CHECK(contains(run_procedure(sandbox, check.at(3)), "nightly: free"));
 
   run_procedure(sandbox, procedure("Pause and resume").at(0));
   CHECK_EXIT(job.run(), exit_with(75));

@@ -85,6 +85,8 @@ TEST_CASE("the man page's examples work as documented") {
   for (const std::string& example : man_examples()) {
     CAPTURE(example);
     if (contains(example, "\n30 2 * * * ")) continue;  // see recipes_cron_test.cpp
+    const Launch scheduled = sandbox.shell("redlock-run --schedule '30 2 * * *' nightly report");
+    if (contains(example, "--forget")) CHECK_EXIT(scheduled.run(), exit_with(0));
     CHECK_EXIT(sandbox.shell(example).run(), exit_with(0));
   }
   CHECK(sandbox.ran() ==

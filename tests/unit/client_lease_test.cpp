@@ -157,7 +157,7 @@ TEST_CASE("a rejected AUTH or SELECT fails all requests without sending them") {
     }
     for (const auto& command : server.commands()) CHECK(command[0] != "EVAL");
     CHECK(driver.links.empty());
-    CHECK(driver.node().name() == "127.0.0.1:" + std::to_string(server.port()));
+    CHECK(driver.node().name() == "127.0.0.1:" + std::to_string(server.port()) + " (database 99)");
     CHECK(driver.wakeup().is_never());
   }
 }
