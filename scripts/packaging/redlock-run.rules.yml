@@ -3,7 +3,7 @@
 groups:
   - name: redlock-run
     rules:
-      # Jobs with --schedule, with a grace of 15 minutes. The due time is compared with the time of its export,
+      # Jobs with --schedule, with a tolerance of 15 minutes. The due time is compared with the time of its export,
       # because the job may have run since. If several files list a job, the latest export decides.
       - alert: JobOverdue
         expr: >-

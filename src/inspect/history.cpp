@@ -48,7 +48,7 @@ Row cells_of(const Job& job) {
   if (job.last_run() != nullptr) row = cells_of(*job.last_run());
   if (!history.is_complete) row.back() += " (incomplete)";
   if (job.pause) row.back() += "; " + pause_text(job);
-  const Answer overdue = is_overdue(job, kDefaultGrace);
+  const Answer overdue = is_overdue(job, kDefaultTolerance);
   if (overdue == Answer::yes) row.back() += "; " + overdue_text(job);
   if (overdue == Answer::unknown && job.schedule && history.is_complete)
     row.back() += "; due time unknown";
@@ -135,10 +135,10 @@ class HistoryOutput {
   }
 
   void show_json(const Job& job, bool is_complete) {
-    const Duration grace = config_.inspect.overdue.value_or(kDefaultGrace);
-    JsonObject object = history_json(job, grace, is_complete);
+    const Duration tolerance = config_.inspect.overdue.value_or(kDefaultTolerance);
+    JsonObject object = history_json(job, tolerance, is_complete);
     if (is_listing()) return array_.add(object.done());
-    add_missed_times(object, job, grace);
+    add_missed_times(object, job, tolerance);
     print(object.done() + '\n');
   }
 

@@ -131,13 +131,13 @@ void add_pause(JsonObject& object, const Job& job) {
   if (job.pause) object.json("pause", report::pause_json(job.pause->origin, job.pause->remaining));
 }
 
-void add_job_state(JsonObject& object, const Job& job, Duration grace) {
+void add_job_state(JsonObject& object, const Job& job, Duration tolerance) {
   const Schedule schedule = job.schedule.value_or(Schedule());
-  const Answer overdue = is_overdue(job, grace);
+  const Answer overdue = is_overdue(job, tolerance);
   const bool is_due_known = job.schedule && schedule.due == schedule.latest_due &&
                             job.history.is_complete && !job.is_schedule_unknown;
   const std::optional<Run>& failure = job.history.last_failure;
-  object.text("job_state", name_of(state_of(job, grace)))
+  object.text("job_state", name_of(state_of(job, tolerance)))
       .json("schedule", text_or_null(schedule.expression))
       .json("time_zone", text_or_null(schedule.zone))
       .json("due", time_json(is_due_known ? std::optional(schedule.due) : std::nullopt))
@@ -152,9 +152,9 @@ void add_job_state(JsonObject& object, const Job& job, Duration grace) {
   if (!problem.empty()) object.text("schedule_problem", problem);
 }
 
-void add_missed_times(JsonObject& object, const Job& job, Duration grace) {
+void add_missed_times(JsonObject& object, const Job& job, Duration tolerance) {
   std::vector<std::string> gaps;
-  for (const MissedTimes& gap : missed_times(job, grace)) {
+  for (const MissedTimes& gap : missed_times(job, tolerance)) {
     gaps.push_back(JsonObject()
                        .json("first", time_json(gap.first))
                        .json("last", time_json(gap.last))
@@ -164,7 +164,7 @@ void add_missed_times(JsonObject& object, const Job& job, Duration grace) {
   if (!gaps.empty()) object.json("missed", json_array(gaps));
 }
 
-JsonObject history_json(const Job& job, Duration grace, bool is_complete) {
+JsonObject history_json(const Job& job, Duration tolerance, bool is_complete) {
   const RunHistory& history = job.history;
   std::vector<std::string> runs;
   runs.reserve(history.runs.size());
@@ -177,7 +177,7 @@ JsonObject history_json(const Job& job, Duration grace, bool is_complete) {
   if (!skipped.empty()) object.json("skipped", json_array(skipped));
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
   add_pause(object, job);
-  add_job_state(object, job, grace);
+  add_job_state(object, job, tolerance);
   if (!is_complete) object.flag("incomplete", true);
   return object;
 }

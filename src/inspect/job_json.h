@@ -18,11 +18,11 @@ JsonObject run_json(const Run& run);
 /// Adds `pause` if the job is paused.
 void add_pause(JsonObject& object, const Job& job);
 /// Adds the state, the schedule with its times, and the last failure.
-void add_job_state(JsonObject& object, const Job& job, Duration grace);
+void add_job_state(JsonObject& object, const Job& job, Duration tolerance);
 /// Adds the missed times. Finding them is too slow for a listing.
-void add_missed_times(JsonObject& object, const Job& job, Duration grace);
+void add_missed_times(JsonObject& object, const Job& job, Duration tolerance);
 
 /// The object of --history. `is_complete` is false if runs or, in a listing, jobs may be missing.
-JsonObject history_json(const Job& job, Duration grace, bool is_complete);
+JsonObject history_json(const Job& job, Duration tolerance, bool is_complete);
 
 }  // namespace redlock::inspect

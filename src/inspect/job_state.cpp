@@ -6,10 +6,10 @@
 
 namespace redlock::inspect {
 
-Answer is_overdue(const Job& job, Duration grace) {
+Answer is_overdue(const Job& job, Duration tolerance) {
   if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
   if (!job.schedule || job.pause) return Answer::no;
-  const std::int64_t deadline = job.now - grace.ms() / 1000;
+  const std::int64_t deadline = job.now - tolerance.ms() / 1000;
   if (job.schedule->due >= deadline) return Answer::no;
   const bool is_certain = job.schedule->latest_due < deadline && !job.is_pause_unknown;
   return is_certain ? Answer::yes : Answer::unknown;
@@ -19,8 +19,8 @@ bool is_behind(const Job& job) {
   return job.schedule && job.schedule->due <= job.now + schedule::kLookAheadSeconds;
 }
 
-JobState state_of(const Job& job, Duration grace) {
-  const Answer overdue = is_overdue(job, grace);
+JobState state_of(const Job& job, Duration tolerance) {
+  const Answer overdue = is_overdue(job, tolerance);
   if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;
   if (job.pause) return JobState::paused;
   const Run* const ended = job.last_ended();

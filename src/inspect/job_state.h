@@ -6,13 +6,13 @@
 
 namespace redlock::inspect {
 
-/// The grace period unless --overdue gives one. The shipped timer delays a start by up to 10
+/// The tolerance unless --overdue gives one. The shipped timer delays a start by up to 10
 /// minutes. The alert JobOverdue has the same value.
-inline constexpr Duration kDefaultGrace = Duration::seconds(15LL * 60);
+inline constexpr Duration kDefaultTolerance = Duration::seconds(15LL * 60);
 
-/// Whether `job` is more than `grace` past its due time. A paused job and a job without a schedule
-/// are not.
-Answer is_overdue(const Job& job, Duration grace);
+/// Whether `job` is more than `tolerance` past its due time. A paused job and a job without a
+/// schedule are not.
+Answer is_overdue(const Job& job, Duration tolerance);
 
 /// Whether the due time of `job` has been reached, regardless of a current pause. False if it has
 /// no schedule. A pause by pattern must not hide such a job.
@@ -29,7 +29,7 @@ enum class JobState {
   ok,
 };
 
-JobState state_of(const Job& job, Duration grace);
+JobState state_of(const Job& job, Duration tolerance);
 const char* name_of(JobState state);
 
 }  // namespace redlock::inspect

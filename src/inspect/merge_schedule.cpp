@@ -3,7 +3,6 @@
 //     started early. This includes manual runs.
 //   - The first run of a job covers the times before its own. So does the first after a success,
 //     unless the schedule is known to have been the same since then.
-//     A run that was refused shows only that its schedule applies from then on.
 //   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
 //     run that has failed since the last --pause or --resume was recorded.
 //   - A run that holds the lock covers one more time, if it has started before the following one.
@@ -76,7 +75,9 @@ Events collect_events(const Job& job, const JobCopies& copies) {
   for (const JobCopy& copy : copies) {
     core::merge(starts, copy.starts);
     for (const auto& mark : {copy.record.marks.schedule, copy.record.marks.paused}) {
-      if (mark) by_time.emplace(mark->time, Event{.time = mark->time, .details = mark->details});
+      if (!mark) continue;
+      for (const Time time : {mark->first_time, mark->time})
+        by_time.emplace(time, Event{.time = time, .details = mark->details});
     }
   }
   for (const core::Start& start : starts) {
@@ -168,22 +169,17 @@ std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
   return covered;
 }
 
-/// The time of the first run after `after` that was refused like that of `mark`. Each such run
-/// replaces the mark, but the skipped occurrences remain.
-Time first_refusal(const Job& job, const Event& mark, Time after) {
-  Time time = mark.time;
-  for (const store::Notice& notice : job.history.skipped) {
-    if (notice.time > after) time = std::min(time, notice.time);
-  }
-  return time;
+/// A refused run shows only that its schedule applies from then on. Its own time may precede the
+/// deployment, or have been done under the previous schedule.
+Time covered_by_refusal(const Event& mark) {
+  return mark.time + kLookAheadSeconds;
 }
 
 /// For a job that has never succeeded.
 Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
                           ScheduledTimes& times) {
   const Event& first = events.back();
-  Time time = first.run ? scheduled_time(first, times)
-                        : first_refusal(job, first, 0) + kLookAheadSeconds + 1;
+  Time time = first.run ? scheduled_time(first, times) : covered_by_refusal(first) + 1;
   for (const Event& event : events) {
     if (event.counts) time = std::min(time, scheduled_time(event, times));
   }
@@ -194,17 +190,16 @@ Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events&
   return time - 1;
 }
 
-/// `success` is the result of covered_by_successes().
-Time covered_by_new_schedule(const Job& job, const Events& events, ScheduledTimes& times,
-                             Time success) {
-  const auto is_later = [success](const Event& event) {
-    return event.time > success && !event.is_success();
+/// Extends `before` to the first later run, unless the schedule is known to have been the same.
+Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time before) {
+  const auto is_later = [before](const Event& event) {
+    return event.time > before && !event.is_success();
   };
   const auto last = std::ranges::find_if(events, [&](const Event& event) {
     if (is_later(event)) return event.has_schedule() && !times.includes(event.details);
     return event.has_schedule() || event.is_success();
   });
-  if (last != events.end() && times.includes(last->details)) return success;
+  if (last != events.end() && times.includes(last->details)) return before;
   Time covered = kUnknownTime;
   std::size_t starts = 0;
   for (const Event& event : events) {
@@ -213,10 +208,10 @@ Time covered_by_new_schedule(const Job& job, const Events& events, ScheduledTime
       covered = std::min(covered, scheduled_time(event, times) - 1);
       ++starts;
     } else if (times.includes(event.details)) {
-      covered = std::min(covered, first_refusal(job, event, success));
+      covered = std::min(covered, covered_by_refusal(event));
     }
   }
-  return covered == kUnknownTime || starts >= kFullRecord ? success : std::max(success, covered);
+  return covered == kUnknownTime || starts >= kFullRecord ? before : std::max(before, covered);
 }
 
 /// The latest of the servers' `marks` that enough of them have reached. A pause that only a
@@ -297,9 +292,10 @@ Time latest_own_time(const Run& run, const Events& events) {
 void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
                   ScheduledTimes& times) {
   const std::optional<Time> success = covered_by_successes(job, events);
-  const Time by_runs = success ? covered_by_new_schedule(job, events, times, *success)
-                               : covered_by_first_run(job, copies, events, times);
+  const Time by_runs = covered_by_new_schedule(
+      events, times, success ? *success : covered_by_first_run(job, copies, events, times));
   Time covered = covered_by_pauses(job, copies, events, times, by_runs);
+  if (covered > by_runs) covered = covered_by_new_schedule(events, times, covered);
   Time due = times.first_after(covered);
   const Run* const running = job.history.running();
   // If each pause gave a hung run another period, frequent pauses would hide it.

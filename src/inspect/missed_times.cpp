@@ -27,7 +27,7 @@ void add_gap(std::vector<MissedTimes>& gaps, const schedule::Timetable& times, s
 
 }  // namespace
 
-std::vector<MissedTimes> missed_times(const Job& job, Duration grace) {
+std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   std::vector<MissedTimes> gaps;
   if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return gaps;
   const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone);
@@ -35,7 +35,7 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration grace) {
   std::vector<Run> runs = job.history.runs;
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
   const std::int64_t end = job.pause ? std::min(job.pause->origin.since, job.now) : job.now;
-  std::int64_t until = end - grace.ms() / 1000 - 1;
+  std::int64_t until = end - tolerance.ms() / 1000 - 1;
   for (const Run& run : runs) {
     std::int64_t after = std::max(job.schedule->valid_after, latest_start(run));
     if (run.is_success()) after = std::max(after, job.now - run.age.ms() / 1000);

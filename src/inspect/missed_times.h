@@ -19,9 +19,9 @@ struct MissedTimes {
   std::int64_t count = 0;
 };
 
-/// The gaps between and after the listed runs, the latest first. Omits the times within `grace` of
-/// the present, during a successful run, and before the last pause or change of the schedule. Empty
-/// if the history is incomplete or this host cannot compute the schedule.
-std::vector<MissedTimes> missed_times(const Job& job, Duration grace);
+/// The gaps between and after the listed runs, the latest first. Omits the times within `tolerance`
+/// of the present, during a successful run, and before the last pause or change of the schedule.
+/// Empty if the history is incomplete or this host cannot compute the schedule.
+std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance);
 
 }  // namespace redlock::inspect

@@ -49,7 +49,7 @@ std::string shortened_host(std::string host, std::size_t width) {
 }  // namespace
 
 void Overview::add(const Job& job) {
-  const JobState state = state_of(job, kDefaultGrace);
+  const JobState state = state_of(job, kDefaultTolerance);
   std::vector<std::string> cells(kColumnCount, "-");
   cells[kName] = printable(job.name);
   cells[kState] = name_of(state);

@@ -62,11 +62,11 @@ std::vector<std::string> schedule_lines(const Job& job, std::size_t max_gaps) {
   std::vector lines{"schedule " + expression_text(schedule.expression, schedule.zone) +
                     next_run_text(job)};
   if (schedule.alternative) lines.push_back(alternation_text(job));
-  const Answer overdue = is_overdue(job, kDefaultGrace);
+  const Answer overdue = is_overdue(job, kDefaultTolerance);
   if (overdue == Answer::yes)
     lines.push_back(overdue_text(job) + "; due " + report::local_time(schedule.due));
   if (overdue == Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
-  std::vector<MissedTimes> gaps = missed_times(job, kDefaultGrace);
+  std::vector<MissedTimes> gaps = missed_times(job, kDefaultTolerance);
   gaps.resize(std::min(gaps.size(), max_gaps));
   for (const MissedTimes& gap : gaps) lines.push_back(gap_text(gap));
   return lines;

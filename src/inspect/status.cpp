@@ -45,8 +45,8 @@ void print_status_json(const Job& job) {
   if (job.occurrence) add_occurrence(object, *job.occurrence);
   const Run* const last = job.last_ended();
   object.json("last_run", last == nullptr ? "null" : run_json(*last).done());
-  add_job_state(object, job, kDefaultGrace);
-  add_missed_times(object, job, kDefaultGrace);
+  add_job_state(object, job, kDefaultTolerance);
+  add_missed_times(object, job, kDefaultTolerance);
   if (!job.history.is_complete) object.text("history_problem", history_problem(job));
   if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
   if (!job.is_complete()) object.flag("incomplete", true);

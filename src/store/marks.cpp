@@ -26,10 +26,11 @@ Marks parse_marks(std::string_view text) {
   for (std::string_view mark : split_words(text, "\t")) {
     take_field(mark, "@");
     const std::string_view name = take_field(mark, " ");
+    const std::optional<std::int64_t> first = parse_integer<std::int64_t>(take_field(mark, " "));
     const std::optional<std::int64_t> time = parse_integer<std::int64_t>(take_field(mark, " "));
-    if (!time || *time < 0) continue;
-    if (name == "schedule") marks.schedule = {*time, parse_details(mark)};
-    if (name == "paused") marks.paused = {*time, parse_details(mark)};
+    if (!first || !time || *first < 0 || *time < 0) continue;
+    if (name == "schedule") marks.schedule = {*first, *time, parse_details(mark)};
+    if (name == "paused") marks.paused = {*first, *time, parse_details(mark)};
     if (name != "pause_end") continue;
     const std::string_view value = take_field(mark, " ");
     const std::optional<std::int64_t> end = parse_integer<std::int64_t>(value);

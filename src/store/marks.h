@@ -18,6 +18,8 @@ inline constexpr std::string_view kMarksId = "%00marks";
 
 /// A run with --schedule that did not acquire the lock.
 struct Refusal {
+  /// Of the first run with this schedule that has left this mark, and of the latest.
+  std::int64_t first_time = 0;
   std::int64_t time = 0;
   StartDetails details = {};
 };

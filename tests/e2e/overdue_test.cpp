@@ -73,7 +73,7 @@ void check_reports_stopped_job(VirtualTime time) {
   CHECK(time.history("backup")["due"] == "2030-01-11T02:30:00Z");
 }
 
-TEST_CASE("a job that stops is reported after the grace period, and no other job") {
+TEST_CASE("a job that stops is reported after the tolerance, and no other job") {
   SUBCASE("one server") {
     RedisServer server;
     check_reports_stopped_job(VirtualTime(server));

@@ -23,7 +23,7 @@ using Time = std::int64_t;
 constexpr Time kMinute = 60;
 constexpr Time kHour = 60 * kMinute;
 constexpr Time kDay = 24 * kHour;
-constexpr Time kGrace = kDefaultGrace.ms() / 1000;
+constexpr Time kTolerance = kDefaultTolerance.ms() / 1000;
 /// 2027-01-01T00:00Z
 constexpr Time kNewYear = 1'798'761'600;
 
@@ -80,8 +80,8 @@ class Nightly {
 
   Job at(Time now) const { return test::merged({server.read(now)}, {}, now); }
   Time due(Time now) const { return at(now).schedule.value().due; }
-  Answer overdue(Time now) const { return is_overdue(at(now), kDefaultGrace); }
-  std::string state(Time now) const { return name_of(state_of(at(now), kDefaultGrace)); }
+  Answer overdue(Time now) const { return is_overdue(at(now), kDefaultTolerance); }
+  std::string state(Time now) const { return name_of(state_of(at(now), kDefaultTolerance)); }
 
  private:
   std::uint32_t count_ = 0;
@@ -94,13 +94,13 @@ Nightly healthy() {
   return job;
 }
 
-TEST_CASE("a job that stops is ok, then late, and missed after the grace") {
+TEST_CASE("a job that stops is ok, then late, and missed after the tolerance") {
   const Nightly job = healthy();
   CHECK(job.state(night(1)) == "ok");
   CHECK(job.state(night(1) + 1) == "late");
-  CHECK(job.overdue(night(1) + kGrace) == Answer::no);
-  CHECK(job.overdue(night(1) + kGrace + 1) == Answer::yes);
-  CHECK(job.state(night(1) + kGrace + 1) == "missed");
+  CHECK(job.overdue(night(1) + kTolerance) == Answer::no);
+  CHECK(job.overdue(night(1) + kTolerance + 1) == Answer::yes);
+  CHECK(job.state(night(1) + kTolerance + 1) == "missed");
   CHECK(job.due(night(9)) == night(1));
   CHECK(job.at(night(9)).schedule->next == night(10));
 }
@@ -111,7 +111,7 @@ TEST_CASE("a job without a schedule is neither overdue nor behind") {
   CHECK_FALSE(job.at(night(9)).schedule);
   CHECK(job.overdue(night(9)) == Answer::no);
   CHECK_FALSE(is_behind(job.at(night(9))));
-  CHECK(missed_times(job.at(night(9)), kDefaultGrace).empty());
+  CHECK(missed_times(job.at(night(9)), kDefaultTolerance).empty());
 }
 
 TEST_CASE("a success that has ended before its scheduled time covers it") {
@@ -140,8 +140,8 @@ TEST_CASE("a run that holds the lock has until the following time") {
   SUBCASE("a manual run") {
     job.server.acquire(std::make_shared<StoredRun>(job.manual_run(night(1) - kHour, 9 * kDay)));
   }
-  CHECK(job.state(night(2) + kGrace) == "running");
-  CHECK(job.state(night(2) + kGrace + 1) == "missed");
+  CHECK(job.state(night(2) + kTolerance) == "running");
+  CHECK(job.state(night(2) + kTolerance + 1) == "missed");
   CHECK(job.due(night(5)) == night(2));
 }
 
@@ -416,10 +416,10 @@ TEST_CASE("a run without an entry may have succeeded") {
   const auto overdue = [&job](Time now) {
     JobCopy copy = job.server.read(now);
     copy.locks[0].fence = night(1) * 1000;
-    return is_overdue(test::merged({copy}, {}, now), kDefaultGrace);
+    return is_overdue(test::merged({copy}, {}, now), kDefaultTolerance);
   };
-  CHECK(overdue(night(2) + kGrace) == Answer::unknown);
-  CHECK(overdue(night(2) + kGrace + 1) == Answer::yes);
+  CHECK(overdue(night(2) + kTolerance) == Answer::unknown);
+  CHECK(overdue(night(2) + kTolerance + 1) == Answer::yes);
 }
 
 TEST_CASE("a success that no quorum confirms makes the answer unknown") {
@@ -430,10 +430,11 @@ TEST_CASE("a success that no quorum confirms makes the answer unknown") {
     recent.history.runs.pop_back();
     const JobCopy stale = recent;
     recent.history.success_age = Duration::seconds(now - night(2) + kHour);
-    return is_overdue(test::merged({recent, stale, test::failed_copy()}, {}, now), kDefaultGrace);
+    return is_overdue(test::merged({recent, stale, test::failed_copy()}, {}, now),
+                      kDefaultTolerance);
   };
-  CHECK(overdue(night(2) + kGrace) == Answer::unknown);
-  CHECK(overdue(night(2) + kGrace + 1) == Answer::yes);
+  CHECK(overdue(night(2) + kTolerance) == Answer::unknown);
+  CHECK(overdue(night(2) + kTolerance + 1) == Answer::yes);
 }
 
 TEST_CASE("without a quorum of histories or records, the answer is unknown") {
@@ -441,29 +442,30 @@ TEST_CASE("without a quorum of histories or records, the answer is unknown") {
   JobCopy denied = copy;
   denied.record.error = redis::failed("NOPERM");
   for (const JobCopy& other : {test::failed_copy(), denied}) {
-    CHECK(state_of(test::merged({copy, copy, other}, {}, night(1)), kDefaultGrace) == JobState::ok);
+    CHECK(state_of(test::merged({copy, copy, other}, {}, night(1)), kDefaultTolerance) ==
+          JobState::ok);
     const Job job = test::merged({copy, other, other}, {}, night(1));
-    CHECK(is_overdue(job, kDefaultGrace) == Answer::unknown);
-    CHECK(missed_times(job, kDefaultGrace).empty());
+    CHECK(is_overdue(job, kDefaultTolerance) == Answer::unknown);
+    CHECK(missed_times(job, kDefaultTolerance).empty());
   }
 }
 
 /// As `FIRST-LAST:COUNT `, in days for night().
 std::string gaps_of(const Nightly& job, Time now) {
   std::string text;
-  for (const MissedTimes& gap : missed_times(job.at(now), kDefaultGrace)) {
+  for (const MissedTimes& gap : missed_times(job.at(now), kDefaultTolerance)) {
     text += fmt::format("{}-{}:{} ", (gap.first - night(0)) / kDay, (gap.last - night(0)) / kDay,
                         gap.count);
   }
   return text;
 }
 
-TEST_CASE("missed times are those without a start, outside of a success and the grace") {
+TEST_CASE("missed times are those without a start, outside of a success and the tolerance") {
   Nightly job = healthy();
   job.fail(night(3) - 4);
   job.succeed(night(5) + kHour, kDay);
-  CHECK(gaps_of(job, night(7) + kGrace) == "4-4:1 1-2:2 ");
-  CHECK(gaps_of(job, night(7) + kGrace + 1) == "7-7:1 4-4:1 1-2:2 ");
+  CHECK(gaps_of(job, night(7) + kTolerance) == "4-4:1 1-2:2 ");
+  CHECK(gaps_of(job, night(7) + kTolerance + 1) == "7-7:1 4-4:1 1-2:2 ");
 }
 
 TEST_CASE("times before the last pause or change of the schedule are not listed as missed") {
@@ -504,12 +506,12 @@ TEST_CASE("extreme stored numbers do not overflow") {
                                             state, "", details, b, a, b))
                 .value()
                 .front());
-        copy.record.marks = store::parse_marks(
-            fmt::format("\tcancelled 0.0@paused {0} {1}\tcancelled 0.0@pause_end {0} {2} {0}",
-                        a < 0 ? night(1) : a, details, b));
+        copy.record.marks = store::parse_marks(fmt::format(
+            "\tcancelled 0.0@paused {0} {0} {1}\tcancelled 0.0@pause_end {0} {0} {2} {0}",
+            a < 0 ? night(1) : a, details, b));
         const Job job = test::merged({copy}, {}, night(2));
         CHECK(job.schedule);
-        state_of(job, kDefaultGrace);
+        state_of(job, kDefaultTolerance);
         missed_times(job, Duration::seconds(kDay));
       }
     }
@@ -518,20 +520,22 @@ TEST_CASE("extreme stored numbers do not overflow") {
 
 TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
   const store::Marks marks = store::parse_marks(
-      "\tcancelled 0.0@schedule 10 schedule=0 2 * * *;zone=UTC;due=7;next=8"
-      "\tcancelled 0.0@later 11 x\tcancelled 0.0@paused 12 due=9\tcancelled 0.0@pause_end 13 20 "
+      "\tcancelled 0.0@schedule 5 10 schedule=0 2 * * *;zone=UTC;due=7;next=8"
+      "\tcancelled 0.0@later 11 11 x\tcancelled 0.0@paused 12 12 due=9\tcancelled 0.0@pause_end 13 "
+      "13 20 "
       "13");
-  CHECK(marks.schedule.value().time == 10);
+  CHECK(marks.schedule.value().first_time == 5);
+  CHECK(marks.schedule->time == 10);
   CHECK(marks.schedule->details.schedule == "0 2 * * *");
   CHECK(marks.schedule->details.next_due == 8);
   CHECK(marks.paused.value().details.due == 9);
   CHECK(marks.pause_end.value().time == 13);
   CHECK(marks.pause_end->end == 20);
-  CHECK_FALSE(store::parse_marks("\tcancelled 0.0@pause_end 13 inf 13").pause_end.value().end);
+  CHECK_FALSE(store::parse_marks("\tcancelled 0.0@pause_end 13 13 inf 13").pause_end.value().end);
   for (const char* text :
-       {"", "\t\t", "\tcancelled 0.0@pause_end 13", "\tcancelled 0.0@paused -1 x",
-        "\tcancelled 0.0@pause_end 13 soon", "\tcancelled 0.0@schedule x y",
-        "\tcancelled 0.0@paused 99999999999999999999 due=1"}) {
+       {"", "\t\t", "\tcancelled 0.0@pause_end 13 13", "\tcancelled 0.0@paused 1 -1 x",
+        "\tcancelled 0.0@pause_end 13 13 soon", "\tcancelled 0.0@schedule x y",
+        "\tcancelled 0.0@paused 1 99999999999999999999 due=1"}) {
     const store::Marks none = store::parse_marks(text);
     CHECK_FALSE((none.schedule || none.paused || none.pause_end));
   }

@@ -30,7 +30,7 @@ class OwedTimes {
     bool has_failed = false;
   };
   struct Report {
-    /// The job is overdue once this is more than the grace in the past.
+    /// The job is overdue once this is more than the tolerance in the past.
     Time after = kNever;
     Owed cause = {};
   };

@@ -64,7 +64,11 @@ class StoredJob {
     const auto has_details = [&](const Entry& entry) { return is_same(entry.run->details); };
     if (!is_paused && std::ranges::any_of(starts, has_details)) return false;
     std::optional<store::Refusal>& mark = is_paused ? marks_.paused : marks_.schedule;
-    if (!mark || !is_same(mark->details)) mark = {run.start + run.skew, run.details};
+    if (mark && is_same(mark->details)) return true;
+    const bool continues = mark && mark->details.schedule == run.details.schedule &&
+                           mark->details.zone == run.details.zone;
+    const std::int64_t time = run.start + run.skew;
+    mark = {continues ? mark->first_time : time, time, run.details};
     return true;
   }
 

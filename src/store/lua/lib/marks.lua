@@ -1,7 +1,9 @@
 -- The marks of a job (store/marks.h) are the starts of the ID '%00marks' in its occurrence record,
 -- one for each NAME:
 --
---   cancelled 0.0@NAME TIME VALUE
+--   cancelled 0.0@NAME FIRST TIME VALUE
+--
+-- FIRST is the TIME since which VALUE has been the same up to ';due=', that is, for one schedule.
 --#include lib/common.lua
 --#include lib/record.lua
 
@@ -9,9 +11,12 @@
 -- contains other data or the mark already has this value.
 local function with_mark(text, name, time, value)
   local marks, others = split_record(text, '%00marks')
-  local pattern = '\tcancelled 0%.0@' .. name .. ' %d+ ([^\t]*)'
-  if not marks or marks:match(pattern) == value then return end
+  if not marks then return end
+  local pattern = '\tcancelled 0%.0@' .. name .. ' (%d+) %d+ ([^\t]*)'
+  local first, old = marks:match(pattern)
+  if old == value then return end
+  if not old or old:match('.*;due=') ~= value:match('.*;due=') then first = time end
   marks = marks:gsub(pattern, '')
-  local mark = '\tcancelled 0.0@' .. table.concat({name, time, value}, ' ')
+  local mark = '\tcancelled 0.0@' .. table.concat({name, first, time, value}, ' ')
   return header .. '%00marks' .. mark .. marks .. '\n' .. others
 end
