@@ -5,6 +5,7 @@
 #include <string>
 
 #include "client/batch_client.h"
+#include "inspect/exit_client.h"
 #include "report/holder_text.h"
 #include "store/history.h"
 
@@ -39,18 +40,12 @@ class BreakLookup : public client::Pipeline {
 void report_break(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
                   const os::InheritedSignals& signals, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
-  redis::ServerConfig servers = config.servers;
-  servers.urls.clear();
-  for (const std::size_t index : incidents.servers_after_loss)
-    servers.urls.push_back(config.servers.urls[index]);
-  // Signals are blocked, and a failure costs only a detail.
-  core::Timing timing = config.lock.timing;
-  timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
-  client::BatchClient client(servers, timing, tls, signals);
+  // A failure costs only a detail.
+  ExitClient client(config, incidents.servers_after_loss, tls, signals);
   // Some servers may have missed the --break, or have had no room for the name.
   std::optional<std::string> by;
   for (const BreakLookup& one :
-       client.query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run))
+       client.get().query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run))
     by = std::max(by, one.broken_by);
   if (by) log.error("the lock was " + report::break_text(*by));
 }

@@ -8,6 +8,7 @@
 
 #include "client/batch_client.h"
 #include "core/incident.h"
+#include "inspect/exit_client.h"
 #include "store/history.h"
 
 namespace redlock::inspect {
@@ -42,16 +43,10 @@ class NoticeUpdate : public client::Pipeline {
 void report_once(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
                  const os::InheritedSignals& signals, Log& log) {
   if (incidents.all.empty()) return;
-  redis::ServerConfig servers = config.servers;
-  servers.urls.clear();
-  for (const std::size_t index : incidents.servers)
-    servers.urls.push_back(config.servers.urls[index]);
-  // Signals are blocked, and a failure costs only a duplicate report.
-  core::Timing timing = config.lock.timing;
-  timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
-  client::BatchClient client(servers, timing, tls, signals);
+  // A failure costs only a duplicate report.
+  ExitClient client(config, incidents.servers, tls, signals);
   const std::list<NoticeUpdate> updates =
-      client.query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
+      client.get().query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
   for (std::size_t i = 0; i < incidents.all.size(); ++i) {
     if (incidents.all[i].message.empty()) continue;
     std::vector<std::optional<std::string>> reporters;

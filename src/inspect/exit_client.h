@@ -1,0 +1,44 @@
+// The connections for the requests that a run sends after it has ended.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+#include <vector>
+
+#include "client/batch_client.h"
+#include "config/config.h"
+
+namespace redlock::inspect {
+
+/// Connects only to the servers with these `indexes`, and with a short timeout, because signals are
+/// blocked. `tls` and `signals` must outlive it.
+class ExitClient {
+ public:
+  ExitClient(const config::Config& config, const std::vector<std::size_t>& indexes, redis::Tls* tls,
+             const os::InheritedSignals& signals)
+      : servers_(select_servers(config.servers, indexes)),
+        timing_(shorten(config.lock.timing)),
+        client_(servers_, timing_, tls, signals) {}
+
+  client::BatchClient& get() { return client_; }
+
+ private:
+  static redis::ServerConfig select_servers(const redis::ServerConfig& all,
+                                            const std::vector<std::size_t>& indexes) {
+    redis::ServerConfig servers = all;
+    servers.urls.clear();
+    for (const std::size_t index : indexes) servers.urls.push_back(all.urls[index]);
+    return servers;
+  }
+
+  static core::Timing shorten(core::Timing timing) {
+    timing.connect_timeout = std::min(timing.connect_timeout, timing.initial_connect_limit());
+    return timing;
+  }
+
+  const redis::ServerConfig servers_;
+  const core::Timing timing_;
+  client::BatchClient client_;
+};
+
+}  // namespace redlock::inspect
