@@ -135,9 +135,7 @@ void resolve_name(Settings& settings, const std::optional<std::string>& name) {
 
 void resolve_slots(Settings& settings) {
   config::LockConfig& lock = settings.lock;
-  const bool cluster = std::ranges::any_of(settings.servers.urls, [](const redis::Url& url) {
-    return url.kind == redis::Url::Kind::cluster;
-  });
+  const bool cluster = settings.servers.has_cluster();
   if (cluster && settings.slots == 1) lock.key = store::key_in_cluster(lock.key);
   lock.slot_keys = store::slot_keys(lock.key, static_cast<std::uint32_t>(settings.slots), cluster);
 }

@@ -16,19 +16,11 @@ constexpr std::string_view kSuccessMetric = "redlock_history_last_success_timest
 constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
 
-/// The name of the metric to which a series or a comment belongs.
-std::string_view metric_of(std::string_view line) {
-  for (const std::string_view start : {"# HELP ", "# TYPE "}) {
-    if (line.starts_with(start)) line.remove_prefix(start.size());
-  }
-  return take_field(line, " {");
-}
-
 /// The lines of `text` that an export does not write.
 std::string other_lines(std::string_view text) {
   std::string others;
   for (const std::string_view line : split_words(text, "\n")) {
-    const std::string_view metric = metric_of(line);
+    const std::string_view metric = report::metric_name(line);
     if (metric != kExportMetric && metric != kSuccessMetric && metric != kDueMetric &&
         metric != kPausedMetric)
       others.append(line) += '\n';
@@ -80,7 +72,7 @@ std::string HistoryMetrics::text(const std::string& before, std::int64_t now) co
 
 std::string HistoryMetrics::text_after_failure(const std::string& before) const {
   const bool has_export =
-      std::ranges::count(split_words(before, "\n"), kExportMetric, metric_of) > 0;
+      std::ranges::count(split_words(before, "\n"), kExportMetric, report::metric_name) > 0;
   return has_export ? before : other_lines(before) + export_time_text(0);
 }
 

@@ -164,9 +164,7 @@ std::set<std::uint32_t> configured_slots(const config::Config& config) {
 }
 
 LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot) {
-  const bool in_cluster =
-      std::ranges::count(config.servers.urls, redis::Url::Kind::cluster, &redis::Url::kind) > 0;
-  return slot == 0 ? key : store::slot_key(key, slot, in_cluster);
+  return slot == 0 ? key : store::slot_key(key, slot, config.servers.has_cluster());
 }
 
 }  // namespace redlock::inspect

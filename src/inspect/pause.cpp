@@ -189,9 +189,8 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
     log.error(key.error().message);
     return config::kExitUsage;
   }
-  const bool in_cluster =
-      std::ranges::count(config.servers.urls, redis::Url::Kind::cluster, &redis::Url::kind) > 0;
-  resolved.lock.key = in_cluster ? store::key_in_cluster(key.value()) : key.value();
+  resolved.lock.key =
+      config.servers.has_cluster() ? store::key_in_cluster(key.value()) : key.value();
   return by_name(resolved, client, log);
 }
 

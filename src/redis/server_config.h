@@ -1,6 +1,7 @@
 // Which servers hold the lock, and how to connect to them.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -22,6 +23,9 @@ struct ServerConfig {
   TlsOptions tls;
   /// The number of replicas that must acknowledge a write before the server's vote counts.
   std::int64_t wait_replicas = 0;
+
+  /// Whether any server is a cluster, which determines the keys of slots on all of them.
+  bool has_cluster() const { return std::ranges::count(urls, Url::Kind::cluster, &Url::kind) > 0; }
 };
 
 }  // namespace redlock::redis

@@ -45,10 +45,7 @@ constexpr Metric kMetrics[] = {
 using Values = std::map<std::string, std::string>;
 
 bool is_own_metric(std::string_view line) {
-  for (const std::string_view start : {"# HELP ", "# TYPE "}) {
-    if (line.starts_with(start)) line.remove_prefix(start.size());
-  }
-  const std::string_view name = line.substr(0, line.find_first_of(" {"));
+  const std::string_view name = metric_name(line);
   return std::any_of(std::begin(kMetrics), std::end(kMetrics),
                      [name](const Metric& metric) { return metric.name == name; });
 }
@@ -83,6 +80,13 @@ std::string seconds(Duration span) {
 }
 
 }  // namespace
+
+std::string_view metric_name(std::string_view line) {
+  for (const std::string_view start : {"# HELP ", "# TYPE "}) {
+    if (line.starts_with(start)) line.remove_prefix(start.size());
+  }
+  return take_field(line, " {");
+}
 
 std::string metric_label(std::string_view label, std::string_view value) {
   // The longest NAME, if every byte is escaped.

@@ -78,6 +78,8 @@ class Recorder {
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end);
 
+/// The metric to which a series or a comment in a metrics file belongs; a view into `line`.
+std::string_view metric_name(std::string_view line);
 /// `LABEL="VALUE"`, with `value` sanitized and escaped.
 std::string metric_label(std::string_view label, std::string_view value);
 
