@@ -215,7 +215,7 @@ constexpr Option kOptions[] = {
        s.wait_origin = v.origin;
      },
      kCommon},
-    {kWaiting, "-E,--conflict-exit-code", "N", "exit status if held, paused, exhausted, late [75]",
+    {kWaiting, "-E,--conflict-exit-code", "N", "status if held, paused, exhausted, too late [75]",
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
     {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",
