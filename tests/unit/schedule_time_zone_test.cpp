@@ -55,9 +55,9 @@ TEST_CASE("the zone is CRON_TZ, then TZ, then the system's") {
   CHECK(july_offset(nullptr, "") == 0);
   const ZoneEnvironment without_tz("LANG=C");
   const std::int64_t system = libc_july_offset();
-  const ZoneEnvironment with_tz("TZ=XXX-1:23");
+  const ZoneEnvironment with_tz("TZ=ABC-1:23");
   CHECK(july_offset(nullptr, nullptr) == system);
-  CHECK(july_offset("/etc/localtime", "XXX-1:23") == system);
+  CHECK(july_offset("/etc/localtime", "ABC-1:23") == system);
 }
 
 TEST_CASE("UTC and POSIX TZ strings work without tzdata") {
@@ -86,7 +86,7 @@ TEST_CASE("an unknown zone is an error that names the variable") {
 }
 
 TEST_CASE("a zone lookup preserves the environment and the C library's zone") {
-  for (const std::string variable : {"TZ=Asia/Tokyo", "TZ=XXX-1:23", "LANG=C"}) {
+  for (const std::string variable : {"TZ=Asia/Tokyo", "TZ=ABC-1:23", "LANG=C"}) {
     const ZoneEnvironment environment(variable);
     char** const captured = environ;
     const std::int64_t offset = libc_july_offset();
