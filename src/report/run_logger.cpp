@@ -354,7 +354,7 @@ void RunLogger::log_unavailable(TimePoint now) {
   } else if (servers_.size() == 1) {
     text = "cannot get the lock: " + reasons_.of_refusal(false, now);
     if (run_.lease().report(ServerIndex(0)).reply_code != core::ReplyCode::invalid_record) {
-      text += "; see --check, or specify another server with -r or REDLOCK_RUN_REDIS";
+      text += "; see --check";
     }
   } else {
     text = fmt::format("no quorum: {} of {} servers must grant the lock, but {}; see --check",

@@ -25,6 +25,8 @@ TEST_CASE("skip: exits as if the lock were held and prints the cause to stderr")
   const ProcessResult skipped = run({"--on-error", "skip", "-E", "0"});
   CHECK_EXIT(skipped, exit_with(0));
   CHECK(contains(skipped.err, "connection refused"));
+  // The only advice is --check: another server on one host would not exclude the other hosts.
+  CHECK_MESSAGE(skipped.err.ends_with("; see --check\n"), skipped.err);
   CHECK_EXIT(run({"--on-error", "skip"}), exit_with(75));
   CHECK_EXIT(run({"--on-error", "fail", "-E", "0"}), exit_with(69));
   CHECK(!exists(dir.file("ran")));
