@@ -1,8 +1,9 @@
--- Run `luacheck src tests` in this directory.
+-- Run `luacheck man src tests` in this directory.
 std = 'lua51'
 read_globals = {'redis', 'KEYS', 'ARGV'}
 max_line_length = 100
 
+files['man'] = {std = 'lua53', new_read_globals = {'pandoc'}}
 files['tests'] = {std = 'lua54', new_read_globals = {}}
 
 local root = 'src/store/lua/'

@@ -185,17 +185,13 @@ endif()
 # ---- Installation
 
 install(TARGETS redlock-run DESTINATION ${CMAKE_INSTALL_BINDIR})
-install(FILES man/redlock-run.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
-install(FILES man/redlock-run-limits.7 man/redlock-run-recipes.7 man/redlock-run-servers.7
-        DESTINATION ${CMAKE_INSTALL_MANDIR}/man7)
+add_subdirectory(man)
 install(FILES README.md CHANGELOG.md scripts/packaging/copyright scripts/packaging/redlock-run.rules.yml
         DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES scripts/packaging/redlock-run.conf DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
 install(FILES scripts/packaging/redlock-run.bash RENAME redlock-run
         DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
 install(FILES scripts/packaging/_redlock-run DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions)
-install(FILES man/pictures/cost.svg man/pictures/lease.svg  # where README.md looks for them
-        DESTINATION ${CMAKE_INSTALL_DOCDIR}/man/pictures)
 # Not CMAKE_INSTALL_LIBDIR: systemd looks here, below /usr and /usr/local.
 install(FILES scripts/packaging/redlock-run@.service scripts/packaging/redlock-run@.timer
         DESTINATION lib/systemd/system)

@@ -26,16 +26,16 @@ std::string format_option(const Option& option) {
 
 std::string short_help() {
   std::string text =
-      "redlock-run [OPTION]... NAME [--] COMMAND [ARG]...\n"
+      "redlock-run [OPTION]... NAME {-c 'SHELL COMMAND' | [--] COMMAND [ARG]...}\n"
       "Run COMMAND on one host at a time, while holding the lock NAME in Redis.\n\n";
   for (const Option& option : all_options()) {
     if (option.has(kCommon)) text += format_option(option);
   }
   return text + R"(
-Example: with this line in every host's crontab, one host runs the job:
-  30 2 * * * redlock-run -r redis://locks -q --schedule '30 2 * * *' job report
+With this line in every host's crontab, one host runs the quoted command:
+  30 2 * * * redlock-run -q --schedule '30 2 * * *' dump -c 'dump-db > db.sql'
 
-See redlock-run --help for all options and exit statuses, or man redlock-run.
+See redlock-run --help for all options, and man redlock-run-guide for tasks.
 )";
 }
 
@@ -67,7 +67,7 @@ Exit status: that of COMMAND, 0 if the scheduled time or ID has succeeded, or
    70 internal error        78 configuration error  126 COMMAND not executable
    71 system error         122 lease lost           127 COMMAND not found
 
-Full documentation: man redlock-run
+Full documentation: man redlock-run-guide, man redlock-run
 )";
 }
 

@@ -1,15 +1,20 @@
 // Checks that the documentation is consistent with the program.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cctype>
+#include <filesystem>
 #include <set>
 #include <sstream>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "support/document.h"
 #include "support/lock_run.h"
+#include "support/markdown.h"
+#include "support/requirements.h"
 #include "support/temp_dir.h"
 
 TEST_SUITE_BEGIN("documents");
@@ -19,11 +24,30 @@ namespace {
 
 using Names = std::set<std::string>;
 
-std::vector<std::string> lines_of(const std::string& text) {
-  std::vector<std::string> lines;
-  std::istringstream stream(text);
-  for (std::string line; std::getline(stream, line);) lines.push_back(line);
-  return lines;
+const std::string kReferencePage = "man/redlock-run.1.md";
+
+/// The README and the pages of the manual, relative to the source tree.
+std::vector<std::string> user_documents() {
+  std::vector<std::string> paths{"README.md"};
+  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/man")) {
+    if (file.path().extension() == ".md") paths.push_back("man" / file.path().filename());
+  }
+  return paths;
+}
+
+/// The section of redlock-run(1) with this heading.
+MarkdownSection reference_section(const std::string& heading) {
+  for (const MarkdownSection& section : markdown_sections(source_text(kReferencePage))) {
+    if (section.heading == heading) return section;
+  }
+  FAIL("no section " << heading);
+  return {};
+}
+
+std::string program_release() {
+  const std::string version = redlock({"--version"}).run().out;
+  const std::size_t begin = version.find(' ') + 1;
+  return version.substr(begin, version.find_first_of("-\n", begin) - begin);
 }
 
 std::vector<std::string> words_of(const std::string& text) {
@@ -73,12 +97,6 @@ Help read_help() {
   return help;
 }
 
-std::string document(const std::string& name) {
-  std::string text = read_file(std::string(RR_SOURCE_DIR) + "/" + name);
-  REQUIRE_MESSAGE(!text.empty(), name);
-  return text;
-}
-
 /// Adds the options of each redlock-run invocation in `line`.
 void add_options_of_calls(const std::string& line, const Help& help, Names& found) {
   const std::vector<std::string> words = words_of(line);
@@ -94,141 +112,166 @@ void add_options_of_calls(const std::string& line, const Help& help, Names& foun
   }
 }
 
-/// The options in `.Fl` macros and in examples.
-Names options_in_man_page(const std::string& name, const Help& help) {
+/// The options at the start of code spans, and in invocations of redlock-run.
+Names options_in_document(const std::string& path, const Help& help) {
   Names found;
-  for (const std::string& line : lines_of(document(name))) {
-    add_options_of_calls(line, help, found);
-    if (!line.starts_with(".")) continue;
-    const std::vector<std::string> words = words_of(line);
-    for (std::size_t at = 0; at + 1 < words.size(); ++at) {
-      // `.Fl -` alone is the `--` before COMMAND.
-      if (words[at] != "Fl" && words[at] != ".Fl") continue;
-      if (words[at + 1] != "-") found.insert(option_at("-" + words[at + 1]));
+  for (const MarkdownSection& section : markdown_sections(source_text(path))) {
+    for (const std::string& span : section.code_spans()) {
+      if (!option_at(span).empty()) found.insert(option_at(span));
+      add_options_of_calls(span, help, found);
+    }
+    for (const std::string& block : section.code_blocks) {
+      for (const std::string& line : lines_of(block)) add_options_of_calls(line, help, found);
     }
   }
   return found;
 }
 
-/// The options at the start of code spans and in examples.
-Names options_in_readme(const Help& help) {
-  Names found;
-  bool fenced = false;
-  std::string prose;
-  for (const std::string& line : lines_of(document("README.md"))) {
-    if (line.starts_with("```")) fenced = !fenced;
-    add_options_of_calls(line, help, found);
-    if (!fenced && !line.starts_with("    ") && !line.starts_with("```")) prose += line + '\n';
+/// Checks each relative link of the Markdown file `path`, and returns their number.
+int check_links(const std::filesystem::path& path) {
+  CAPTURE(path.string());
+  int links = 0;
+  for (const MarkdownSection& section : markdown_sections(read_file(path))) {
+    for (const std::string& target : section.link_targets()) {
+      if (target.starts_with("https://")) continue;
+      ++links;
+      const std::size_t hash = target.find('#');
+      const std::string file = hash == 0 ? path : path.parent_path() / target.substr(0, hash);
+      REQUIRE_MESSAGE(exists(file), "no such file: " << target);
+      if (hash == std::string::npos) continue;
+      const auto matches = std::ranges::count(markdown_sections(read_file(file)),
+                                              target.substr(hash + 1), &MarkdownSection::anchor);
+      CHECK_MESSAGE(matches == 1, "not exactly one such heading: " << target);
+    }
   }
-  REQUIRE_FALSE(fenced);
-  std::istringstream pieces(prose);
-  bool code = false;
-  for (std::string piece; std::getline(pieces, piece, '`'); code = !code) {
-    if (code && !option_at(piece).empty()) found.insert(option_at(piece));
-    if (code && contains(piece, "redlock-run ")) add_options_of_calls(piece, help, found);
-  }
-  return found;
+  return links;
 }
 
-void check_same(const Names& documented, const Names& offered) {
-  for (const std::string& option : offered) {
-    CHECK_MESSAGE(documented.count(option) == 1, "not documented: " << option);
-  }
-  for (const std::string& option : documented) {
-    CHECK_MESSAGE(offered.count(option) == 1, "no such option: '" << option << "'");
-  }
-}
-
-TEST_CASE("the man page documents exactly the options in --help") {
+TEST_CASE("redlock-run(1) documents every option in --help") {
   const Help help = read_help();
-  check_same(options_in_man_page("man/redlock-run.1", help), help.options);
+  const Names documented = options_in_document(kReferencePage, help);
+  for (const std::string& option : help.options) {
+    CHECK_MESSAGE(documented.contains(option), "not documented: " << option);
+  }
 }
 
-TEST_CASE("the other man pages mention only existing options and tests") {
-  const Help help = read_help();
-  for (const char* page :
-       {"man/redlock-run-limits.7", "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
-    const Names options = options_in_man_page(page, help);
+TEST_CASE("the README and the manual mention only existing options") {
+  Help help = read_help();
+  help.options.insert({"--command", "--nb", "--timeout"});  // flock's spellings; not in --help
+  for (const std::string& path : user_documents()) {
+    CAPTURE(path);
+    const Names options = options_in_document(path, help);
     CHECK(options.size() >= 5);
     for (const std::string& option : options) {
-      CHECK_MESSAGE(help.options.count(option) == 1, "no such option: '" << option << "'");
-    }
-    for (const std::string& word : words_of(document(page))) {
-      if (!word.ends_with("_test.cpp")) continue;
-      document("tests/e2e/" + word.substr(word.rfind('/') + 1));
+      CHECK_MESSAGE(help.options.contains(option), "no such option: '" << option << "'");
     }
   }
 }
 
 /// Packages install to /usr/bin, and source builds to /usr/local/bin.
 TEST_CASE("no example depends on where the program is installed") {
-  for (const char* name : {"README.md", "man/redlock-run.1", "man/redlock-run-limits.7",
-                           "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
-    CAPTURE(std::string(name));
-    CHECK(!contains(document(name), "/bin/redlock"));
+  for (const std::string& path : user_documents()) {
+    CHECK_MESSAGE(!contains(source_text(path), "/bin/redlock"), path);
   }
 }
 
-TEST_CASE("the README mentions only existing options") {
-  const Help help = read_help();
-  const Names options = options_in_readme(help);
-  CHECK(options.size() >= 5);
-  for (const std::string& option : options) {
-    CHECK_MESSAGE(help.options.count(option) == 1, "no such option: '" << option << "'");
+/// Without -c, a redirection or pipe that a user appends would take effect on every host.
+TEST_CASE("every crontab line for a job uses -q, --schedule and -c, and no -E") {
+  std::string text = redlock({"-h"}).run().out;
+  CHECK(contains(text, " * * * redlock-run "));
+  for (const std::string& path : user_documents()) text += source_text(path);
+  int seen = 0;
+  for (const std::string& line : lines_of(text)) {
+    const std::size_t program = line.find("redlock-run ");
+    if (program == std::string::npos || line.find(" * * * ") > program) continue;
+    if (contains(line, " --history ")) continue;
+    ++seen;
+    CAPTURE(line);
+    CHECK(contains(line, "redlock-run -q --schedule '"));
+    CHECK(contains(line, " -c '"));
+    CHECK(!contains(line, " -E "));
+  }
+  CHECK(seen >= 10);
+}
+
+TEST_CASE("the changelog has an entry for the program's version") {
+  CHECK(contains(source_text("CHANGELOG.md"), "\n## " + program_release() + " - 20"));
+}
+
+TEST_CASE("links lead to existing files and headings in the source tree") {
+  for (const std::string& path : user_documents()) CHECK(check_links(RR_SOURCE_DIR "/" + path) > 0);
+  for (const std::string path : {"CHANGELOG.md", "src/README.md", "tests/README.md"}) {
+    check_links(RR_SOURCE_DIR "/" + path);
   }
 }
 
-TEST_CASE("the man pages and the changelog have the program's version") {
-  const std::string version = words_of(redlock({"--version"}).run().out).at(1);
-  const std::string release = version.substr(0, version.find('-'));
-  for (const char* page : {"man/redlock-run.1", "man/redlock-run-limits.7",
-                           "man/redlock-run-recipes.7", "man/redlock-run-servers.7"}) {
-    CHECK_MESSAGE(contains(document(page), "\n.Os redlock-run " + release + "\n"),
-                  std::string(page));
-  }
-  CHECK(contains(document("CHANGELOG.md"), "\n## " + release + " "));
-}
-
-TEST_CASE("the targets of the README's links are installed with it") {
+TEST_CASE("the README and the manual are installed with the targets of their links") {
   const TempDir prefix;
   CHECK_EXIT(cmake_install(prefix.path()).run(), exit_with(0));
-  const std::string directory = prefix.file("share/doc/redlock-run/");
-  const std::string readme = read_file(directory + "README.md");
-  int links = 0;
-  for (std::size_t at = 0; (at = readme.find("](", at)) != std::string::npos; ++links) {
-    at += 2;
-    const std::string target = readme.substr(at, readme.find(')', at) - at);
-    CHECK_MESSAGE(exists(directory + target), target);
+  for (const std::string& path : user_documents()) {
+    CHECK(check_links(prefix.file("share/doc/redlock-run/" + path)) > 0);
   }
-  CHECK(links > 0);
 }
 
-TEST_CASE("the man page lists the exit statuses that --help lists") {
+TEST_CASE("each page is installed as a man page with the version, all its code, and tables") {
+  SKIP_UNLESS(has_program("pandoc", "pandoc"));
+  const TempDir prefix;
+  CHECK_EXIT(cmake_install(prefix.path()).run(), exit_with(0));
+  for (const std::string& path : user_documents()) {
+    if (path == "README.md") continue;
+    CAPTURE(path);
+    const std::string name = std::filesystem::path(path).stem();
+    const std::string page = prefix.file(fmt::format("share/man/man{}/{}", name.back(), name));
+    // sed removes the overstriking of bold and italic text.
+    const std::string text =
+        Launch({"sh", "-c", "mandoc -T ascii \"$0\" | sed 's/.\b//g'", page}).run().out;
+    CHECK(contains(text, "\nredlock-run " + program_release() + " "));
+    CHECK(!contains(text, ".md"));
+    const std::string source = source_text(path);
+    CHECK(contains(text, "+---") == contains(source, "|---"));
+    for (const MarkdownSection& section : markdown_sections(source)) {
+      for (const std::string& block : section.code_blocks) {
+        for (const std::string& line : lines_of(block)) {
+          CHECK_MESSAGE(contains(text, line + '\n'), line);
+        }
+      }
+    }
+  }
+}
+
+TEST_CASE("redlock-run(1) lists the exit statuses that --help lists") {
   const ProcessResult result = redlock({"--help"}).run();
   const std::size_t begin = result.out.find("Exit status: ");
   REQUIRE(begin != std::string::npos);
-  const std::string man = document("man/redlock-run.1");
+  const std::string table = reference_section("Exit status").prose;
   int seen = 0;
   for (const std::string& word : words_of(result.out.substr(begin))) {
     if (word.find_first_not_of("0123456789") != std::string::npos) continue;
     ++seen;
-    CHECK_MESSAGE(contains(man, "\n.It " + word + "\n"), word);
+    CHECK_MESSAGE(contains(table, "\n| " + word + " | "), word);
   }
   CHECK(seen >= 11);
 }
 
-TEST_CASE("the phrases under DIAGNOSTICS occur in the executable") {
+TEST_CASE("the messages that the manual explains occur in the executable") {
   const std::string program = read_file(binary());
-  const std::string man = document("man/redlock-run.1");
-  const std::size_t begin = man.find(".Sh DIAGNOSTICS");
-  REQUIRE(begin != std::string::npos);
-  int seen = 0;
-  for (const std::string& line : lines_of(man.substr(begin, man.find(".Sh SEE ALSO") - begin))) {
-    if (!line.starts_with(".It ")) continue;
-    ++seen;
-    CHECK_MESSAGE(contains(program, line.substr(4)), line);
+  std::string entries = reference_section("Diagnostics").prose;
+  for (const auto& section : markdown_sections(source_text("man/redlock-run-limits.7.md"))) {
+    if (section.heading == "Skipped occurrences" || section.heading == "Other problems") {
+      entries += section.prose;
+    }
   }
-  CHECK(seen >= 10);
+  int seen = 0;
+  for (const std::string& line : lines_of(entries)) {
+    // The messages are in the first cell of a table row, or in the term of a list item.
+    const std::size_t end = line.starts_with("| ") ? line.find(" | ") : line.find("**: ");
+    if (end == std::string::npos) continue;
+    for (const std::string& phrase : MarkdownSection{.prose = line.substr(0, end)}.code_spans()) {
+      ++seen;
+      CHECK_MESSAGE(contains(program, phrase), phrase);
+    }
+  }
+  CHECK(seen >= 35);
 }
 
 }  // namespace

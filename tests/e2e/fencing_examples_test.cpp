@@ -2,10 +2,10 @@
 // accept that write once its fencing condition is removed.
 #include <doctest/doctest.h>
 
-#include <algorithm>
 #include <string>
 #include <vector>
 
+#include "support/document.h"
 #include "support/lock_run.h"
 #include "support/quorum_job.h"
 
@@ -14,31 +14,8 @@ TEST_SUITE_BEGIN("fencing examples");
 namespace redlock::test {
 namespace {
 
-/// The rendered text of redlock-run-limits(7).
-std::string limits_page() {
-  const ProcessResult result =
-      Launch({"mandoc", "-T", "ascii", RR_SOURCE_DIR "/man/redlock-run-limits.7"}).run();
-  REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
-  return result.out;
-}
-
-/// The example whose first line is `first` and whose second begins with `second`, without its
-/// indentation. It ends where the text is indented less.
-std::string example(const std::string& text, const std::string& first, const std::string& second) {
-  const std::vector<std::string> lines = lines_of(text);
-  std::string found;
-  for (std::size_t at = 0; at + 1 < lines.size() && found.empty(); ++at) {
-    const std::size_t margin = lines[at].size() - std::min(first.size(), lines[at].size());
-    const std::string indentation(margin, ' ');
-    if (lines[at] != indentation + first) continue;
-    if (!lines[at + 1].starts_with(indentation + second)) continue;
-    for (; at < lines.size() && lines[at].size() > margin; ++at) {
-      if (!lines[at].starts_with(indentation)) break;
-      found += lines[at].substr(margin) + '\n';
-    }
-  }
-  REQUIRE_MESSAGE(!found.empty(), "no such example: " << second);
-  return found;
+std::string fencing_example(const std::string& text) {
+  return code_block("man/redlock-run-limits.7.md", text);
 }
 
 std::string replaced(std::string text, const std::string& what, const std::string& by) {
@@ -113,9 +90,8 @@ class Examples {
 };
 
 TEST_CASE("the SQL example rejects a former holder because of the trigger's condition") {
-  const std::string page = limits_page();
-  const std::string tables = example(page, "sqlite3 report.db \"", "  CREATE TABLE total");
-  const std::string job = example(page, "#!/bin/sh", "# set-total NUMBER, in a database");
+  const std::string tables = fencing_example("CREATE TABLE total");
+  const std::string job = fencing_example("# set-total NUMBER, in a database");
   const std::string read = "sqlite3 report.db 'SELECT amount FROM total'";
   for (const bool checked : {true, false}) {
     Examples examples;
@@ -131,7 +107,7 @@ TEST_CASE("the SQL example rejects a former holder because of the trigger's cond
 }
 
 TEST_CASE("the Redis example rejects a former holder because of the script's condition") {
-  const std::string job = example(limits_page(), "#!/bin/sh", "# set-total NUMBER, in Redis");
+  const std::string job = fencing_example("# set-total NUMBER, in Redis");
   const std::string read = "redis-cli GET '{total}'";
   Examples examples;
   examples.add("set-total", job);
@@ -142,7 +118,7 @@ TEST_CASE("the Redis example rejects a former holder because of the script's con
 }
 
 TEST_CASE("the file example rejects a former holder because of its fencing condition") {
-  const std::string put = example(limits_page(), "#!/bin/sh", "# put FILE: ");
+  const std::string put = fencing_example("# put FILE: ");
   const std::string write = "#!/bin/sh\necho \"$1\" | put out\n";
   Examples examples;
   examples.add("put", put);

@@ -1,7 +1,6 @@
 // Runs the documented crontabs under Debian's cron, with a preloaded clock that skips the wait.
 #include <doctest/doctest.h>
 
-#include <algorithm>
 #include <array>
 #include <string>
 #include <vector>
@@ -52,30 +51,58 @@ void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
   REQUIRE_MESSAGE((finished && !cron.ended()), "cron: " << cron.err());
 }
 
-TEST_CASE("crontab: each job runs on only one of two hosts, and no mail is sent") {
+/// Runs the jobs of `crontab` on one more host, where they send at least `requests` requests.
+void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& zone,
+              long long requests) {
+  sandbox.server().reset_counters();
+  Run cron = start_cron(sandbox, crontab, zone);
+  wait_for_jobs(sandbox, cron, requests);
+}
+
+/// The recipe's lines, after the PATH that the guide prescribes.
+std::string recipe_crontab(const std::string& title) {
+  return lines_of(guide("Convert a crontab").at(1)).at(0) + "\n" + recipe(title).at(0);
+}
+
+TEST_CASE("the introductory crontab runs once each night, and the other host leaves its output") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(root_and_group_member());
-  sandbox.install_stub("/usr/local/bin/fetch-orders");
-  sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\necho \"by $REDLOCK_NAME\"\n", 0755);
-  const std::string crontab = recipe("Cron jobs").at(0);
+  sandbox.write("/srv/report", "#!/bin/sh\necho $REDLOCK_OCCURRENCE | tee -a /srv/ran\n", 0755);
+  const std::string crontab = readme_block(" * * * ");
+  CHECK(guide("Convert a crontab").at(1) == crontab);
+  CHECK(man_examples().at(0) == crontab);
+  const NightlyZones zones;
+  std::string expected;
+  for (const std::string& zone : {zones.first_night(), zones.second_night()}) {
+    const std::string output = Launch({"date", "+%FT02:30"}).env("TZ", zone).run().out;
+    expected += output;
+    for (const long long requests : {2, 1}) {
+      run_cron(sandbox, crontab, zone, requests);
+      CHECK(sandbox.ran() == expected);
+      CHECK(sandbox.read("/srv/report.txt") == output);
+    }
+    // An extra manual run is not refused and does not suppress the next night's run.
+    CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(0));
+  }
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("converted lines keep their quotes, % and input, and record a failure in a pipeline") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/usr/local/bin/date");
+  sandbox.write("/usr/local/bin/mail", "#!/bin/sh\necho \"$*: $(cat)\" >> /srv/sent\n", 0755);
+  sandbox.write("/usr/local/bin/dump-db", "#!/bin/sh\nexit 3\n", 0755);
   const std::string zone = NightlyZones().first_night();
-
-  sandbox.server().reset_counters();
-  Run first = start_cron(sandbox, crontab, zone);
-  wait_for_jobs(sandbox, first, 4);
-  CHECK(sandbox.ran() == "poll: fetch-orders [--new]\n");
-  const std::string today = Launch({"date", "+%F"}).env("TZ", zone).run().out;
-  const std::string dump = "/srv/" + today.substr(0, 10) + ".sql";
-  CHECK(sandbox.read(dump) == "by dump\n");
-
-  // The second host's clock is behind.
-  sandbox.server().reset_counters();
-  sandbox.write(dump, "");
-  Run second = start_cron(sandbox, crontab, zone);
-  wait_for_jobs(sandbox, second, 2);
-  CHECK(sandbox.ran() == "poll: fetch-orders [--new]\n");
-  CHECK_SAFETY(sandbox.read(dump) == "");
+  for (const long long requests : {6, 3}) {
+    run_cron(sandbox, guide("Convert a crontab").at(2), zone, requests);
+    CHECK(sandbox.ran() == "stamp: date [+%F %R]\n");
+    CHECK(sandbox.read("/srv/sent") == "-s Tapes ops: Change them.\n");
+  }
+  CHECK(
+      contains(sandbox.shell("redlock-run --history dump --json").run().out, "\"exit_status\":3"));
   CHECK(sandbox.mail() == "");
 }
 
@@ -85,55 +112,11 @@ TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of 
   Sandbox sandbox(kGroupMember);
   sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
   const std::string zone = NightlyZones().first_night();
-  const auto [path, content] = files_in(recipe("Cron jobs").at(1)).at(0);
+  const auto [path, content] = files_in(guide("Convert a crontab").at(3)).at(0);
   sandbox.write(path, "TZ=" + zone + "\n" + content);
   for (const long long requests : {2, 1}) {
-    sandbox.server().reset_counters();
-    Run cron = start_cron(sandbox, "", zone);
-    wait_for_jobs(sandbox, cron, requests);
+    run_cron(sandbox, "", zone, requests);
     CHECK(sandbox.ran() == kGroupMember + "\n");
-  }
-  CHECK(sandbox.mail() == "");
-}
-
-TEST_CASE("the man page's crontab runs its job on only one of two hosts") {
-  SKIP_UNLESS(is_privileged());
-  SKIP_UNLESS(has_program("cron", "cron"));
-  Sandbox sandbox(root_and_group_member());
-  sandbox.install_stub("/usr/local/bin/report");
-  const std::vector<std::string> examples = man_examples();
-  const auto crontab = std::find_if(examples.begin(), examples.end(), [](const std::string& text) {
-    return contains(text, " * * * ");
-  });
-  REQUIRE(crontab != examples.end());
-  const std::string zone = NightlyZones().first_night();
-  for (const long long requests : {2, 1}) {
-    sandbox.server().reset_counters();
-    Run cron = start_cron(sandbox, *crontab, zone);
-    wait_for_jobs(sandbox, cron, requests);
-    CHECK(sandbox.ran() == "nightly: report\n");
-  }
-  CHECK(sandbox.mail() == "");
-}
-
-TEST_CASE("the README's crontab runs the job once on each of two days") {
-  SKIP_UNLESS(is_privileged());
-  SKIP_UNLESS(has_program("cron", "cron"));
-  Sandbox sandbox(root_and_group_member());
-  sandbox.install_stub("/srv/report");
-  const std::string crontab = readme_block(" * * * ");
-  const NightlyZones zones;
-  std::string expected;
-  for (const std::string& zone : {zones.first_night(), zones.second_night()}) {
-    expected += "nightly: report\n";
-    for (const long long requests : {2, 1}) {
-      sandbox.server().reset_counters();
-      Run cron = start_cron(sandbox, crontab, zone);
-      wait_for_jobs(sandbox, cron, requests);
-      CHECK(sandbox.ran() == expected);
-    }
-    // An extra manual run is not refused and does not suppress the next night's run.
-    CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(0));
   }
   CHECK(sandbox.mail() == "");
 }
@@ -146,7 +129,7 @@ TEST_CASE("crontab with retries: a failing job is attempted on three of four wai
                 "#!/bin/sh\necho failed >> /srv/ran\n"
                 "until [ -e /srv/go ]; do sleep 0.02; done\nexit 1\n",
                 0755);
-  const std::string crontab = recipe("Retries on other hosts").at(0);
+  const std::string crontab = recipe_crontab("Retries on other hosts");
   const std::string zone = NightlyZones().first_night();
   const auto start = [&] { return start_cron(sandbox, crontab, zone); };
   std::array hosts{start(), start(), start(), start()};
@@ -165,9 +148,7 @@ TEST_CASE("polling crontab: later runs are silent, except for one mail if the jo
   sandbox.install_stub("/srv/vacuum");
   const NightlyZones zones;
   const auto poll = [&sandbox](const std::string& zone) {
-    sandbox.server().reset_counters();
-    Run cron = start_cron(sandbox, recipe("Catching up within a time limit").at(0), zone);
-    wait_for_jobs(sandbox, cron, 1);
+    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1);
   };
   poll(zones.first_night());
   poll(zones.first_morning());
@@ -180,6 +161,73 @@ TEST_CASE("polling crontab: later runs are silent, except for one mail if the jo
   poll(zones.first_morning());
   CHECK(sandbox.mail() == mail);
   CHECK(sandbox.ran() == "vacuum: vacuum\n");
+}
+
+TEST_CASE("polling crontab: one host retries a failed job until it succeeds") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/vacuum", "#!/bin/sh\nprintf x >> tries\n[ $(cat tries) = xx ]\n", 0755);
+  const std::string zone = NightlyZones().first_night();
+  for (const std::string tries : {"x", "xx", "xx"}) {
+    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1);
+    CHECK_SAFETY(sandbox.read("/srv/tries") == tries);
+  }
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("preferred host: a delayed host runs the job only if the preferred one has not") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  sandbox.install_stub("/usr/local/bin/sleep");
+  const NightlyZones zones;
+  const std::string preferred = " redlock-run --schedule '30 2 * * *' report true";
+  CHECK_EXIT(sandbox.shell("TZ=" + zones.first_night() + preferred).run(), exit_with(0));
+  run_cron(sandbox, recipe_crontab("A preferred host"), zones.first_night(), 1);
+  CHECK(sandbox.ran() == "no lock: sleep [60]\n");
+
+  sandbox.remove("/srv/ran");
+  run_cron(sandbox, recipe_crontab("A preferred host"), zones.second_night(), 2);
+  CHECK(sandbox.ran() == "no lock: sleep [60]\nreport: report\n");
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("warning status: rsync's status 24 is recorded as a success, and 23 as a failure") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  const NightlyZones zones;
+  const Launch succeeded = sandbox.shell("redlock-run --history mirror --within 1h");
+  sandbox.write("/usr/local/bin/rsync", "#!/bin/sh\nexit 23\n", 0755);
+  run_cron(sandbox, recipe_crontab("A warning status"), zones.first_night(), 2);
+  CHECK_EXIT(succeeded.run(), exit_with(1));
+  sandbox.write("/usr/local/bin/rsync", "#!/bin/sh\nexit 24\n", 0755);
+  run_cron(sandbox, recipe_crontab("A warning status"), zones.second_night(), 2);
+  CHECK_EXIT(succeeded.run(), exit_with(0));
+}
+
+TEST_CASE("ping service: one host sends the job's status, and a failed ping does not change it") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/usr/local/bin/curl",
+                "#!/bin/sh\nfor url; do :; done\necho $url >> /srv/ran\nexit 7\n", 0755);
+  const NightlyZones zones;
+  const std::string crontab = recipe_crontab("Healthchecks");
+  const std::string url = values_in(crontab, "PING=").front();
+  const Launch succeeded = sandbox.shell("redlock-run --history backup --within 1h");
+  sandbox.write("/srv/backup", "#!/bin/sh\nexit 3\n", 0755);
+  for (const long long requests : {2, 1}) run_cron(sandbox, crontab, zones.first_night(), requests);
+  CHECK(sandbox.ran() == url + "/3\n");
+  CHECK_EXIT(succeeded.run(), exit_with(1));
+
+  sandbox.write("/srv/backup", "#!/bin/sh\n", 0755);
+  for (const long long requests : {2, 1})
+    run_cron(sandbox, crontab, zones.second_night(), requests);
+  CHECK(sandbox.ran() == url + "/3\n" + url + "/0\n");
+  CHECK_EXIT(succeeded.run(), exit_with(0));
 }
 
 }  // namespace

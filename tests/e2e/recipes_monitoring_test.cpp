@@ -1,4 +1,4 @@
-// Runs the monitoring recipe, and evaluates the shipped alert rules on the metrics that it exports.
+// Runs the documented monitoring checks, and evaluates the shipped alert rules on the export.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -31,9 +31,8 @@ redlock-run --history --json > "$file.json" &&
       .last_success // "1970-01-01T00:00:00Z" | fromdate)")' "$file.json" > "$file.new" &&
   mv "$file.new" "$file")script";
 
-/// The command in the crontab of the recipe's code block `index`.
-std::string monitoring_command(std::size_t index) {
-  const std::string crontab = recipe("Monitoring").at(index);
+/// The command in the last line of `crontab`.
+std::string monitoring_command(const std::string& crontab) {
   return crontab.substr(crontab.find("redlock-run "));
 }
 
@@ -51,7 +50,7 @@ struct MonitoringHost {
   Launch shell(const std::string& script) const { return sandbox.shell(script); }
   Launch exporter() const {
     const std::string directory = "/var/lib/prometheus/node-exporter";
-    std::string script = monitoring_command(2);
+    std::string script = monitoring_command(recipe("Prometheus").at(0));
     return shell(script.replace(script.find(directory), directory.size(), "/srv"));
   }
   std::string metrics() const { return sandbox.read("/srv/jobs.prom"); }
@@ -94,7 +93,7 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host(root_and_group_member());
-  const Launch check = host.shell(monitoring_command(0));
+  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs").at(0)));
   CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
   for (const char* name : {"report", "paused"})
     CHECK_EXIT(host.shell(run_due_earlier() + name + " false").run(), exit_with(1));
@@ -118,7 +117,7 @@ TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   const MonitoringHost host(root_and_group_member());
-  const Launch check = host.shell(monitoring_command(1));
+  const Launch check = host.shell(monitoring_command(guide("Monitor the jobs").at(1)));
   CHECK_EXIT(host.shell("redlock-run refresh false").run(), exit_with(1));
   CHECK(contains(check.run().out, "refresh: no success recorded; last run 20"));
   host.export_metrics();
@@ -130,6 +129,27 @@ TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until
   CHECK(healthy.out + healthy.err == "");
   host.export_metrics();
   host.check_alerts({});
+}
+
+TEST_CASE("monitoring: the README and the guide have the same check") {
+  CHECK(monitoring_command(readme_block("* * * * redlock-run -q --history")) ==
+        monitoring_command(guide("Monitor the jobs").at(0)));
+}
+
+TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
+  SKIP_UNLESS(is_privileged());
+  const MonitoringHost host;
+  host.sandbox.write("/srv/plugin", recipe("Nagios").at(0), 0755);
+  const Launch plugin = host.shell("./plugin");
+  const auto check_result = [](const ProcessResult& result, int status, const std::string& start) {
+    CHECK_EXIT(result, exit_with(status));
+    CHECK_MESSAGE(result.out.starts_with(start), result.out);
+  };
+  CHECK_EXIT(host.shell(run_due_earlier() + "healthy true").run(), exit_with(0));
+  check_result(plugin.run(), 0, "OK: ");
+  CHECK_EXIT(host.shell(run_due_earlier() + "report false").run(), exit_with(1));
+  check_result(plugin.run(), 2, "CRITICAL: report: overdue by ");
+  check_result(Launch(plugin).env("REDLOCK_RUN_REDIS", "redis://lock-1").run(), 3, "UNKNOWN: ");
 }
 
 TEST_CASE("monitoring: the jq script of version 1.0.0 still works, and the export takes its file") {

@@ -17,13 +17,16 @@ namespace {
 TEST_CASE("every recipe has a test") {
   const std::vector<std::string> tested{
       // recipes_cron_test.cpp
-      "Cron jobs", "Retries on other hosts", "Catching up within a time limit",
+      "Retries on other hosts", "Catching up and retrying by polling", "A preferred host",
+      "A warning status that counts as success",
       // this file
       "Jobs without a fixed schedule",
+      // recipes_monitoring_test.cpp
+      "Prometheus", "Nagios and Icinga",
+      // recipes_cron_test.cpp
+      "Healthchecks and other ping services",
       // recipes_systemd_test.cpp
       "systemd timer", "Existing systemd unit", "Leader election",
-      // recipes_monitoring_test.cpp
-      "Monitoring",
       // recipes_script_test.cpp
       "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp
@@ -65,7 +68,7 @@ TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 a
   };
   CHECK_EXIT(job.run(), exit_with(1));
   CHECK(minutes_left() == 5);
-  CHECK_EXIT(job.run(), exit_with(0));
+  CHECK_EXIT(job.run(), exit_with(75));
   CHECK(sandbox.ran() == "attempt\n");
 
   sandbox.server().del("lock:refresh");  // simulates the end of the hold
@@ -77,23 +80,14 @@ TEST_CASE("cooldown: the lock is retained for 5 minutes after a failure and 54 a
 TEST_CASE("the man page's examples work as documented") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(root_and_group_member());
-  for (const char* program : {"/usr/local/bin/report", "/srv/deploy.sh", "/srv/migrate",
-                              "/srv/backup.sh", "/srv/import.sh"}) {
-    sandbox.install_stub(program);
-  }
-  CHECK_EXIT(sandbox.shell("mkdir spool && touch spool/old.tmp spool/new").run(), exit_with(0));
+  sandbox.install_stub("/srv/deploy.sh");
+  sandbox.install_stub("/srv/migrate");
   for (const std::string& example : man_examples()) {
     CAPTURE(example);
     if (contains(example, "\n30 2 * * * ")) continue;  // see recipes_cron_test.cpp
-    const Launch scheduled = sandbox.shell("redlock-run --schedule '30 2 * * *' nightly report");
-    if (contains(example, "--forget")) CHECK_EXIT(scheduled.run(), exit_with(0));
     CHECK_EXIT(sandbox.shell(example).run(), exit_with(0));
   }
-  CHECK(sandbox.ran() ==
-        "deploy: deploy.sh [production]\nmigrate: migrate\n"
-        "nightly: report\nnightly: report\nbackup: backup.sh\nimport: import.sh\n");
-  CHECK(sandbox.exists("/srv/spool/new"));
-  CHECK(!sandbox.exists("/srv/spool/old.tmp"));
+  CHECK(sandbox.ran() == "deploy: deploy.sh [production]\nmigrate: migrate\n");
 }
 
 TEST_CASE("a configuration file with three servers tolerates one that is down") {

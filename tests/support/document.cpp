@@ -6,76 +6,24 @@
 #include <cstddef>
 #include <sstream>
 
-#include "support/launch.h"
+#include "support/markdown.h"
 #include "support/temp_dir.h"
 #include "support/text.h"
 
 namespace redlock::test {
 namespace {
 
-std::vector<std::string> lines_of(const std::string& text) {
-  std::vector<std::string> lines;
-  std::istringstream stream(text);
-  for (std::string line; std::getline(stream, line);) lines.push_back(line);
-  return lines;
-}
+const std::string kRecipesPage = "man/redlock-run-recipes.7.md";
 
-/// Returns the blocks indented by `indent`, unindented. An empty line does not end a block.
-std::vector<std::string> indented_blocks(const std::vector<std::string>& lines,
-                                         const std::string& indent) {
-  std::vector<std::string> blocks;
-  std::string empty_lines;
-  bool in_block = false;
-  for (const std::string& line : lines) {
-    if (line.empty()) {
-      empty_lines += '\n';
-      continue;
-    }
-    if (line.starts_with(indent)) {
-      if (!in_block) blocks.emplace_back();
-      if (in_block) blocks.back() += empty_lines;
-      blocks.back() += line.substr(indent.size()) + '\n';
-    }
-    in_block = line.starts_with(indent);
-    empty_lines.clear();
+/// The code blocks of the first section of `page` whose heading starts with `title`.
+std::vector<std::string> blocks_under(const std::string& page, const std::string& title) {
+  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
+    if (!section.heading.starts_with(title)) continue;
+    REQUIRE_MESSAGE(!section.code_blocks.empty(), page << " has no code under " << title);
+    return section.code_blocks;
   }
-  return blocks;
-}
-
-/// Removes overstrike formatting (character, backspace, character).
-std::string strip_overstrike(const std::string& text) {
-  std::string result;
-  for (const char c : text) {
-    if (c == '\b') {
-      result.pop_back();
-    } else {
-      result += c;
-    }
-  }
-  return result;
-}
-
-/// The rendered man page section with the heading `title`.
-std::vector<std::string> section_of(const std::string& page, const std::string& title) {
-  const ProcessResult rendered = Launch({"mandoc", "-T", "ascii", "-O", "width=200",
-                                         std::string(RR_SOURCE_DIR) + "/man/" + page})
-                                     .run();
-  REQUIRE_MESSAGE(rendered.termination == exit_with(0), rendered.err);
-  std::vector<std::string> section;
-  for (const std::string& line : lines_of(strip_overstrike(rendered.out))) {
-    const bool heading = !line.empty() && line.front() != ' ';
-    if (heading && !section.empty()) break;
-    if (!section.empty() || line == title) section.push_back(line);
-  }
-  REQUIRE_MESSAGE(!section.empty(), page << " has no " << title);
-  return section;
-}
-
-// mandoc indents subsection headings by 3 columns, text by 5 and code by 11.
-const std::string kCodeIndent(11, ' ');
-
-bool is_subsection_heading(const std::string& line) {
-  return line.size() > 3 && line.starts_with("   ") && line[3] != ' ';
+  FAIL(page << " has no heading " << title);
+  return {};
 }
 
 std::string without_indent(const std::string& line) {
@@ -87,39 +35,32 @@ bool is_variable_name(const std::string& word) {
          word.find_first_not_of("ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == std::string::npos;
 }
 
-/// The code blocks of the subsection whose heading starts with `title`.
-std::vector<std::string> blocks_under(const std::vector<std::string>& section,
-                                      const std::string& title) {
-  std::vector<std::string> subsection;
-  for (const std::string& line : section) {
-    if (!subsection.empty() && is_subsection_heading(line)) break;
-    if (!subsection.empty() || line.starts_with("   " + title)) subsection.push_back(line);
-  }
-  std::vector<std::string> blocks = indented_blocks(subsection, kCodeIndent);
-  REQUIRE_MESSAGE(!blocks.empty(), title);
-  return blocks;
-}
-
 }  // namespace
 
+std::string source_text(const std::string& path) {
+  std::string text = read_file(RR_SOURCE_DIR "/" + path);
+  REQUIRE_MESSAGE(!text.empty(), path);
+  return text;
+}
+
 std::string recipe_config() {
-  return indented_blocks(section_of("redlock-run-recipes.7", "DESCRIPTION"), kCodeIndent).at(0);
+  return blocks_under(kRecipesPage, "redlock-run-recipes(7)").at(0);
 }
 
 std::vector<std::string> recipe_titles() {
   std::vector<std::string> titles;
-  for (const std::string& line : section_of("redlock-run-recipes.7", "RECIPES")) {
-    if (is_subsection_heading(line)) titles.push_back(line.substr(3));
+  for (const MarkdownSection& section : markdown_sections(source_text(kRecipesPage))) {
+    if (section.level > 1 && !section.code_blocks.empty()) titles.push_back(section.heading);
   }
   return titles;
 }
 
 std::vector<std::string> recipe(const std::string& title) {
-  return blocks_under(section_of("redlock-run-recipes.7", "RECIPES"), title);
+  return blocks_under(kRecipesPage, title);
 }
 
-std::vector<std::string> procedure(const std::string& title) {
-  return blocks_under(section_of("redlock-run.1", "OPERATIONS"), title);
+std::vector<std::string> guide(const std::string& title) {
+  return blocks_under("man/redlock-run-guide.7.md", title);
 }
 
 std::vector<std::pair<std::string, std::string>> replacements() {
@@ -135,20 +76,22 @@ std::vector<std::pair<std::string, std::string>> replacements() {
   return pairs;
 }
 
-std::string readme_block(const std::string& text) {
-  const std::string readme = read_file(std::string(RR_SOURCE_DIR) + "/README.md");
-  for (const std::string& block : indented_blocks(lines_of(readme), std::string(4, ' '))) {
-    if (contains(block, text)) return block;
+std::string code_block(const std::string& path, const std::string& text) {
+  for (const MarkdownSection& section : markdown_sections(source_text(path))) {
+    for (const std::string& block : section.code_blocks) {
+      if (contains(block, text)) return block;
+    }
   }
-  FAIL("no block of README.md contains " << text);
+  FAIL("no code block of " << path << " contains " << text);
   return {};
 }
 
+std::string readme_block(const std::string& text) {
+  return code_block("README.md", text);
+}
+
 std::vector<std::string> man_examples() {
-  std::vector<std::string> blocks =
-      indented_blocks(section_of("redlock-run.1", "EXAMPLES"), kCodeIndent);
-  REQUIRE(!blocks.empty());
-  return blocks;
+  return blocks_under("man/redlock-run.1.md", "Examples");
 }
 
 std::vector<std::pair<std::string, std::string>> files_in(const std::string& block) {

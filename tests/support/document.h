@@ -1,4 +1,4 @@
-// Extracts recipes and examples from the README and the man pages.
+// Extracts recipes and examples from the README and the manual.
 #pragma once
 
 #include <map>
@@ -8,17 +8,22 @@
 
 namespace redlock::test {
 
+/// The content of `path`, relative to the source tree; fails the test if it is missing or empty.
+std::string source_text(const std::string& path);
+
 /// The configuration file that redlock-run-recipes(7) assumes.
 std::string recipe_config();
 /// The headings of the recipes in redlock-run-recipes(7).
 std::vector<std::string> recipe_titles();
 /// Code blocks of the recipe whose heading starts with `title`; fails the test if there are none.
 std::vector<std::string> recipe(const std::string& title);
-/// The same for a subsection of OPERATIONS in redlock-run(1).
-std::vector<std::string> procedure(const std::string& title);
+/// The same for a task in redlock-run-guide(7).
+std::vector<std::string> guide(const std::string& title);
 /// Pairs of another wrapper's command line and its documented redlock-run equivalent.
 std::vector<std::pair<std::string, std::string>> replacements();
-/// The first block of code in the README that contains `text`.
+/// The first code block in the document `path` that contains `text`; fails the test without one.
+std::string code_block(const std::string& path, const std::string& text);
+/// The same for the README.
 std::string readme_block(const std::string& text);
 /// The examples of redlock-run(1).
 std::vector<std::string> man_examples();

@@ -4,7 +4,6 @@
 #include <signal.h>
 
 #include <algorithm>
-#include <sstream>
 
 #include "support/job_log.h"
 #include "support/lock_run.h"
@@ -61,13 +60,6 @@ void QuorumJob::check_lost(Run& run, std::int64_t deadline) {
   CHECK_EXIT(run.wait(), exit_with(122));
   CHECK(last_activity_time(read_log(log), "job") < deadline);
   CHECK(alive() == 0);
-}
-
-std::vector<std::string> lines_of(const std::string& text) {
-  std::istringstream input(text);
-  std::vector<std::string> lines;
-  for (std::string line; std::getline(input, line);) lines.push_back(line);
-  return lines;
 }
 
 }  // namespace redlock::test

@@ -44,6 +44,4 @@ class QuorumJob {
   const std::string key_ = "lock:job";
 };
 
-std::vector<std::string> lines_of(const std::string& text);
-
 }  // namespace redlock::test

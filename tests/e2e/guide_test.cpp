@@ -1,0 +1,164 @@
+// Runs the commands of redlock-run-guide(7) verbatim. recipes_cron_test.cpp and
+// recipes_monitoring_test.cpp run its crontabs.
+#include <doctest/doctest.h>
+#include <signal.h>
+
+#include <string>
+#include <vector>
+
+#include "e2e/recipes_zone.h"
+#include "support/document.h"
+#include "support/lock_run.h"
+#include "support/requirements.h"
+#include "support/sandbox.h"
+
+TEST_SUITE_BEGIN("recipes");
+
+namespace redlock::test {
+namespace {
+
+/// Runs a block of commands that must all succeed, and returns its output.
+std::string run_procedure(const Sandbox& sandbox, const std::string& block) {
+  const ProcessResult result = sandbox.launch({"sh", "-ec", block}).run();
+  CAPTURE(block);
+  CHECK_EXIT(result, exit_with(0));
+  return result.out;
+}
+
+/// A run of the guide's job that continues until it is stopped.
+Run start_nightly(Sandbox& sandbox, const std::string& options = "") {
+  Run run = sandbox.shell("exec redlock-run " + options + " nightly -c 'touch in; exec sleep 600'")
+                .start();
+  REQUIRE_MESSAGE(wait_until([&sandbox] { return sandbox.exists("/srv/in"); }), run.err());
+  return run;
+}
+
+TEST_CASE("guide: a failed job is inspected and acknowledged") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  const std::string zone = "TZ=" + NightlyZones().first_morning();
+  CHECK_EXIT(sandbox.shell(zone + " redlock-run --schedule '30 2 * * *' nightly false").run(),
+             exit_with(1));
+  CHECK(contains(run_procedure(sandbox, guide("Monitor the jobs").at(2)), "nightly: free"));
+  const Launch monitor = sandbox.shell("redlock-run -q --history --overdue 15m");
+  CHECK_EXIT(monitor.run(), exit_with(1));
+  run_procedure(sandbox, guide("Monitor the jobs").at(3));
+  CHECK(wait_until([&] {
+    return sandbox.shell("redlock-run --status nightly").run().termination == exit_with(0);
+  }));
+  CHECK_EXIT(monitor.run(), exit_with(0));
+}
+
+TEST_CASE("guide: a job is rerun after a failed occurrence and during a cooldown") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  const std::vector<std::string> rerun = guide("Rerun a job");
+  const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
+  const Launch failing = sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false");
+  CHECK_EXIT(failing.run(), exit_with(1));
+  run_procedure(sandbox, rerun.at(0));
+  CHECK_EXIT(failing.run(), exit_with(75));
+  run_procedure(sandbox, zone + rerun.at(1));
+  run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly /srv/report");
+  CHECK_EXIT(failing.run(), exit_with(0));
+
+  run_procedure(sandbox, "redlock-run --once-per 1h nightly true");
+  CHECK_EXIT(sandbox.shell(rerun.at(0)).run(), exit_with(75));
+  run_procedure(sandbox, rerun.at(2) + rerun.at(0));
+  CHECK(sandbox.ran() == "nightly: report\nnightly: report\nnightly: report\n");
+}
+
+TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs afterwards") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  const std::vector<std::string> freeze = guide("Freeze for a deployment");
+  run_procedure(sandbox, "redlock-run lost true; redlock-run delayed true");
+  Run running = start_nightly(sandbox);
+  const ProcessResult pause = sandbox.shell(freeze.at(0)).run();
+  CHECK_EXIT(pause, exit_with(0));
+  CHECK(contains(pause.err, "nightly"));
+  const std::string pid = " " + std::to_string(running.pid()) + " ";
+  CHECK(contains(run_procedure(sandbox, "redlock-run --list"), pid));
+  running.signal(SIGTERM);
+  running.wait();
+  CHECK(!contains(run_procedure(sandbox, "redlock-run --list"), pid));
+
+  CHECK_EXIT(sandbox.shell("redlock-run lost ./report").run(), exit_with(75));
+  Run waiter = sandbox.shell("redlock-run -w 1h delayed ./report").start();
+  REQUIRE(wait_until([&sandbox] { return sandbox.server().exists("{lock:delayed}:waiters"); }));
+  CHECK(sandbox.ran() == "");
+  run_procedure(sandbox, freeze.at(1));
+  CHECK_EXIT(waiter.wait(), exit_with(0));
+  CHECK(sandbox.ran() == "delayed: report\n");
+}
+
+TEST_CASE("guide: a hung job is stopped from another host, and no run starts in the meantime") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  const std::vector<std::string> steps = guide("Stop a hung job");
+  Run hung = start_nightly(sandbox, "--ttl 6s");
+  CHECK(contains(sandbox.shell(steps.at(0)).run().out, "pid " + std::to_string(hung.pid())));
+  run_procedure(sandbox, steps.at(1));
+  CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
+  CHECK_EXIT(hung.wait(), exit_with(122));
+}
+
+TEST_CASE("guide: a changed schedule is stored without running the job") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  const std::vector<std::string> steps = guide("Change a schedule");
+  const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
+  run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly true");
+  run_procedure(sandbox, steps.at(0));
+  CHECK_EXIT(sandbox.shell(zone + steps.at(1)).run(), exit_with(0));
+  CHECK(sandbox.ran() == "");
+  CHECK(contains(run_procedure(sandbox, "redlock-run --status nightly"), "schedule '0 4 * * *'"));
+  run_procedure(sandbox, "redlock-run --history --overdue 1s");
+}
+
+TEST_CASE("guide: a renamed job runs only under its new name, and the old one is retired") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  run_procedure(sandbox, "redlock-run --schedule @daily nightly true");
+  run_procedure(sandbox, guide("Rename a job").at(0));
+  CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
+  run_procedure(sandbox, "redlock-run --schedule @daily renamed true");
+  run_procedure(sandbox, guide("Retire a job").at(0));
+  const std::string jobs = run_procedure(sandbox, "redlock-run --history --overdue 15m");
+  CHECK(contains(jobs, "renamed"));
+  CHECK(!contains(jobs, "nightly"));
+}
+
+TEST_CASE("guide: jobs run at every step of a password rotation, which survives a restart") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox("root");
+  // CONFIG REWRITE requires a server with a configuration file.
+  sandbox.server().stop();
+  sandbox.write("/srv/redis.conf", "save ''\nrequirepass " + sandbox.password() + "\n");
+  const Launch server = sandbox.launch({"redis-server", "/srv/redis.conf"});
+  const Launch job = sandbox.shell("redlock-run -w 10s job true");
+  const Launch job_with_old_password =
+      Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
+  Run first = server.start();
+  CHECK_EXIT(job.run(), exit_with(0));
+  for (const std::string& step : guide("Rotate a password")) {
+    CHECK_EXIT(job_with_old_password.run(), exit_with(0));
+    run_procedure(sandbox, step);
+    CHECK_EXIT(job.run(), exit_with(0));
+  }
+  CHECK_EXIT(job_with_old_password.run(), exit_with(77));
+
+  first.signal(SIGTERM);
+  CHECK_EXIT(first.wait(), exit_with(0));
+  const Run second = server.start();
+  CHECK_EXIT(job.run(), exit_with(0));
+  CHECK_EXIT(job_with_old_password.run(), exit_with(77));
+}
+
+}  // namespace
+}  // namespace redlock::test
+
+TEST_SUITE_END();
