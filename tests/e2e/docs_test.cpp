@@ -263,8 +263,7 @@ TEST_CASE("the messages that the manual explains occur in the executable") {
   }
   int seen = 0;
   for (const std::string& line : lines_of(entries)) {
-    // The messages are in the first cell of a table row, or in the term of a list item.
-    const std::size_t end = line.starts_with("| ") ? line.find(" | ") : line.find("**: ");
+    const std::size_t end = line.find("**:");  // the end of a list item's term
     if (end == std::string::npos) continue;
     for (const std::string& phrase : MarkdownSection{.prose = line.substr(0, end)}.code_spans()) {
       ++seen;

@@ -88,6 +88,8 @@ TEST_CASE("the man page's examples work as documented") {
     CHECK_EXIT(sandbox.shell(example).run(), exit_with(0));
   }
   CHECK(sandbox.ran() == "deploy: deploy.sh [production]\nmigrate: migrate\n");
+  const std::string upgrade = code_block("man/redlock-run-limits.7.md", "redlock-run --version");
+  CHECK_EXIT(sandbox.launch({"sh", "-ec", upgrade}).run(), exit_with(0));
 }
 
 TEST_CASE("a configuration file with three servers tolerates one that is down") {
