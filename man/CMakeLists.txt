@@ -3,9 +3,18 @@ file(GLOB pages CONFIGURE_DEPENDS *.md)
 install(FILES ${pages} DESTINATION ${CMAKE_INSTALL_DOCDIR}/man)
 install(FILES pictures/cost.svg pictures/lease.svg DESTINATION ${CMAKE_INSTALL_DOCDIR}/man/pictures)
 
-find_program(RR_PANDOC pandoc DOC "The converter for the man pages (2.17 or newer), or OFF")
+# Older versions lack parts of the Lua interface that to-man.lua uses.
+function(rr_validate_pandoc valid program)
+  execute_process(COMMAND "${program}" --version OUTPUT_VARIABLE output)
+  string(REGEX MATCH "[0-9][0-9.]+" pandoc_version "${output}")
+  if(NOT pandoc_version VERSION_GREATER_EQUAL 2.17)
+    set(${valid} FALSE PARENT_SCOPE)
+  endif()
+endfunction()
+
+find_program(RR_PANDOC pandoc VALIDATOR rr_validate_pandoc DOC "The converter for the man pages, or OFF")
 if(NOT RR_PANDOC)
-  message(STATUS "pandoc is not available: the manual is installed only as Markdown")
+  message(STATUS "pandoc 2.17 or newer is not available: the manual is installed only as Markdown")
   return()
 endif()
 

@@ -4,7 +4,7 @@
 --   # NAME(SECTION): SUMMARY     the title and the NAME section
 --   ## and ###                   a section and a subsection
 --   #### TERM                    a term; its definition extends to the next heading
---   - **TERM**: text             a short definition, if all items of the list have this form
+--   - **TERM**: text             a one-paragraph definition, if all items have this form
 --
 -- Images are omitted. The metadata must contain `version` and `date`.
 
@@ -59,7 +59,7 @@ local function short_definitions(list)
   local definitions = {}
   for _, item in ipairs(list.content) do
     local term, colon = table.unpack(item[1].content, 1, 2)
-    if term.tag ~= 'Strong' or not colon or colon.text ~= ':' then return nil end
+    if #item > 1 or term.tag ~= 'Strong' or not colon or colon.text ~= ':' then return nil end
     table.insert(definitions, {{term}, {{pandoc.Plain({table.unpack(item[1].content, 4)})}}})
   end
   return pandoc.DefinitionList(definitions)
