@@ -80,10 +80,11 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   CHECK_EXIT(pause, exit_with(0));
   CHECK(contains(pause.err, "nightly"));
   const std::string pid = " " + std::to_string(running.pid()) + " ";
-  CHECK(contains(run_procedure(sandbox, "redlock-run --list"), pid));
+  const std::string list = "redlock-run --list | grep -vw paused";
+  CHECK(contains(run_procedure(sandbox, list), pid));
   running.signal(SIGTERM);
   running.wait();
-  CHECK(!contains(run_procedure(sandbox, "redlock-run --list"), pid));
+  CHECK(!contains(run_procedure(sandbox, list), pid));
 
   CHECK_EXIT(sandbox.shell("redlock-run lost ./report").run(), exit_with(75));
   Run waiter = sandbox.shell("redlock-run -w 1h delayed ./report").start();
