@@ -80,17 +80,16 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   CHECK_EXIT(pause, exit_with(0));
   CHECK(contains(pause.err, "nightly"));
   const std::string pid = " " + std::to_string(running.pid()) + " ";
-  const std::string list = "redlock-run --list | grep -vw paused";
-  CHECK(contains(run_procedure(sandbox, list), pid));
+  CHECK(contains(run_procedure(sandbox, freeze.at(1)), pid));
   running.signal(SIGTERM);
   running.wait();
-  CHECK(!contains(run_procedure(sandbox, list), pid));
+  CHECK(lines_of(run_procedure(sandbox, freeze.at(1))).size() == 1);  // only the header
 
   CHECK_EXIT(sandbox.shell("redlock-run lost ./report").run(), exit_with(75));
   Run waiter = sandbox.shell("redlock-run -w 1h delayed ./report").start();
   REQUIRE(wait_until([&sandbox] { return sandbox.server().exists("{lock:delayed}:waiters"); }));
   CHECK(sandbox.ran() == "");
-  run_procedure(sandbox, freeze.at(1));
+  run_procedure(sandbox, freeze.at(2));
   CHECK_EXIT(waiter.wait(), exit_with(0));
   CHECK(sandbox.ran() == "delayed: report\n");
 }
