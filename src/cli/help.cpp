@@ -32,7 +32,7 @@ std::string short_help() {
     if (option.has(kCommon)) text += format_option(option);
   }
   return text + R"(
-With this line in every host's crontab, one host runs the quoted command:
+Of the hosts that share a server and have this crontab line, one runs the job:
   30 2 * * * redlock-run -q --schedule '30 2 * * *' dump -c 'dump-db > db.sql'
 
 See redlock-run --help for all options, and man redlock-run-guide for tasks.
