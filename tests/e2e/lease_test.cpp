@@ -199,6 +199,22 @@ TEST_CASE("a lost lease sends --signal first, or only KILL with -k 0") {
   }
 }
 
+/// Some services bill each command. redlock-run-servers(7) states this number under Upstash.
+TEST_CASE("a renewal costs four commands: the script, one PEXPIRE and two GET") {
+  HeartbeatJob job;
+  const Run run = job.start({"--ttl", "3s"});
+  job.server.reset_counters();
+  REQUIRE(wait_until([&job] { return job.server.calls("pexpire") >= 2; }));
+  // Renewals continue while the counters are read, so each count lies between two bounds.
+  const long long fewest = job.server.script_calls();
+  const long long extensions = job.server.calls("pexpire");
+  const long long reads = job.server.calls("get");
+  const long long most = job.server.script_calls();
+  CHECK((fewest <= extensions && extensions <= most));
+  CHECK((2 * fewest <= reads && reads <= 2 * most));
+  for (const char* command : {"set", "del", "pttl"}) CHECK(job.server.calls(command) == 0);
+}
+
 }  // namespace
 }  // namespace redlock::test
 
