@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 #include <unistd.h>
 
+#include <cstddef>
 #include <filesystem>
 
 #include "support/document.h"
@@ -157,6 +158,13 @@ std::string Sandbox::ran() const {
   std::string lines = read("/srv/ran");
   forbid_retry_if_repeated(lines, '\n');
   return lines;
+}
+
+std::string Sandbox::mail() const {
+  // The cron of Debian 13 encodes its mail as quoted-printable, which can split any word.
+  std::string text = read("/srv/mail");
+  for (std::size_t at = 0; (at = text.find("=\n", at)) != std::string::npos;) text.erase(at, 2);
+  return text;
 }
 
 }  // namespace redlock::test

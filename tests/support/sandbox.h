@@ -55,8 +55,8 @@ class Sandbox {
   /// One line per stub invocation: "LOCK_NAME: PROGRAM [ARGUMENT]...". Calls forbid_retry() if
   /// a line is repeated.
   std::string ran() const;
-  /// All input passed to sendmail.
-  std::string mail() const { return read("/srv/mail"); }
+  /// All input passed to sendmail, without soft line breaks.
+  std::string mail() const;
 
  private:
   void start();
