@@ -161,8 +161,9 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
   };
+  // The pause may be what keeps other hosts from starting until the holder has stopped.
   if (job.pause)
-    report_remaining("the job is paused, and --break does not end a pause; use --resume");
+    report_remaining("--break does not end the pause; use --resume when the job may start again");
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
     report_remaining("the slots were not broken; use --break 'NAME#N' for one, or --slots for all");
