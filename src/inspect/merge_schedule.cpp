@@ -4,7 +4,7 @@
 //   - The first run of a job covers the times before its own. So does the first after a success,
 //     unless the schedule is known to have been the same since then.
 //   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
-//     run that has failed since the last --pause or --resume was recorded.
+//     failed run, unless a later pause by name has acknowledged the failure.
 //   - A run that holds the lock covers one more time, if it has started before the following one.
 //     A long job thus needs no threshold, and a hung job is overdue one period later. Later runs of
 //     a job that keeps failing cover nothing, so its alert does not flap.
@@ -255,12 +255,23 @@ Time paused_until(const Job& job, const JobCopies& copies) {
   return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
 }
 
+/// The failures that ended until this time are acknowledged. One server is sufficient, because the
+/// mark is written only after a quorum has stored the pause.
+Time acknowledged_until(const Job& job, const JobCopies& copies) {
+  Time latest = 0;
+  for (const JobCopy& copy : copies) {
+    const Time time = copy.record.marks.acknowledged.value_or(0);
+    if (time <= job.now + kMaxEarlySeconds) latest = std::max(latest, time);
+  }
+  return latest;
+}
+
 /// `by_runs` is the time until which the runs cover the schedule.
 Time covered_by_pauses(const Job& job, const JobCopies& copies, const Events& events,
                        ScheduledTimes& times, Time by_runs) {
   Time covered = paused_until(job, copies);
   if (covered <= by_runs) return by_runs;
-  const Time acknowledged = last_pause_end(job, copies).value_or(store::PauseEnd()).time;
+  const Time acknowledged = acknowledged_until(job, copies);
   for (const Event& event : events) {
     if (!event.counts || !event.run->is_failure() || event.end() <= acknowledged) continue;
     const Time failed = scheduled_time(event, times);

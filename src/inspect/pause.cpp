@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
+#include "inspect/job_state.h"
 #include "inspect/output.h"
 #include "inspect/pause_glob.h"
 #include "inspect/read_job.h"
@@ -20,6 +22,7 @@
 #include "redis/errors.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
+#include "store/marks.h"
 #include "store/pause.h"
 
 namespace redlock::inspect {
@@ -67,6 +70,15 @@ class ResumeUpdate : public Update {
   bool was_paused = false;
 };
 
+/// An error is ignored, as in Update::store_pause_end(). The job then remains overdue.
+class AcknowledgeUpdate : public Update {
+ public:
+  AcknowledgeUpdate(const config::Config& config, std::int64_t time, std::size_t /*index*/)
+      : Update(config) {
+    send(store::acknowledge_command(config.lock.key, time), [](const redis::Reply&) {});
+  }
+};
+
 /// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
 int require_quorum(const Problems& problems, const config::Config& config, Log& log) {
   const std::size_t servers = config.servers.urls.size();
@@ -81,8 +93,7 @@ bool reject_slot_name(const config::Config& config, client::BatchClient& client,
 }
 
 /// Warns if the job is still running, or if NAME may be mistyped.
-void warn_about_paused_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  const RunHistory history = read_job(config, client).history;
+void warn_about_paused_job(const RunHistory& history, Log& log) {
   if (!history.is_complete)
     return log.warning("cannot determine whether the job is still running; see --status");
   if (history.runs.empty())
@@ -125,7 +136,10 @@ int pause_by_name(const config::Config& config, client::BatchClient& client, Log
   }
   if (std::ranges::any_of(updates, &PauseUpdate::replaced))
     log.warning("this replaces an earlier pause");
-  if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
+  const Job job = read_job(config, client);
+  warn_about_paused_job(job.history, log);
+  if (const std::optional<std::int64_t> time = time_to_acknowledge(job))
+    client.query<AcknowledgeUpdate>(client::Scope::update, config, *time);
   return 0;
 }
 

@@ -21,6 +21,12 @@ redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause) {
                              {"pause_end", time, end + " " + time});
 }
 
+redis::Command acknowledge_command(const LockKey& key, std::int64_t time) {
+  const std::string text = std::to_string(time);
+  return redis::eval_command(scripts::kSetMark, {occurrence_key(key)},
+                             {"acknowledged", text, text});
+}
+
 Marks parse_marks(std::string_view text) {
   Marks marks;
   for (std::string_view mark : split_words(text, "\t")) {
@@ -31,6 +37,7 @@ Marks parse_marks(std::string_view text) {
     if (!first || !time || *first < 0 || *time < 0) continue;
     if (name == "schedule") marks.schedule = {*first, *time, parse_details(mark)};
     if (name == "paused") marks.paused = {*first, *time, parse_details(mark)};
+    if (name == "acknowledged") marks.acknowledged = time;
     if (name != "pause_end") continue;
     const std::string_view value = take_field(mark, " ");
     const std::optional<std::int64_t> end = parse_integer<std::int64_t>(value);

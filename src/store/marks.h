@@ -39,10 +39,14 @@ struct Marks {
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
   std::optional<Refusal> paused = {};
   std::optional<PauseEnd> pause_end = {};
+  /// A pause by name has acknowledged the failures that ended until this time.
+  std::optional<std::int64_t> acknowledged = {};
 };
 
 /// The command that stores `pause` for the lock `key`, if that has an occurrence record.
 redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
+/// The command that stores `time` as Marks::acknowledged, on the same condition.
+redis::Command acknowledge_command(const LockKey& key, std::int64_t time);
 
 /// Parses the marks of a record, with a tab before each. Malformed and unknown ones are skipped.
 Marks parse_marks(std::string_view text);

@@ -1,5 +1,6 @@
 // --history and --status show the jobs that did not run, and --overdue reports them.
 #include <doctest/doctest.h>
+#include <signal.h>
 
 #include <sstream>
 #include <string>
@@ -155,6 +156,50 @@ TEST_CASE("a pause by pattern hides neither a late job nor a run that fails afte
   time.advance_to(31 * kDay + kHour);
   cron(time, "waits", "30 2 7 * *", 1);
   CHECK(time.history("waits")["overdue"] == true);
+}
+
+TEST_CASE("a run that fails or dies during a pause is overdue after the pause") {
+  for (const std::string operand : {"job", "*"}) {
+    for (const int signal : {SIGTERM, SIGKILL}) {
+      for (const bool resumes : {false, true}) {
+        CAPTURE(operand);
+        CAPTURE(signal);
+        CAPTURE(resumes);
+        RedisServer server;
+        VirtualTime time(server);
+        cron(time, "job");
+        time.advance_to(kDay);
+        Run run = start_long_run(time, "job");
+        CHECK_EXIT(time.run({"--pause", "30m", operand}), exit_with(0));
+        run.signal(signal);
+        run.wait();
+        server.command({"DEL", kJobKey});  // as if the lease had expired
+        time.advance_to(kDay + 20 * kMinute);
+        if (resumes) CHECK_EXIT(time.run({"--resume", operand}), exit_with(0));
+        time.advance_to(kDay + kHour);
+        CHECK(time.monitor() == exit_with(1));
+        CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
+      }
+    }
+  }
+}
+
+TEST_CASE("only a pause by name acknowledges a failure, and later pauses do not revive it") {
+  Quorum quorum(3);
+  quorum[0].kill9();
+  VirtualTime time(quorum.arguments(), {&quorum[1], &quorum[2]});
+  cron(time, "job", kDaily, 1);
+  time.advance_to(kHour);
+  CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
+  CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));
+  CHECK(time.monitor() == exit_with(1));
+  CHECK_EXIT(time.run({"-q", "--pause", "1m", "job"}), exit_with(0));
+  time.advance_to(2 * kHour);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
+  time.advance_to(3 * kHour);
+  CHECK(time.monitor() == exit_with(0));
+  CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
 }
 
 TEST_CASE("a job that is always too late to start is overdue from its second time on") {

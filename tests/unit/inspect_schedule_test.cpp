@@ -54,6 +54,11 @@ class Nightly {
     server.set_pause(end);
     server.mark_pause({start, end});
   }
+  /// As in inspect/pause.cpp.
+  void pause_by_name(Time start, Time end) {
+    pause(start, end);
+    if (const std::optional<Time> time = time_to_acknowledge(at(start))) server.acknowledge(*time);
+  }
 
   /// A run without --schedule.
   StoredRun manual_run(Time start, Time took) {
@@ -273,14 +278,54 @@ TEST_CASE("a run that a pause has refused covers its time, but not an earlier fa
   CHECK(job.due(night(3) + kHour) == night(2));
 }
 
-TEST_CASE("a pause acknowledges the failures before it, and no later one") {
+TEST_CASE("a pause by name acknowledges the failures before it, and no later one") {
   Nightly job = healthy();
   job.fail(night(1));
-  job.pause(night(1) + kHour, night(1) + kHour);
-  CHECK(job.due(night(1) + (2 * kHour)) == night(2));
-  job.fail(night(2), 3 * kHour);
+  job.pause(night(1) + kHour, night(1) + kHour + 1);
+  CHECK(job.due(night(1) + (2 * kHour)) == night(1));
+  job.pause_by_name(night(1) + (3 * kHour), night(1) + (3 * kHour) + 1);
+  CHECK(job.due(night(1) + (4 * kHour)) == night(2));
+  job.fail(night(2));
   job.pause(night(2) + kHour, night(2) + (2 * kHour));
   CHECK(job.due(night(2) + (4 * kHour)) == night(2));
+}
+
+TEST_CASE("a pause by name does not acknowledge the run that holds the lock") {
+  Nightly job = healthy();
+  job.fail(night(1));
+  const auto run = std::make_shared<StoredRun>(job.run_at(night(2), kHour, RunState::failure));
+  job.server.acquire(run);
+  job.pause_by_name(run->end - 1, run->end + kMinute);
+  CHECK(job.due(run->end - 1) > night(2));
+  SUBCASE("its host dies") {}
+  SUBCASE("it fails") {
+    job.server.release(run);
+  }
+  CHECK(job.due(run->end + kHour) == night(2));
+}
+
+TEST_CASE("a failure in version 1.0.0 can be acknowledged before the schedule is stored") {
+  Nightly job;
+  job.is_old_version = true;
+  job.fail(night(0));
+  job.pause_by_name(night(0) + kHour, night(0) + kHour + 1);
+  job.is_old_version = false;
+  job.refuse(night(0) + (2 * kHour), false);
+  CHECK(job.due(night(0) + (3 * kHour)) == night(1));
+}
+
+TEST_CASE("an acknowledgement on one server applies, unless it is dated in the future") {
+  Nightly job = healthy();
+  job.fail(night(1));
+  job.pause(night(1) + kHour, night(1) + kHour + 1);
+  const Time now = night(1) + (2 * kHour);
+  const JobCopy without = job.server.read(now);
+  const auto due = [&](Time acknowledged) {
+    job.server.acknowledge(acknowledged);
+    return test::merged({without, job.server.read(now), without}, {}, now).schedule.value().due;
+  };
+  CHECK(due(night(1) + kHour) == night(2));
+  CHECK(due(night(9)) == night(1));
 }
 
 TEST_CASE("pauses do not extend the time of a hung run") {
@@ -318,7 +363,7 @@ TEST_CASE("a job is behind from its due time on, even during a pause") {
   CHECK(is_behind(job.at(night(1))));
   job.fail(night(1));
   CHECK(is_behind(job.at(night(1) + kMinute)));
-  job.pause(night(1) + (2 * kMinute), night(9));
+  job.pause_by_name(night(1) + (2 * kMinute), night(9));
   CHECK_FALSE(is_behind(job.at(night(5))));
 }
 
@@ -521,9 +566,8 @@ TEST_CASE("extreme stored numbers do not overflow") {
 TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
   const store::Marks marks = store::parse_marks(
       "\tcancelled 0.0@schedule 5 10 schedule=0 2 * * *;zone=UTC;due=7;next=8"
-      "\tcancelled 0.0@later 11 11 x\tcancelled 0.0@paused 12 12 due=9\tcancelled 0.0@pause_end 13 "
-      "13 20 "
-      "13");
+      "\tcancelled 0.0@later 11 11 x\tcancelled 0.0@paused 12 12 due=9"
+      "\tcancelled 0.0@pause_end 13 13 20 13\tcancelled 0.0@acknowledged 9 14 14");
   CHECK(marks.schedule.value().first_time == 5);
   CHECK(marks.schedule->time == 10);
   CHECK(marks.schedule->details.schedule == "0 2 * * *");
@@ -531,6 +575,7 @@ TEST_CASE("parse_marks reads each mark, and skips malformed and unknown ones") {
   CHECK(marks.paused.value().details.due == 9);
   CHECK(marks.pause_end.value().time == 13);
   CHECK(marks.pause_end->end == 20);
+  CHECK(marks.acknowledged == 14);
   CHECK_FALSE(store::parse_marks("\tcancelled 0.0@pause_end 13 13 inf 13").pause_end.value().end);
   for (const char* text :
        {"", "\t\t", "\tcancelled 0.0@pause_end 13 13", "\tcancelled 0.0@paused 1 -1 x",

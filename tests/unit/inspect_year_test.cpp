@@ -42,7 +42,7 @@ constexpr Reason kUnmarkedPause = "a pause has left no mark";
 constexpr Reason kExpiredSuccess = "the history with a manual success has expired";
 // Misses that are not reported, or one period later.
 constexpr Reason kUnknownSchedule = "the schedule was not stored at that time";
-constexpr Reason kBeforePause = "running when a pause began, or acknowledged by it";
+constexpr Reason kBeforePause = "not started before a pause, or acknowledged by it";
 constexpr Reason kBeforeRefusal = "never started, and a pause has refused a later run";
 constexpr Reason kBeforeFirstRun = "never started, and no success has stored this schedule";
 constexpr Reason kExpiredRecord = "the record has expired";
@@ -342,7 +342,9 @@ class World {
       Owed owed{.next = running_for_.next_due, .has_failed = true};
       // The record has no end for a host that has died, or for version 1.0.0.
       const bool has_end = run->result != RunState::running && !run->details.schedule.empty();
-      if (marked_at_ + kMaxSkew >= (has_end ? run->end : run->start))
+      // Only the skew can make a later run appear to be acknowledged.
+      if (run->start >= acknowledged_at_ &&
+          acknowledged_at_ + kMaxSkew >= (has_end ? run->end : run->start))
         owed = {owed.next, Kind::optional, kBeforePause};
       owe(running_for_.due, owed);
     }
@@ -484,6 +486,7 @@ class World {
     pause_ = kind;
     paused_at_ = now_;
     set_pause(now_ + span);
+    if (kind == Pause::name && is_pause_marked_) acknowledge();
     if (dice_.one_in(2)) add(now_ + (kMinute * dice_.between(0, span / kMinute)), Step::resume);
   }
 
@@ -500,10 +503,11 @@ class World {
     if (pause_ == Pause::pattern && !is_paused()) {
       // This does not depend on is_behind(), which is under test.
       const bool is_due = owed_.report(Kind::required, running_since()).after < now_;
-      make_optional(kBeforePause, [is_due](Time, const Owed&) { return !is_due; });
+      make_optional(kBeforePause,
+                    [is_due](Time, const Owed& owed) { return !is_due && !owed.has_failed; });
     }
-    if (pause_ == Pause::name && is_pause_marked_) acknowledge();
-    if (is_pause_marked_) marked_at_ = now_;
+    if (pause_ == Pause::name && is_pause_marked_)
+      owed_.update([](Time, const Owed& owed) { return owed.has_failed; });
     paused_until_ = end;
     write([&](StoredJob& server) {
       server.set_pause(end);
@@ -518,6 +522,9 @@ class World {
     const bool is_unclear = running_ || std::ranges::any_of(read().history.runs, is_recent);
     make_optional(kBeforePause, [](Time, const Owed&) { return true; });
     owed_.update([is_unclear](Time, const Owed&) { return is_unclear; });
+    acknowledged_at_ = now_;
+    if (const std::optional<Time> time = time_to_acknowledge(read()))
+      write([&time](StoredJob& server) { server.acknowledge(*time); });
   }
 
   // The monitor.
@@ -598,7 +605,7 @@ class World {
   Pause pause_ = Pause::name;
   Time paused_at_ = 0;
   Time paused_until_ = 0;
-  Time marked_at_ = 0;
+  Time acknowledged_at_ = 0;
   bool is_pause_marked_ = false;
 
   OwedTimes owed_;

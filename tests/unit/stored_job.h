@@ -76,6 +76,8 @@ class StoredJob {
     if (touch_record(pause.time)) marks_.pause_end = pause;
   }
 
+  void acknowledge(std::int64_t time) { marks_.acknowledged = time; }
+
   /// Sets the pause key, which expires at `end`.
   void set_pause(std::int64_t end) { paused_until_ = end; }
 
