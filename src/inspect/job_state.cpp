@@ -19,13 +19,6 @@ bool is_behind(const Job& job) {
   return job.schedule && job.schedule->due <= job.now + schedule::kLookAheadSeconds;
 }
 
-std::optional<std::int64_t> time_to_acknowledge(const Job& job) {
-  if (!job.history.is_complete) return std::nullopt;
-  // If a run dies, only its start is known, so the time must precede that of a current run.
-  const Run* const running = job.history.running();
-  return running != nullptr ? running->started - 1 : job.now;
-}
-
 JobState state_of(const Job& job, Duration tolerance) {
   const Answer overdue = is_overdue(job, tolerance);
   if (overdue == Answer::unknown || job.is_pause_unknown) return JobState::unknown;

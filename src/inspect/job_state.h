@@ -1,9 +1,6 @@
 // Decides whether a job needs attention.
 #pragma once
 
-#include <cstdint>
-#include <optional>
-
 #include "base/time.h"
 #include "inspect/job.h"
 
@@ -20,10 +17,6 @@ Answer is_overdue(const Job& job, Duration tolerance);
 /// Whether the due time of `job` has been reached, regardless of a current pause. False if it has
 /// no schedule. A pause by pattern must not hide such a job.
 bool is_behind(const Job& job);
-
-/// The time to store as store::Marks::acknowledged for a job that has just been paused by name, in
-/// seconds since the epoch. nullopt if it is unknown whether a run holds the lock.
-std::optional<std::int64_t> time_to_acknowledge(const Job& job);
 
 /// A job has the first state that applies.
 enum class JobState {

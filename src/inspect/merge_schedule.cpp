@@ -255,15 +255,15 @@ Time paused_until(const Job& job, const JobCopies& copies) {
   return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
 }
 
-/// The failures that ended until this time are acknowledged. One server is sufficient, because the
-/// mark is written only after a quorum has stored the pause.
+/// The failures that ended until this time are acknowledged. A minority is not sufficient, because
+/// it may have lacked the lock of a current run.
 Time acknowledged_until(const Job& job, const JobCopies& copies) {
-  Time latest = 0;
+  std::vector<Time> marks;
   for (const JobCopy& copy : copies) {
-    const Time time = copy.record.marks.acknowledged.value_or(0);
-    if (time <= job.now + kMaxEarlySeconds) latest = std::max(latest, time);
+    const std::optional<Time>& mark = copy.record.marks.acknowledged;
+    if (mark && *mark <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
   }
-  return latest;
+  return confirmed_mark(job, std::move(marks), std::identity()).value_or(0);
 }
 
 /// `by_runs` is the time until which the runs cover the schedule.

@@ -12,7 +12,6 @@
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
-#include "inspect/job_state.h"
 #include "inspect/output.h"
 #include "inspect/pause_glob.h"
 #include "inspect/read_job.h"
@@ -38,18 +37,32 @@ class PauseUpdate : public Update {
     const std::string key = store::pause_key(config.lock.key);
     const redis::Command copy =
         store::pause_command(config.lock.key.get(), origin, config.inspect.pause);
-    update(store::pause_command(key, origin, config.inspect.pause), [this, key, copy](Code code) {
-      replaced = code == Code::ok;
-      if (code == Code::held) {
-        failure = redis::misconfigured(store::invalid_pause_text(key));
-        return;
-      }
-      update(copy);
-      store_pause_end(this->config().lock.key, this->config().inspect.pause);
-    });
+    update(store::pause_command(key, origin, config.inspect.pause),
+           [this, key, copy, time = origin.since](Code code) {
+             replaced = code == Code::ok;
+             if (code == Code::held) {
+               failure = redis::misconfigured(store::invalid_pause_text(key));
+               return;
+             }
+             update(copy);
+             store_pause_end(this->config().lock.key, this->config().inspect.pause);
+             acknowledge_failures(time);
+           });
   }
 
   bool replaced = false;
+
+ private:
+  /// The lock is read right after the pause is stored, so that a slow server cannot delay this
+  /// until the current run has failed. After an error, a failed job remains overdue.
+  void acknowledge_failures(std::int64_t time) {
+    const LockKey& key = config().lock.key;
+    send({"GET", key.get()}, [this, &key, time](const redis::Reply& lock) {
+      if (lock.kind == redis::Reply::Kind::error) return;
+      send(store::acknowledge_command(key, store::acknowledged_time(time, lock.text)),
+           [](const redis::Reply&) {});
+    });
+  }
 };
 
 class ResumeUpdate : public Update {
@@ -70,15 +83,6 @@ class ResumeUpdate : public Update {
   bool was_paused = false;
 };
 
-/// An error is ignored, as in Update::store_pause_end(). The job then remains overdue.
-class AcknowledgeUpdate : public Update {
- public:
-  AcknowledgeUpdate(const config::Config& config, std::int64_t time, std::size_t /*index*/)
-      : Update(config) {
-    send(store::acknowledge_command(config.lock.key, time), [](const redis::Reply&) {});
-  }
-};
-
 /// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
 int require_quorum(const Problems& problems, const config::Config& config, Log& log) {
   const std::size_t servers = config.servers.urls.size();
@@ -93,7 +97,8 @@ bool reject_slot_name(const config::Config& config, client::BatchClient& client,
 }
 
 /// Warns if the job is still running, or if NAME may be mistyped.
-void warn_about_paused_job(const RunHistory& history, Log& log) {
+void warn_about_paused_job(const config::Config& config, client::BatchClient& client, Log& log) {
+  const RunHistory history = read_job(config, client).history;
   if (!history.is_complete)
     return log.warning("cannot determine whether the job is still running; see --status");
   if (history.runs.empty())
@@ -136,10 +141,7 @@ int pause_by_name(const config::Config& config, client::BatchClient& client, Log
   }
   if (std::ranges::any_of(updates, &PauseUpdate::replaced))
     log.warning("this replaces an earlier pause");
-  const Job job = read_job(config, client);
-  warn_about_paused_job(job.history, log);
-  if (const std::optional<std::int64_t> time = time_to_acknowledge(job))
-    client.query<AcknowledgeUpdate>(client::Scope::update, config, *time);
+  if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
   return 0;
 }
 

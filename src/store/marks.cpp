@@ -1,10 +1,12 @@
 #include "store/marks.h"
 
+#include <algorithm>
 #include <string>
 
 #include "base/text.h"
 #include "store/keys.h"
 #include "store/scripts.h"
+#include "store/token.h"
 
 namespace redlock::store {
 namespace {
@@ -19,6 +21,12 @@ redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause) {
   const std::string time = std::to_string(pause.time);
   return redis::eval_command(scripts::kSetMark, {occurrence_key(key)},
                              {"pause_end", time, end + " " + time});
+}
+
+std::int64_t acknowledged_time(std::int64_t time, std::string_view lock_value) {
+  const std::optional<Holder> holder = parse_holder(lock_value);
+  if (!holder || holder->finished) return time;
+  return std::min(time, std::max<std::int64_t>(holder->since, 1) - 1);
 }
 
 redis::Command acknowledge_command(const LockKey& key, std::int64_t time) {

@@ -45,7 +45,10 @@ struct Marks {
 
 /// The command that stores `pause` for the lock `key`, if that has an occurrence record.
 redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
-/// The command that stores `time` as Marks::acknowledged, on the same condition.
+/// Marks::acknowledged for a pause by name at `time`, when the lock key contains `lock_value`.
+/// It excludes a run that holds the lock, even if that run dies and only its start is known.
+std::int64_t acknowledged_time(std::int64_t time, std::string_view lock_value);
+/// The command that stores `time` as Marks::acknowledged, if the job has an occurrence record.
 redis::Command acknowledge_command(const LockKey& key, std::int64_t time);
 
 /// Parses the marks of a record, with a tab before each. Malformed and unknown ones are skipped.

@@ -184,11 +184,31 @@ TEST_CASE("a run that fails or dies during a pause is overdue after the pause") 
   }
 }
 
+TEST_CASE("a pause that waits for a hung server does not acknowledge a failure in the meantime") {
+  Quorum quorum(3);
+  VirtualTime time(quorum.arguments(), {&quorum[0], &quorum[1]});
+  Run run = start_long_run(time, "job");
+  quorum[2].pause();
+  Run pause = time.launch({"--pause", "1m", "job"}).start();
+  REQUIRE(wait_until([&quorum] {
+    const std::string record = "{lock:job}:once{lock:job}:fence";
+    return contains(quorum[0].get(record).value_or(""), "@pause_end ") &&
+           contains(quorum[1].get(record).value_or(""), "@pause_end ");
+  }));
+  run.signal(SIGTERM);
+  run.wait();
+  CHECK_EXIT(pause.wait(), exit_with(0));
+  quorum[2].kill9();
+  time.advance_to(kHour);
+  CHECK(time.monitor() == exit_with(1));
+}
+
 TEST_CASE("only a pause by name acknowledges a failure, and later pauses do not revive it") {
   Quorum quorum(3);
   quorum[0].kill9();
   VirtualTime time(quorum.arguments(), {&quorum[1], &quorum[2]});
-  cron(time, "job", kDaily, 1);
+  // The lock is retained, but that run has ended.
+  CHECK_EXIT(time.run({"--min-hold", "1d", "--schedule", kDaily, "job", "false"}), exit_with(1));
   time.advance_to(kHour);
   CHECK_EXIT(time.run({"--pause", "1m", "*"}), exit_with(0));
   CHECK_EXIT(time.run({"--resume", "job"}), exit_with(0));

@@ -54,10 +54,9 @@ class Nightly {
     server.set_pause(end);
     server.mark_pause({start, end});
   }
-  /// As in inspect/pause.cpp.
   void pause_by_name(Time start, Time end) {
     pause(start, end);
-    if (const std::optional<Time> time = time_to_acknowledge(at(start))) server.acknowledge(*time);
+    server.acknowledge(start);
   }
 
   /// A run without --schedule.
@@ -314,18 +313,22 @@ TEST_CASE("a failure in version 1.0.0 can be acknowledged before the schedule is
   CHECK(job.due(night(0) + (3 * kHour)) == night(1));
 }
 
-TEST_CASE("an acknowledgement on one server applies, unless it is dated in the future") {
+TEST_CASE("an acknowledgement applies only if a quorum has it, and it is not in the future") {
   Nightly job = healthy();
   job.fail(night(1));
   job.pause(night(1) + kHour, night(1) + kHour + 1);
   const Time now = night(1) + (2 * kHour);
   const JobCopy without = job.server.read(now);
-  const auto due = [&](Time acknowledged) {
-    job.server.acknowledge(acknowledged);
-    return test::merged({without, job.server.read(now), without}, {}, now).schedule.value().due;
+  job.server.acknowledge(night(1) + kHour);
+  const JobCopy with = job.server.read(now);
+  job.server.acknowledge(night(9));
+  const JobCopy future = job.server.read(now);
+  const auto due = [&](const JobCopies& copies) {
+    return test::merged(copies, {}, now).schedule.value().due;
   };
-  CHECK(due(night(1) + kHour) == night(2));
-  CHECK(due(night(9)) == night(1));
+  CHECK(due({with, with, without}) == night(2));
+  CHECK(due({with, without, without}) == night(1));
+  CHECK(due({future, future, future}) == night(1));
 }
 
 TEST_CASE("pauses do not extend the time of a hung run") {

@@ -523,8 +523,7 @@ class World {
     make_optional(kBeforePause, [](Time, const Owed&) { return true; });
     owed_.update([is_unclear](Time, const Owed&) { return is_unclear; });
     acknowledged_at_ = now_;
-    if (const std::optional<Time> time = time_to_acknowledge(read()))
-      write([&time](StoredJob& server) { server.acknowledge(*time); });
+    write([this](StoredJob& server) { server.acknowledge(now_); });
   }
 
   // The monitor.

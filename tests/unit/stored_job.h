@@ -76,7 +76,10 @@ class StoredJob {
     if (touch_record(pause.time)) marks_.pause_end = pause;
   }
 
-  void acknowledge(std::int64_t time) { marks_.acknowledged = time; }
+  /// The additional mark of a pause by name.
+  void acknowledge(std::int64_t now) {
+    marks_.acknowledged = store::acknowledged_time(now, lock_value(now));
+  }
 
   /// Sets the pause key, which expires at `end`.
   void set_pause(std::int64_t end) { paused_until_ = end; }
@@ -91,7 +94,7 @@ class StoredJob {
   /// What a listing reads.
   inspect::JobCopy read(std::int64_t now) const {
     inspect::JobCopy copy = empty_copy();
-    copy.locks[0] = key_with(holder_ && now < holder_->end ? holder_->token() : "");
+    copy.locks[0] = key_with(lock_value(now));
     copy.locks[0].fence = counter_;
     if (now < paused_until_) copy.pause = {{}, Duration::seconds(paused_until_ - now)};
     if (has_history(now)) copy.history = read_history(now);
@@ -138,6 +141,10 @@ class StoredJob {
     std::optional<std::int64_t> success = {};
     std::list<Entry> entries = {};
   };
+
+  std::string lock_value(std::int64_t now) const {
+    return holder_ && now < holder_->end ? holder_->token() : "";
+  }
 
   const std::vector<Entry>& starts_of(const std::string& id) const {
     static const std::vector<Entry> kNone;
