@@ -207,8 +207,10 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_servers(settings, get_env);
     resolve_slots(settings);
     resolve_opposing_options(settings);
-    resolve_occurrence(settings, get_env, os::wall_ms());
+    const std::int64_t now_ms = os::wall_ms();
+    resolve_occurrence(settings, get_env, now_ms);
     resolve_timing(settings);
+    settings.lock.outage_limit = outage_limit(settings, now_ms);
     // Last: if an option consumed NAME as its value, the invalid value is the error to report.
     if (settings.action == config::Action::run) {
       // These errors indicate that the first operand was not meant as NAME.

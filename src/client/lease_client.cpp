@@ -452,7 +452,8 @@ void LeaseClient::on_ready() {
   sentinels_.start(timeouts_.connect, required_sentinels());
 }
 
-/// Tries the next candidate. If a failover is possible, discovery repeats until the deadline.
+/// Tries the next candidate. If a failover is possible, discovery repeats until the deadline. An
+/// acquire fails instead, because the lease retries it with a growing backoff.
 void LeaseClient::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
   const bool permanent = !failure.is_retryable();
@@ -465,8 +466,8 @@ void LeaseClient::on_connect_failed(Failure failure) {
   if (!redirected_.empty() && unreachable_.reason.empty()) unreachable_ = failure;
   if (failure_.reason.empty()) failure_ = std::move(failure);
   const TimePoint now = os::EventLoop::now();
-  if (now >= deadline_ || (candidates_.empty() && (permanent || no_failover)))
-    return fail_all(failure_);
+  const bool repeats = !permanent && !no_failover && !wants_new_lock();
+  if (now >= deadline_ || (candidates_.empty() && !repeats)) return fail_all(failure_);
   session_.reset();
   sentinels_.stop();
   if (!candidates_.empty()) return open_next();

@@ -93,6 +93,8 @@ struct LockConfig {
   Duration min_uptime;
   /// Zero means do not wait.
   Duration wait;
+  /// How long a run retries unavailable servers, even after `wait`. Zero: only briefly.
+  Duration outage_limit;
   OnError on_error = OnError::fail;
   OnLost on_lost = OnLost::stop;
   /// Minimum hold times, counted from the acquisition. `once_per` applies only after a success.

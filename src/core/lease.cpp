@@ -34,6 +34,7 @@ LeaseEffects Lease::step(TimePoint now, const LeaseInput& input) {
 
 void Lease::on(const Begin&) {
   RR_ASSERT(state_ == State::idle);
+  began_at_ = now_;
   start_budget();
   begin_attempt();
 }
@@ -141,7 +142,7 @@ void Lease::on(const Release& release) {
 void Lease::on(const TryAgain&) {
   if (state_ == State::suspended) {
     // --wait may have expired while this process was stopped.
-    if (config_.wait == Duration()) start_budget();
+    if (!waits_) start_budget();
     if (give_up_at_ <= now_) return finish_rollback();
     return begin_attempt();
   }

@@ -90,6 +90,9 @@ class Lease {
   const std::optional<ServerReport>& last_held() const { return last_held_; }
   /// Whether the last failed attempt had enough replies, so that last_held() explains the wait.
   bool is_last_seen_held() const { return last_refusal_ != Refusal::unavailable; }
+  /// Whether an attempt has failed for lack of servers, and LeaseConfig::outage_limit has not
+  /// ended.
+  bool waits_for_servers() const;
   /// The starts of the occurrence by other runs that count, merged from the last attempt's replies.
   Starts other_starts() const;
   /// The success of another run, or the end of our own start; nullopt until there is either.
@@ -105,9 +108,10 @@ class Lease {
  private:
   /// How long a run without --wait retries after a failed attempt.
   enum class Retry {
-    never,          ///< the result is definite
-    briefly,        ///< an error that a quick restart would explain
-    until_timeout,  ///< there is no result yet
+    never,               ///< the result is definite
+    until_outage_limit,  ///< servers are below minimum uptime, or exceed --node-timeout
+    briefly,             ///< an error that a restart would explain: 1 s, or until the outage limit
+    until_timeout,       ///< there is no result yet
   };
   /// A request that has no reply yet.
   struct PendingRequest {
@@ -175,6 +179,11 @@ class Lease {
     bool release_failed = false;   ///< retryable error
 
     bool replied_with(ReplyCode code) const { return replied && report.reply_code == code; }
+    /// Whether its reply in the current attempt is an error that no retry can change.
+    bool has_permanent_error() const {
+      return replied_with(ReplyCode::refused) || replied_with(ReplyCode::misconfigured) ||
+             replied_with(ReplyCode::invalid_record);
+    }
   };
 
   // The handlers of the inputs, which core/lease_types.h describes.
@@ -289,8 +298,14 @@ class Lease {
   bool is_result_recorded() const;
 
   // Timeouts and retries before the lock is granted (lease_retry.cpp).
-  /// Starts the time for acquiring the lock: --wait or, without it, --connect-timeout.
+  /// Starts the time for acquiring the lock: --wait or, without it, the longer of --connect-timeout
+  /// and the outage limit.
   void start_budget();
+  /// The end of LeaseConfig::outage_limit.
+  TimePoint outage_deadline() const { return began_at_ + config_.outage_limit; }
+  /// After --wait has ended without a result: continues until the outage limit, like a run without
+  /// --wait.
+  void continue_without_wait();
   /// Flags the servers whose reply is late, so that the attempt stops waiting for them.
   void mark_overdue();
   /// When the server's reply becomes overdue; never() if none is expected. The default timeout
@@ -308,6 +323,8 @@ class Lease {
   bool wins_tie() const;
   /// The delay before the next attempt if no notification arrives. It grows with each call.
   Duration next_backoff();
+  /// The minimum delay before an attempt or a release is repeated while waits_for_servers().
+  Duration outage_backoff() const;
 
   // Between two attempts (lease_wait.cpp).
   /// After a failed attempt: retries, backs off, suspends, or gives up with GaveUp.
@@ -464,6 +481,9 @@ class Lease {
   TimePoint late_at_ = config_.late_at;  ///< see late_at()
 
   // Retry policy.
+  TimePoint began_at_ = TimePoint::past();  ///< the time of Begin
+  /// Whether the run waits for another holder (--wait); see continue_without_wait().
+  bool waits_ = config_.wait > Duration();
   Backoff backoff_;                            ///< the growing part of next_backoff()
   TimePoint give_up_at_ = TimePoint::never();  ///< see start_budget()
   /// Without --wait: the latest start of the next attempt; never() if there is none.

@@ -188,10 +188,15 @@ void Lease::evaluate_attempt() {
       max_held_by_other() < quorum() && max_held_by_other() + outstanding >= quorum();
   const bool exhausted_possible =
       finished > 0 && records_read() < quorum() && records_read() + outstanding >= quorum();
-  if (outstanding > 0 && (grant_possible || held_possible || exhausted_possible)) return;
+  // Otherwise a wrong password would be taken for an outage whenever one server is down.
+  const std::size_t usable = servers_.size() - count_servers(&ServerState::has_permanent_error);
+  const bool denial_possible =
+      usable < servers_.size() && usable >= quorum() && usable < quorum() + outstanding;
+  if (outstanding > 0 && (grant_possible || held_possible || exhausted_possible || denial_possible))
+    return;
   // The vote is lost. A waiter joins only the queues of servers that have replied, so it waits for
   // the slow ones for as long again as the attempt has taken.
-  if (config_.use_queue && config_.wait > Duration() && waits_for_stragglers(1)) return;
+  if (config_.use_queue && waits_ && waits_for_stragglers(1)) return;
   Refusal why = refusal_of_votes();
   if (why == Refusal::unavailable && grant_count() + held + finished >= quorum()) {
     // The merged records permit a start, although some servers have counted too many.

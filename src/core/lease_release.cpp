@@ -68,6 +68,7 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
       record_reply(server, request, outcome);
       server.release_failed = true;
       server.retry_at = now_ + error_backoff();
+      if (waits_for_servers()) server.retry_at = std::max(server.retry_at, now_ + outage_backoff());
       if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
       break;
     case ReplyCode::invalid_record:

@@ -15,8 +15,11 @@ constexpr Duration kBudgetGrace = Duration::milliseconds(250);
 /// How long an attempt waits at least for a connection. Meanwhile it keeps its keys on the servers
 /// that have replied, which blocks other runs.
 constexpr Duration kConnectWait = Duration::seconds(1);
-/// The longest backoff of a run without --wait, which retries only until the servers reply.
-constexpr Duration kMaxOutageBackoff = Duration::milliseconds(500);
+/// The longest backoff of a run without --wait or an outage limit, which retries only for seconds.
+constexpr Duration kMaxQuickBackoff = Duration::milliseconds(500);
+/// The longest backoff during an outage. It limits both the load on a server that has just
+/// returned and the delay of the job.
+constexpr Duration kMaxOutageBackoff = Duration::seconds(5);
 /// The winner of a tie skips its backoff at most this often, because the blocking keys may be
 /// stale.
 constexpr int kMaxQuickTies = 3;
@@ -28,10 +31,25 @@ constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
 }  // namespace
 
 void Lease::start_budget() {
-  const bool waits = config_.wait > Duration();
-  give_up_at_ = now_ + (waits ? config_.wait : config_.timing.connect_timeout + kBudgetGrace);
+  const TimePoint timeout = std::max(now_ + config_.timing.connect_timeout, outage_deadline());
+  give_up_at_ = waits_ ? now_ + config_.wait : timeout + kBudgetGrace;
   failing_since_ = TimePoint::never();
   first_held_at_ = TimePoint::never();
+}
+
+void Lease::continue_without_wait() {
+  waits_ = false;
+  give_up_at_ = outage_deadline() + kBudgetGrace;
+  begin_attempt();
+}
+
+bool Lease::waits_for_servers() const {
+  const bool retries =
+      !retry_by_.is_never() &&
+      (state_ == State::acquiring || state_ == State::rolling_back || state_ == State::backing_off);
+  const bool lacks_servers =
+      last_refusal_ == Refusal::unavailable || last_refusal_ == Refusal::unconfirmed;
+  return retries && lacks_servers && now_ < outage_deadline();
 }
 
 Duration Lease::connect_limit() const {
@@ -90,21 +108,27 @@ Lease::Retry Lease::retry_for(Refusal why) const {
     }
   }
   if (expected >= quorum()) return Retry::until_timeout;
-  return expected + failing >= quorum() ? Retry::briefly : Retry::never;
+  if (expected + failing >= quorum()) return Retry::briefly;
+  const std::size_t usable = servers_.size() - count_servers(&ServerState::has_permanent_error);
+  return usable >= quorum() ? Retry::until_outage_limit : Retry::never;
 }
 
 void Lease::plan_retry(Retry retry) {
   failing_since_ = retry == Retry::briefly ? std::min(failing_since_, now_) : TimePoint::never();
-  const TimePoint last = std::min(give_up_at_ - kBudgetGrace, failing_since_ + kBriefRetry);
+  TimePoint last = outage_deadline();
+  if (retry != Retry::until_outage_limit) last = std::max(last, failing_since_ + kBriefRetry);
+  last = std::min(last, give_up_at_ - kBudgetGrace);
   retry_by_ = retry != Retry::never && now_ < last ? last : TimePoint::never();
   if (breaks_tie()) {
     skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie();
     return;
   }
   // After a stall of the servers, all hosts retry at once. With random delays, a short job could
-  // finish on one host before another retries, and that host would run it again.
-  skips_backoff_ = last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
-                   !config_.timing.strict_node_timeout && vote_duration_ >= kMaxOutageBackoff;
+  // finish on one host before another retries, and that host would run it again. The record of an
+  // occurrence prevents that, so such a run backs off during an outage.
+  const bool backs_off = config_.once && waits_for_servers();
+  skips_backoff_ = !backs_off && last_refusal_ == Refusal::unavailable && grant_count() == 0 &&
+                   !config_.timing.strict_node_timeout && vote_duration_ >= kMaxQuickBackoff;
 }
 
 bool Lease::breaks_tie() const {
@@ -119,18 +143,26 @@ bool Lease::wins_tie() const {
 
 Duration Lease::next_backoff() {
   Duration backoff = backoff_.next(random_);
-  const bool waits = config_.wait > Duration();
-  if (!waits && backoff > kMaxOutageBackoff) {
-    backoff = random_between(random_, kMaxOutageBackoff / 2, kMaxOutageBackoff);
+  if (!waits_ && backoff > kMaxQuickBackoff) {
+    backoff = random_between(random_, kMaxQuickBackoff / 2, kMaxQuickBackoff);
   }
+  if (waits_for_servers()) return std::max(backoff, outage_backoff());
   if (!breaks_tie() || wins_tie()) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : servers_) {
     round_trip = std::clamp(server.report.round_trip, round_trip, kMaxTieRoundTrip);
   }
   // The winner's requests arrive after half a round trip, and it cannot release before a whole one.
-  if (ties_ == 1 && !waits) return round_trip * 3 / 4;
+  if (ties_ == 1 && !waits_) return round_trip * 3 / 4;
   return backoff + round_trip * std::min(ties_, kMaxQuickTies);
+}
+
+/// The delay grows with the time since Begin, so a short outage delays the job only slightly. It
+/// shrinks again before the limit, so that a server which returns just in time is still tried.
+Duration Lease::outage_backoff() const {
+  const Duration distance = std::min(now_ - began_at_, outage_deadline() - now_);
+  const Duration longest = std::min(distance / 4, kMaxOutageBackoff);
+  return random_between(random_, longest / 2, longest);
 }
 
 }  // namespace redlock::core

@@ -22,6 +22,9 @@ struct LeaseConfig {
   /// How long to retry while the lock is unavailable; may be infinite. Zero: until a definite
   /// result, within timing.connect_timeout.
   Duration wait;
+  /// For this long after Begin, an attempt that fails for lack of servers is repeated, even after
+  /// `wait` and timing.connect_timeout. Permanent errors are not retried. May be zero or infinite.
+  Duration outage_limit = {};
   /// Whether to use the servers' wait queues. Without them a waiter only polls.
   bool use_queue = true;
   /// Whether to reacquire the key if too many servers lose it during a lease.

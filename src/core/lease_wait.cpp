@@ -53,17 +53,19 @@ void Lease::finish_rollback() {
   const bool final = result_ || last_refusal_ == Refusal::exhausted ||
                      last_refusal_ == Refusal::late || last_refusal_ == Refusal::denied ||
                      last_refusal_ == Refusal::misconfigured;
-  const bool waiting = config_.wait > Duration() && !is_held_too_late();
+  const bool waiting = waits_ && !is_held_too_late();
   // If another slot was just reported free, try it now: that yields the lock or the error to
   // report. Not after a split vote, because all contenders would move to that slot together.
   const bool immediate = (sees_free_slot() && !is_throttled() && !breaks_tie()) || skips_backoff_;
   const bool definite = retry_by_.is_never() || (is_held() && !awaits_start_of_holder());
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_backoff();
+  const Refusal why = final ? last_refusal_ : conclude();
+  const bool has_result = final || why == Refusal::held || why == Refusal::contended;
+  if (waits_ && !has_result && now_ < outage_deadline()) return continue_without_wait();
   const bool in_queue = std::ranges::any_of(servers_, &ServerState::in_queue);
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
-  const Refusal why = final ? last_refusal_ : conclude();
   // A dropped occurrence is reported with its holder, so that must be known even if the replies
   // were late, and a minority must not turn it into a pause.
   const bool held = (why == Refusal::held || why == Refusal::contended) && confirmed_holder_;
@@ -150,7 +152,7 @@ void Lease::begin_backoff() {
 void Lease::send_queue(std::size_t index) {
   const ServerState& server = servers_[index];
   const bool held = server.replied_with(ReplyCode::held);
-  if (!config_.use_queue || config_.wait == Duration() || !held || server.queue_requested) return;
+  if (!config_.use_queue || !waits_ || !held || server.queue_requested) return;
   if (server.up && !server.pending && !server.pending_release)
     send(index, RequestKind::queue, attempt_);
 }
@@ -231,7 +233,7 @@ void Lease::plan_next_attempt() {
     if (held && backoff_began_ < confirmation - max_evidence_age() / 4)
       next = std::min(next, confirmation);
   }
-  phase_end_ = std::min(next, config_.wait > Duration() ? give_up_at_ : retry_by_);
+  phase_end_ = std::min(next, waits_ ? give_up_at_ : retry_by_);
 }
 
 std::int64_t Lease::ahead() const {

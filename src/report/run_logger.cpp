@@ -207,6 +207,7 @@ void RunLogger::tick(TimePoint now) {
                     "or SIGTERM twice to exit now",
                     reasons_.of_release()));
   }
+  if (run_.lease().waits_for_servers() && !std::exchange(outage_logged_, true)) log_outage(now);
   if (progress_at_ <= now) log_progress(now);
 }
 
@@ -235,8 +236,27 @@ std::string RunLogger::timeout_prefix(TimePoint now) const {
     return fmt::format("gave up after {} (--max-delay): ", format_duration(waited));
   if (config_.lock.wait > Duration())
     return fmt::format("gave up after {}: ", format_duration(waited));
-  if (waited < config_.lock.timing.connect_timeout) return {};
-  return fmt::format("gave up after {} (--connect-timeout): ", format_duration(waited));
+  const Duration timeout = server_timeout();
+  if (waited < timeout) return {};
+  return fmt::format("gave up after {}{}: ", format_duration(waited),
+                     timeout == config_.lock.timing.connect_timeout ? " (--connect-timeout)" : "");
+}
+
+Duration RunLogger::server_timeout() const {
+  const config::LockConfig& lock = config_.lock;
+  if (lock.outage_limit > Duration()) return std::max(lock.outage_limit, lock.wait);
+  return lock.wait > Duration() ? lock.wait : lock.timing.connect_timeout;
+}
+
+void RunLogger::log_outage(TimePoint now) {
+  // Every run retries for this long without a message.
+  constexpr Duration kBriefOutage = Duration::seconds(1);
+  const Duration timeout = server_timeout();
+  if (timeout <= kBriefOutage) return;
+  log_.warning(fmt::format("waiting {}for {}: {}",
+                           timeout.is_infinite() ? "" : "up to " + format_duration(timeout) + " ",
+                           servers_.size() == 1 ? "the server" : "a quorum of the servers",
+                           reasons_.of_refusal(true, now)));
 }
 
 void RunLogger::warn_about_long_wait() {
@@ -410,11 +430,11 @@ void RunLogger::log_progress(TimePoint now) {
   }
   schedule_progress(now);
   if (!log_.is_enabled(LogLevel::warning)) return;
-  const Duration timeout =
-      config_.lock.wait > Duration() ? config_.lock.wait : config_.lock.timing.connect_timeout;
-  const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
   const std::optional<core::ServerReport>& report = run_.lease().last_held();
   const bool held = report && report->may_be_held(now) && run_.lease().is_last_seen_held();
+  const Duration timeout =
+      held && config_.lock.wait > Duration() ? config_.lock.wait : server_timeout();
+  const std::string limit = timeout.is_infinite() ? "" : " of " + format_duration(timeout);
   std::string why = held ? describe_holder(now) : reasons_.of_servers(true, now);
   if (why.empty()) why = describe_holder(now);
   const std::string text =

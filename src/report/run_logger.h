@@ -63,6 +63,9 @@ class RunLogger {
   // Waiting for the lock and acquiring it.
   std::string describe_holder(TimePoint now) const;
   std::string timeout_prefix(TimePoint now) const;
+  /// How long after its start the run gives up if the servers stay unavailable.
+  Duration server_timeout() const;
+  void log_outage(TimePoint now);
   void warn_about_long_wait();
   void log_ignored_options();
   void log_acquired(const core::Granted& granted, TimePoint now);
@@ -121,6 +124,7 @@ class RunLogger {
   /// The last signal that a process outside the tree has sent, or 0.
   int received_signal_ = 0;
   bool loss_logged_ = false;
+  bool outage_logged_ = false;
   bool polling_logged_ = false;
   bool size_logged_ = false;
   std::set<std::string> notices_;

@@ -93,6 +93,7 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                 .slots = static_cast<std::uint32_t>(config.lock.slot_keys.size()),
                 .timing = config.lock.timing,
                 .wait = config.lock.wait,
+                .outage_limit = config.lock.outage_limit,
                 .retakes = config.lock.on_lost == config::OnLost::retake,
                 .min_hold = config.lock.min_hold,
                 .id = os::random_id(),

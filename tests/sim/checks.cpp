@@ -81,23 +81,31 @@ void Checks::check_loss(const Host& host) {
           host_name(host.index) + " loses its lease while a majority is healthy");
 }
 
-/// A run must end within its wait or connect timeout, plus the time for the last attempt.
+/// A run must end within its wait or connect timeout, or else its outage limit, plus the time for
+/// the last attempt.
 void Checks::check_wait(const Host& host, const core::Verdict& verdict) {
   const bool gave_up = verdict.ending == core::Ending::held ||
                        verdict.ending == core::Ending::paused ||
                        verdict.ending == core::Ending::unavailable;
   if (!gave_up) return;
   ++world_.counts.gave_up;
+  const Duration elapsed = world_.schedule.now() - host.began();
+  if (verdict.ending == core::Ending::unavailable &&
+      elapsed < host.command().outage_limit * 99 / 100)
+    violate(Check::wait, host_name(host.index) + " gives up before its outage limit");
   // A pause, or a job that could not be started in time, may extend the wait.
   if (host.was_paused() || state_of(host).granted) return;
   const core::Timing& timing = world_.plan.timing;
   const Duration wait = host.command().wait;
   Duration limit =
-      (wait > Duration() ? wait : timing.connect_timeout) + Duration::milliseconds(450);
+      std::max(wait > Duration() ? wait : timing.connect_timeout, host.command().outage_limit) +
+      Duration::milliseconds(450);
+  // The outage limit is long enough for the drift of the host's clock to matter.
+  limit = limit + host.command().outage_limit / 100;
   // See Lease::attempt_deadline().
   if (!host.command().occurrence.empty() && world_.servers.size() > 1)
     limit = limit + timing.node_timeout * 2;
-  if (world_.schedule.now() - host.began() > limit) {
+  if (elapsed > limit) {
     violate(Check::wait, host_name(host.index) + " gives up too late");
   }
 }

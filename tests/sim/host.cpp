@@ -55,6 +55,7 @@ void Host::begin(const Command& command) {
                   .slots = world_.plan.slots,
                   .timing = timing,
                   .wait = command.wait,
+                  .outage_limit = command.outage_limit,
                   .min_hold = world_.plan.min_hold,
                   .id = run_name(run_id_),
                   .once = !command.occurrence.empty(),

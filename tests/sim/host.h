@@ -31,6 +31,7 @@ struct Command {
   std::optional<Duration> ttl = {};
   /// The part of --max-delay that is left when the run begins; negative if it begins late.
   std::optional<Duration> late_in = {};
+  Duration outage_limit = {};  ///< as in core::LeaseConfig
 };
 
 class Host {

@@ -103,4 +103,11 @@ Plan late_plan_from_seed(std::uint64_t seed) {
   return plan;
 }
 
+Plan outage_plan_from_seed(std::uint64_t seed) {
+  Plan plan = reporting_plan_from_seed(seed);
+  plan.late_runs = seed % 2 == 0;
+  plan.outage_limits = true;
+  return plan;
+}
+
 }  // namespace redlock::sim

@@ -137,6 +137,7 @@ struct Plan {
   bool max_run = false;        ///< some runs use --max-run
   bool job_pauses = false;     ///< --pause and --resume, which may miss servers
   bool late_runs = false;      ///< some runs use --max-delay
+  bool outage_limits = false;  ///< most runs wait for their servers
 
   Defects broken;
 };
@@ -149,5 +150,7 @@ Plan occurrence_plan_from_seed(std::uint64_t seed);
 Plan reporting_plan_from_seed(std::uint64_t seed);
 /// The same with --max-delay.
 Plan late_plan_from_seed(std::uint64_t seed);
+/// The same with runs that wait for their servers.
+Plan outage_plan_from_seed(std::uint64_t seed);
 
 }  // namespace redlock::sim

@@ -116,6 +116,10 @@ TEST_CASE("random simulation runs with --max-delay report only occurrences that 
   check_random_plans(late_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
+TEST_CASE("random simulation runs that wait for their servers satisfy all invariants") {
+  check_random_plans(outage_plan_from_seed, test::full_or_quick(1500U, 300U));
+}
+
 TEST_CASE("a minority hides neither a holder behind a pause nor a dead holder") {
   for (const Plan& plan :
        {reporting_plan_from_seed(919615469), occurrence_plan_from_seed(1980584197)})

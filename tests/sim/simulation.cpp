@@ -48,6 +48,10 @@ Command random_command(World& world) {
   if (plan.max_run && rng.one_in(2)) command.max_run = rng.up_to(ttl * 2);
   command.kill_after_signal = rng.one_in(2);
   if (!plan.occurrences.empty() && !rng.one_in(6)) choose_occurrence(world, command);
+  if (plan.outage_limits && !rng.one_in(4)) {
+    const Duration limit = rng.up_to(rng.one_in(2) ? ttl * 3 : ttl * 30);
+    command.outage_limit = std::clamp(command.late_in.value_or(limit), Duration(), limit);
+  }
   return command;
 }
 

@@ -184,14 +184,17 @@ TEST_CASE("a minority of Sentinels that reports another master is ignored") {
   CHECK(other.connections() == 0);
 }
 
-TEST_CASE("discovery is retried, and nothing is acquired, while the server is still a replica") {
+TEST_CASE("while the server is still a replica, an acquire fails and a renewal repeats discovery") {
   FakeRedis replica(server("slave"));
   FakeRedis sentinel(replies_with(address_of(replica)));
   NodeDriver driver(url_of({&sentinel}), brief());
   const Outcome outcome = driver.outcome(driver.acquire());
   CHECK(outcome.reply_code == ReplyCode::failed);
   CHECK(outcome.reason.find("still a replica") != std::string::npos);
-  CHECK(sentinel.connections() > 3);
+  CHECK(outcome.transient);
+  CHECK(sentinel.connections() == 1);
+  CHECK(driver.outcome(driver.renew()).reply_code == ReplyCode::failed);
+  CHECK(sentinel.connections() > 4);
   for (const auto& command : replica.commands()) CHECK(command[0] != "EVAL");
 }
 
