@@ -152,7 +152,7 @@ report::RunResult run_command(const config::Config& config, const run::ProcessCo
 
 /// A failure must not replace the result of the run.
 void report_incidents(const config::Config& config, const run::ProcessContext& context,
-                      const report::Incidents& incidents, Log& log) {
+                      report::Incidents& incidents, Log& log) {
   try {
     inspect::report_break(config, incidents, context.tls, context.signals, log);
     inspect::report_once(config, incidents, context.tls, context.signals, log);

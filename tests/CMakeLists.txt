@@ -94,9 +94,11 @@ target_sources(e2e PRIVATE e2e/orphan_reaper.cpp)
 add_library(slow_exec MODULE preload/slow_exec.cpp)
 add_library(next_minute MODULE preload/next_minute.cpp)
 add_library(clock_ahead MODULE preload/clock_ahead.cpp)
+add_library(host_name MODULE preload/host_name.cpp)
 target_compile_definitions(e2e PRIVATE RR_SLOW_EXEC="$<TARGET_FILE:slow_exec>"
-  RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>")
-add_dependencies(e2e slow_exec next_minute clock_ahead)
+  RR_NEXT_MINUTE="$<TARGET_FILE:next_minute>" RR_CLOCK_AHEAD="$<TARGET_FILE:clock_ahead>"
+  RR_HOST_NAME="$<TARGET_FILE:host_name>")
+add_dependencies(e2e slow_exec next_minute clock_ahead host_name)
 
 add_executable(probe e2e/probe.cpp)
 target_link_libraries(probe PRIVATE rr_test_job)
@@ -111,7 +113,8 @@ target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERA
 # For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
 set(readers base/duration redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
   store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
-  schedule/cron schedule/dialects schedule/occurrence schedule/time_zone base/files
+  schedule/calendar schedule/canonical_text schedule/cron schedule/day_fields schedule/expression
+  schedule/occurrence schedule/syntax schedule/time_zone base/files
   store/history store/marks store/notices store/start_details core/verdict os/clock)
 list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
 add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})

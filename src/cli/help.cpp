@@ -45,7 +45,7 @@ redlock-run [OPTION]... NAME -c 'SHELL COMMAND'
 redlock-run [OPTION]... --status NAME | --list [GLOB] | --break NAME | --check
 redlock-run [OPTION]... --history [NAME | GLOB] [--overdue DUR | --within DUR]
 redlock-run [OPTION]... --pause DUR {NAME | GLOB} | --resume {NAME | GLOB}
-redlock-run [OPTION]... --forget NAME [--once-for ID | --schedule CRON]
+redlock-run [OPTION]... --forget NAME [--once-for ID | --schedule EXPR]
 
 Acquire the lock NAME in Redis, run COMMAND while renewing the lease, release
 the lock, and exit with COMMAND's status. Defaults are shown in brackets.

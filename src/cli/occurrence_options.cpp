@@ -1,30 +1,47 @@
 // Combines --once-for, --schedule, --attempts and --max-delay with the other options.
 #include <fmt/format.h>
 
+#include <utility>
+
 #include "cli/settings.h"
-#include "schedule/cron.h"
-#include "schedule/dialects.h"
+#include "schedule/canonical_text.h"
+#include "schedule/day_fields.h"
 #include "schedule/occurrence.h"
+#include "schedule/syntax.h"
 #include "schedule/time_zone.h"
 
 namespace redlock::cli {
 namespace {
 
-void apply_schedule(config::LockConfig& lock, const std::string& expression, config::GetEnv get_env,
+template <class T>
+T value_or_fail(Result<T> result) {
+  if (!result) fail("--schedule: " + result.error().message);
+  return std::move(result).value();
+}
+
+void apply_schedule(config::LockConfig& lock, const std::string& text, config::GetEnv get_env,
                     std::int64_t now_ms) {
-  const Result<schedule::Cron> cron = schedule::parse_cron(expression);
-  if (!cron) fail("--schedule: " + cron.error().message);
-  const Result<schedule::UtcOffset> zone = schedule::time_zone(get_env("CRON_TZ"), get_env("TZ"));
-  if (!zone) fail("--schedule: " + zone.error().message);
-  const schedule::Occurrence current =
-      schedule::current_occurrence(cron.value(), zone.value(), now_ms / 1000);
+  const auto [expression, own_zone] = value_or_fail(schedule::parse_schedule(text));
+  // A zone in the expression takes the place of CRON_TZ.
+  const char* const cron_tz = own_zone.empty() ? get_env("CRON_TZ") : own_zone.c_str();
+  const schedule::UtcOffset zone =
+      value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))
+                                     : schedule::shared_zone(own_zone));
+  const std::int64_t now = now_ms / 1000;
+  const schedule::Occurrence current = schedule::current_occurrence(expression, zone, now);
+  if (current.next_due - now > schedule::kMaxSearchSeconds) {
+    fail(
+        "--schedule: daylight saving time skips every scheduled time in this zone; use another "
+        "hour, or UTC");
+  }
   const Duration until_next = Duration::milliseconds(current.next_due * 1000 - now_ms);
   lock.occurrence.id = current.id;
-  lock.occurrence.details = {.schedule = cron.value().text(),
-                             .zone = schedule::zone_name(get_env("CRON_TZ"), get_env("TZ")),
+  lock.occurrence.details = {.schedule = schedule::canonical_text(expression),
+                             .zone = schedule::zone_name(cron_tz, get_env("TZ")),
                              .due = current.due,
-                             .next_due = current.next_due};
-  lock.occurrence.dialects = schedule::check_dialects(cron.value(), zone.value(), now_ms / 1000);
+                             .next_due = current.next_due,
+                             .has_systemd_dst = expression.dst_rule == schedule::DstRule::systemd};
+  lock.occurrence.either_day_time = schedule::find_either_day_time(expression, zone, now);
   lock.occurrence.limits_wait = lock.wait > until_next;
   if (lock.occurrence.limits_wait) lock.wait = until_next;
 }
@@ -53,6 +70,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
   }
   occurrence.max_starts = settings.attempts.value_or(settings.schedule ? 1 : 0);
   occurrence.max_delay = settings.max_delay.value_or(Duration::infinite());
+  occurrence.may_poll = settings.max_delay || occurrence.max_starts != 1;
   if (settings.schedule) apply_schedule(settings.lock, *settings.schedule, get_env, now_ms);
 }
 

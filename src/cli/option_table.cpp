@@ -189,7 +189,7 @@ constexpr Option kOptions[] = {
            {{"stop", OnLost::stop}, {"retake", OnLost::retake}, {"warn", OnLost::warn}});
      }},
 
-    {kOnce, "--schedule", "CRON", "run once per scheduled time, across all hosts",
+    {kOnce, "--schedule", "EXPR", "run once per scheduled time (cron or OnCalendar=)",
      [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kNoVariable | kSelectsWork},
     {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
      kCommon | kNoVariable | kSelectsWork},

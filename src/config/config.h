@@ -14,7 +14,7 @@
 #include "core/stop_sequence.h"
 #include "core/timing_limits.h"
 #include "redis/server_config.h"
-#include "schedule/dialects.h"
+#include "schedule/day_fields.h"
 #include "store/occurrences.h"
 
 namespace redlock::config {
@@ -60,8 +60,11 @@ struct OccurrenceConfig {
   bool limits_wait = false;
   /// The part that --schedule determines.
   store::StartDetails details = {};
-  /// Whether other schedulers would start the job at this time.
-  schedule::DialectCheck dialects = {};
+  /// The scheduler may start the job more often than it is due: --max-delay is given, even as inf,
+  /// or --attempts is not 1.
+  bool may_poll = false;
+  /// Set if a scheduler that accepts either day field would start the job now, but cron(8) not.
+  std::optional<schedule::EitherDayTime> either_day_time = {};
 
   bool exists() const { return !id.empty(); }
 };

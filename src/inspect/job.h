@@ -13,6 +13,7 @@
 #include "base/time.h"
 #include "core/occurrence.h"
 #include "inspect/problem.h"
+#include "schedule/expression.h"
 #include "store/history.h"
 #include "store/lock_status.h"
 #include "store/notices.h"
@@ -139,6 +140,7 @@ struct Schedule {
   /// As in store::StartDetails; not sanitized.
   std::string expression;
   std::string zone;
+  schedule::DstRule dst_rule = schedule::DstRule::cron;
   /// A different schedule or zone, if recent runs alternate between the two.
   std::optional<store::StartDetails> alternative = {};
   /// Why this host cannot compute scheduled times; printable. It then has only the stored ones.

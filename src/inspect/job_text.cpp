@@ -197,6 +197,8 @@ std::string skip_reason_text(const store::Notice& notice) {
       return fmt::format("the scheduler reads '{}' differently", printable(notice.detail));
     case store::Notice::Kind::late:
       return fmt::format("not started within {} (--max-delay)", printable(notice.detail));
+    case store::Notice::Kind::repeated_start:
+      return "already started by the same host";
     case store::Notice::Kind::other:
       break;
   }

@@ -17,6 +17,7 @@
 #include "core/deadlines.h"
 #include "inspect/merge.h"
 #include "schedule/occurrence.h"
+#include "schedule/syntax.h"
 #include "schedule/timetable.h"
 
 namespace redlock::inspect {
@@ -91,6 +92,10 @@ Events collect_events(const Job& job, const JobCopies& copies) {
   return events;
 }
 
+schedule::DstRule dst_rule_of(const store::StartDetails& details) {
+  return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
+}
+
 /// The times of the current schedule. Those that runs have stored take precedence: they are
 /// cheaper, and do not require this host to have the time zone.
 class ScheduledTimes {
@@ -118,7 +123,7 @@ class ScheduledTimes {
   /// times of some schedules are the same in most zones.
   bool includes(const store::StartDetails& other) {
     if (is_identical(other)) return true;
-    return other.schedule == current_.schedule && timetable() != nullptr &&
+    return has_same_times(other.schedule) && timetable() != nullptr &&
            timetable()->last_until(other.due) == other.due &&
            timetable()->first_after(other.due) == other.next_due;
   }
@@ -129,18 +134,29 @@ class ScheduledTimes {
   }
 
  private:
-  bool is_identical(const store::StartDetails& other) const {
-    return other.schedule == current_.schedule && other.zone == current_.zone;
+  bool has_same_times(const std::string& text) {
+    if (text == current_.schedule) return true;
+    const auto [known, is_new] = comparisons_.try_emplace(text);
+    if (is_new) known->second = schedule::compare_schedules(text, current_.schedule);
+    return known->second == schedule::Comparison::same_times;
+  }
+
+  bool is_identical(const store::StartDetails& other) {
+    return other.zone == current_.zone && has_same_times(other.schedule);
   }
 
   const schedule::Timetable* timetable() {
-    if (!timetable_) timetable_ = schedule::Timetable::parse(current_.schedule, current_.zone);
+    if (!timetable_)
+      timetable_ =
+          schedule::Timetable::parse(current_.schedule, current_.zone, dst_rule_of(current_));
     return timetable_->ok() ? &timetable_->value() : nullptr;
   }
 
   const store::StartDetails& current_;
   const Events& events_;
   std::optional<Result<schedule::Timetable>> timetable_;
+  /// The results of comparing other texts with that of `current_`.
+  std::map<std::string, schedule::Comparison> comparisons_;
 };
 
 /// The latest time to which the start of `event` can belong.
@@ -368,7 +384,9 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
   const auto latest = std::ranges::find_if(events, &Event::has_schedule);
   if (latest == events.end()) return std::nullopt;
   ScheduledTimes times(latest->details, events);
-  Schedule schedule{.expression = latest->details.schedule, .zone = latest->details.zone};
+  Schedule schedule{.expression = latest->details.schedule,
+                    .zone = latest->details.zone,
+                    .dst_rule = dst_rule_of(latest->details)};
   add_runs_of_record(schedule, job, copies, events);
   compare_schedules(schedule, events, times);
   set_due_time(schedule, job, copies, events, times);

@@ -30,7 +30,8 @@ void add_gap(std::vector<MissedTimes>& gaps, const schedule::Timetable& times, s
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   std::vector<MissedTimes> gaps;
   if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return gaps;
-  const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone);
+  const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone,
+                                                job.schedule->dst_rule);
   if (!times) return gaps;
   std::vector<Run> runs = job.history.runs;
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};

@@ -10,6 +10,7 @@
 #include "core/incident.h"
 #include "inspect/exit_client.h"
 #include "store/history.h"
+#include "store/marks.h"
 
 namespace redlock::inspect {
 namespace {
@@ -23,7 +24,7 @@ class NoticeUpdate : public client::Pipeline {
       const report::Incident& incident = incidents.all[i];
       send(store::notice_command(lock.key, incident.notice,
                                  incident.message.empty() ? "" : incidents.run,
-                                 incident.quiet_period, lock.occurrence.id),
+                                 report::kQuietPeriod, lock.occurrence.id),
            [this, i](const redis::Reply& reply) { reporters[i] = store::parse_reporter(reply); });
       if (incident.unfinished_run.empty()) continue;
       // If this fails, the next holder merely repeats the report.
@@ -38,13 +39,44 @@ class NoticeUpdate : public client::Pipeline {
   std::vector<std::optional<std::string>> reporters;
 };
 
+class RepeatUpdate : public client::Pipeline {
+ public:
+  RepeatUpdate(const config::LockConfig& lock, const store::Notice& notice, std::size_t /*index*/)
+      : Pipeline(Routing::follow) {
+    const config::OccurrenceConfig& occurrence = lock.occurrence;
+    send(store::repeated_start_command(lock.key, notice.time,
+                                       {occurrence.id, occurrence.details.next_due}),
+         [this, &occurrence](const redis::Reply& reply) {
+           const std::optional<store::RepeatedStart> previous = store::parse_replaced_repeat(reply);
+           is_recurring = previous && report::is_recurring(occurrence, *previous);
+         });
+  }
+
+  bool is_recurring = false;
+};
+
+/// Notes a repeated start on the servers, and removes its incident unless it is the first repeat of
+/// this occurrence and one of them remembers an earlier one.
+void filter_repeated_start(const config::LockConfig& lock, std::vector<report::Incident>& incidents,
+                           client::BatchClient& client) {
+  const auto repeat = std::ranges::find_if(incidents, [](const report::Incident& incident) {
+    return incident.notice.kind == store::Notice::Kind::repeated_start;
+  });
+  if (repeat == incidents.end()) return;
+  const std::list<RepeatUpdate> updates =
+      client.query<RepeatUpdate>(client::Scope::one, lock, repeat->notice);
+  if (std::ranges::none_of(updates, &RepeatUpdate::is_recurring)) incidents.erase(repeat);
+}
+
 }  // namespace
 
-void report_once(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
+void report_once(const config::Config& config, report::Incidents& incidents, redis::Tls* tls,
                  const os::InheritedSignals& signals, Log& log) {
   if (incidents.all.empty()) return;
   // A failure costs only a duplicate report.
   ExitClient client(config, incidents.servers, tls, signals);
+  filter_repeated_start(config.lock, incidents.all, client.get());
+  if (incidents.all.empty()) return;
   const std::list<NoticeUpdate> updates =
       client.get().query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
   for (std::size_t i = 0; i < incidents.all.size(); ++i) {

@@ -11,8 +11,9 @@ namespace redlock::inspect {
 
 /// Stores each incident on the servers, over new connections. It is logged as an error if they
 /// select this run or cannot be reached, and otherwise as a warning. Sends nothing if there is no
-/// incident. `tls` may be nullptr if no server uses TLS.
-void report_once(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
+/// incident. Removes a repeated start from `incidents` unless report::is_recurring(). `tls` may be
+/// nullptr if no server uses TLS.
+void report_once(const config::Config& config, report::Incidents& incidents, redis::Tls* tls,
                  const os::InheritedSignals& signals, Log& log);
 
 }  // namespace redlock::inspect

@@ -9,13 +9,13 @@
 #include "inspect/job_state.h"
 #include "inspect/missed_times.h"
 #include "report/format.h"
-#include "schedule/cron.h"
+#include "schedule/canonical_text.h"
 
 namespace redlock::inspect {
 namespace {
 
 std::string expression_text(const std::string& expression, const std::string& zone) {
-  return fmt::format("'{}'{}", printable(expression, schedule::kMaxCronTextBytes),
+  return fmt::format("'{}'{}", printable(expression, schedule::kMaxCanonicalTextBytes),
                      zone.empty() ? "" : " in " + printable(zone));
 }
 

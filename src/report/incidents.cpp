@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <fnmatch.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -15,8 +16,8 @@
 #include "report/format.h"
 #include "report/holder_text.h"
 #include "report/occurrence_text.h"
-#include "schedule/cron.h"
 #include "schedule/occurrence.h"
+#include "schedule/syntax.h"
 #include "store/history.h"
 #include "store/occurrences.h"
 #include "store/token.h"
@@ -29,8 +30,8 @@ using Kind = store::Notice::Kind;
 constexpr std::int64_t kHour = 3600;
 /// A --once-for ID that is deleted within this many seconds may still be in use.
 constexpr std::int64_t kRecentAge = 24 * kHour;
-/// Outlasts the night of a cron line that polls only by day.
-constexpr Duration kPollingMemory = Duration::seconds(25 * kHour);
+/// How long a repeated start is remembered after its occurrence. This covers a monthly pattern.
+constexpr std::int64_t kRepeatMemory = kHour * 24 * 35;
 
 std::int64_t wall_seconds() {
   return os::wall_ms() / 1000;
@@ -48,14 +49,6 @@ std::string offset_text(std::int64_t offset) {
 bool is_skipped(const core::Verdict& verdict) {
   return verdict.ending == core::Ending::already_done ||
          verdict.ending == core::Ending::exhausted || verdict.ending == core::Ending::late;
-}
-
-/// False if either is unknown.
-bool are_different(const std::string& schedule, const std::string& other) {
-  if (schedule == other) return false;
-  const Result<schedule::Cron> a = schedule::parse_cron(schedule);
-  const Result<schedule::Cron> b = schedule::parse_cron(other);
-  return a && b && !schedule::same_times(a.value(), b.value());
 }
 
 /// A scheduled time is in use until the next one is due.
@@ -98,6 +91,12 @@ std::optional<std::int64_t> ClockCheck::server_offset() const {
   return closest;
 }
 
+bool is_recurring(const config::OccurrenceConfig& occurrence,
+                  const store::RepeatedStart& previous) {
+  return previous.occurrence != occurrence.id &&
+         previous.next_due >= occurrence.details.due - kRepeatMemory;
+}
+
 bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
                       const core::Verdict& verdict) {
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
@@ -133,9 +132,12 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   if (has_lost_key_ && !config_.lock.outer_lease)
     found.servers_after_loss = responsive_servers(now);
   if (!occurrence_.exists()) return found;
-  for (std::optional<Incident> incident :
-       {blocked(verdict, now), other_schedule(verdict), unfinished(verdict), wrong_clock(verdict),
-        dialect(verdict), late(verdict), eviction()}) {
+  // Several of these can explain one skipped start. The most specific one is reported.
+  std::optional<Incident> mismatch = other_schedule(verdict);
+  if (!mismatch) mismatch = either_day(verdict);
+  if (!mismatch) mismatch = repeated_start(verdict);
+  for (std::optional<Incident> incident : {blocked(verdict, now), mismatch, unfinished(verdict),
+                                           wrong_clock(verdict), late(verdict), eviction()}) {
     if (!incident) continue;
     incident->notice.host = os::host_name();
     incident->notice.time = wall_seconds();
@@ -199,14 +201,19 @@ std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const
                   format_duration(Duration::seconds(wall_seconds() - occurrence_.details.due))));
 }
 
-std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
+bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
   const bool held = verdict.ending == core::Ending::held && lease_.is_held_for_occurrence();
+  return (held || is_skipped(verdict)) && !lease_.other_starts().empty();
+}
+
+std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
+  if (!is_preempted(verdict)) return std::nullopt;
   const core::Starts starts = lease_.other_starts();
-  if ((!held && !is_skipped(verdict)) || starts.empty()) return std::nullopt;
   // A success comes first.
   const std::string other = store::details_of(starts.front()).schedule;
   const std::string& own = occurrence_.details.schedule;
-  if (!are_different(own, other)) return std::nullopt;
+  if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
+    return std::nullopt;
   return dropped(
       Kind::other_schedule, "schedule:" + hash_of(own), other,
       fmt::format("it was started {} under a different schedule, '{}' instead of '{}'; give each "
@@ -274,17 +281,38 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
                   forget_arguments(config_.lock.name, occurrence_.id)));
 }
 
-std::optional<Incident> IncidentFinder::dialect(const core::Verdict& verdict) const {
-  const schedule::DialectCheck& check = occurrence_.dialects;
-  if (!check.start && !check.is_unexplained) return std::nullopt;
+std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
+  const std::optional<schedule::EitherDayTime>& time = occurrence_.either_day_time;
+  // A line that polls also starts at such times. With -w, its attempts are for waiting hosts.
+  const bool polls = occurrence_.may_poll && config_.lock.wait == Duration();
+  if (!time || polls || !is_skipped(verdict)) return std::nullopt;
   const std::string& schedule = occurrence_.details.schedule;
-  const std::string cause = "dialect:" + hash_of(schedule);
-  // A cron line that polls also starts at the times of other schedulers.
-  if (check.is_unexplained) return Incident{{.cause = cause}, "", kPollingMemory};
-  if (!is_skipped(verdict)) return std::nullopt;
-  return Incident{{Kind::dialect, cause, check.start->id, schedule},
-                  fmt::format("the start at {} was skipped, because it is not a time of '{}': {}",
-                              local_time(check.start->due), schedule, check.start->explanation)};
+  return Incident{
+      {Kind::dialect, "dialect:" + hash_of(schedule), time->id, schedule},
+      fmt::format("the start at {} was skipped, because it is not a time of '{}': both day fields "
+                  "must match, but Kubernetes and some other schedulers accept either (to run at "
+                  "those times, use '{}')",
+                  local_time(time->due), schedule, time->portable_text)};
+}
+
+std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
+  const std::string& schedule = occurrence_.details.schedule;
+  if (schedule.empty() || occurrence_.may_poll || !is_preempted(verdict)) return std::nullopt;
+  // A run on a terminal was started by hand.
+  if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
+  const std::string host = printable(os::host_name(), 255);
+  const core::Starts starts = lease_.other_starts();
+  const auto own = std::ranges::find_if(starts, [&host](const core::Start& start) {
+    return store::parse_holder(start.token).value_or(store::Holder()).host == host;
+  });
+  if (own == starts.end()) return std::nullopt;
+  return Incident{
+      {Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
+      fmt::format("this start was skipped, and not for the first time: {} was already started {} "
+                  "(this host); either the crontab or timer has more times than --schedule, or "
+                  "two jobs share this NAME; if the extra starts are intended (polling), add "
+                  "--max-delay inf",
+                  occurrence_name(occurrence_.id), origin_text(*own))};
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {

@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
+#include "store/marks.h"
 #include "store/notices.h"
 
 namespace redlock::report {
@@ -54,7 +55,6 @@ struct Incident {
   store::Notice notice;
   /// Printable. Empty if the notice only starts a quiet period.
   std::string message;
-  Duration quiet_period = kQuietPeriod;
   /// The run that has recorded no result, if that is the incident. A prefix of its ID is enough.
   std::string unfinished_run = {};
 };
@@ -89,7 +89,10 @@ class IncidentFinder {
   std::optional<Incident> other_schedule(const core::Verdict& verdict) const;
   std::optional<Incident> wrong_clock(const core::Verdict& verdict) const;
   std::optional<Incident> early_success(const core::Verdict& verdict) const;
-  std::optional<Incident> dialect(const core::Verdict& verdict) const;
+  std::optional<Incident> either_day(const core::Verdict& verdict) const;
+  std::optional<Incident> repeated_start(const core::Verdict& verdict) const;
+  /// Whether the run is skipped because its occurrence already has a start.
+  bool is_preempted(const core::Verdict& verdict) const;
   std::optional<Incident> eviction() const;
   std::vector<std::size_t> responsive_servers(TimePoint now) const;
   /// An incident of this run's occurrence, which was not started because of `reason`.
@@ -107,6 +110,10 @@ class IncidentFinder {
   /// The run has requested the lock before the end of --max-delay.
   bool began_in_time_ = false;
 };
+
+/// Whether a repeated start of `occurrence` has to be reported. A single one may be a manual run or
+/// a catch-up after a reboot, so `previous` must be for another occurrence, and recent.
+bool is_recurring(const config::OccurrenceConfig& occurrence, const store::RepeatedStart& previous);
 
 /// Whether the run must report its occurrence as dropped. This refines core::is_dropped().
 bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,

@@ -253,10 +253,11 @@ void RunLogger::log_outage(TimePoint now) {
   constexpr Duration kBriefOutage = Duration::seconds(1);
   const Duration timeout = server_timeout();
   if (timeout <= kBriefOutage) return;
-  log_.warning(fmt::format("waiting {}for {}: {}",
-                           timeout.is_infinite() ? "" : "up to " + format_duration(timeout) + " ",
-                           servers_.size() == 1 ? "the server" : "a quorum of the servers",
-                           reasons_.of_refusal(true, now)));
+  log_.warning(
+      fmt::format("{} for {}: {}",
+                  timeout.is_infinite() ? "waiting" : "waiting up to " + format_duration(timeout),
+                  servers_.size() == 1 ? "the server" : "a quorum of the servers",
+                  reasons_.of_refusal(true, now)));
 }
 
 void RunLogger::warn_about_long_wait() {

@@ -58,56 +58,63 @@ Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
 
 /// True if `local` is skipped by the transition and due at the transition instead. An hourly
 /// schedule needs this only for a gap that could contain all the matches of a day.
-bool is_due_at_transition(const Cron& cron, const Transition& transition, CivilTime local) {
+bool is_due_at_transition(const Expression& expression, const Transition& transition,
+                          CivilTime local) {
   const auto [at, before, after] = transition;
-  if (cron.matches_every_hour() && after - before < kMaxShift / 2) return false;
+  if (expression.dst_rule == DstRule::systemd) return false;
+  if (expression.matches_every_hour() && after - before < kMaxShift / 2) return false;
   return local >= to_civil(at, before) && local < to_civil(at, after);
 }
 
 /// The earliest local time that can be due under the new offset.
-CivilTime resume_time(const Cron& cron, const Transition& transition) {
+CivilTime resume_time(const Expression& expression, const Transition& transition) {
   const auto [at, before, after] = transition;
-  const bool repeats = cron.matches_every_hour() || !cron.has_fixed_time();
+  const bool repeats = expression.dst_rule == DstRule::cron &&
+                       (expression.matches_every_hour() || !expression.has_fixed_time());
   return to_civil(at, repeats ? after : std::max(before, after));
 }
 
-Match estimate_latest(const Cron& cron, const Transition& transition, UtcTime time) {
+Match estimate_latest(const Expression& expression, const Transition& transition, UtcTime time) {
   const auto [at, before, after] = transition;
   if (time >= at) {
-    const CivilTime local = cron.latest(to_civil(time, after));
-    if (is_due_at_transition(cron, transition, local)) return {at, local};
-    if (local >= resume_time(cron, transition))
+    const CivilTime local = expression.latest(to_civil(time, after));
+    if (is_due_at_transition(expression, transition, local)) return {at, local};
+    if (local >= resume_time(expression, transition))
       return {to_utc(local, after), local, local < to_civil(at, before)};
   }
-  const CivilTime local = cron.latest(to_civil(std::min(time, at - seconds(1)), before));
+  const CivilTime local = expression.latest(to_civil(std::min(time, at - seconds(1)), before));
   return {to_utc(local, before), local};
 }
 
-UtcTime estimate_next(const Cron& cron, const Transition& transition, UtcTime time) {
+UtcTime estimate_next(const Expression& expression, const Transition& transition, UtcTime time) {
   const auto [at, before, after] = transition;
   if (time < at) {
-    const CivilTime local = cron.next(to_civil(time, before));
-    if (is_due_at_transition(cron, transition, local)) return at;
+    const CivilTime local = expression.next(to_civil(time, before));
+    if (is_due_at_transition(expression, transition, local)) return at;
     if (local < to_civil(at, before)) return to_utc(local, before);
   }
   const CivilTime from =
-      std::max(to_civil(time, after), resume_time(cron, transition) - seconds(1));
-  return to_utc(cron.next(from), after);
+      std::max(to_civil(time, after), resume_time(expression, transition) - seconds(1));
+  return to_utc(expression.next(from), after);
 }
 
-Match find_latest(const Cron& cron, const UtcOffset& utc_offset, Transition nearby, UtcTime time) {
+Match find_latest(const Expression& expression, const UtcOffset& utc_offset, Transition nearby,
+                  UtcTime time) {
+  const UtcTime limit = time - seconds(kMaxSearchSeconds);
   for (;;) {
-    const Match match = estimate_latest(cron, nearby, time);
-    if (time - match.due <= kExactDistance) return match;
+    const Match match = estimate_latest(expression, nearby, time);
+    if (time - match.due <= kExactDistance || match.due < limit) return match;
     time = match.due + kMaxShift;
     nearby = transition_near(utc_offset, time);
   }
 }
 
-UtcTime find_next(const Cron& cron, const UtcOffset& utc_offset, Transition nearby, UtcTime time) {
+UtcTime find_next(const Expression& expression, const UtcOffset& utc_offset, Transition nearby,
+                  UtcTime time) {
+  const UtcTime limit = time + seconds(kMaxSearchSeconds);
   for (;;) {
-    const UtcTime due = estimate_next(cron, nearby, time);
-    if (due - time <= kExactDistance) return due;
+    const UtcTime due = estimate_next(expression, nearby, time);
+    if (due - time <= kExactDistance || due > limit) return due;
     time = due - kMaxShift - seconds(1);
     nearby = transition_near(utc_offset, time);
   }
@@ -127,9 +134,9 @@ std::string format_civil(CivilTime time) {
                      format_clock(time - day));
 }
 
-std::string format_id(const Cron& cron, const Match& match) {
+std::string format_id(const Expression& expression, const Match& match) {
   const CivilTime utc = to_civil(match.due, seconds(0));
-  if (cron.matches_every_hour()) return format_civil(utc) + 'Z';
+  if (expression.matches_every_hour()) return format_civil(utc) + 'Z';
   if (!match.second_pass) return format_civil(match.local);
   return format_civil(match.local) + (match.local < utc ? '-' : '+') +
          format_clock(match.local - utc);
@@ -137,13 +144,14 @@ std::string format_id(const Cron& cron, const Match& match) {
 
 }  // namespace
 
-Occurrence current_occurrence(const Cron& cron, const UtcOffset& utc_offset, std::int64_t now) {
+Occurrence current_occurrence(const Expression& expression, const UtcOffset& utc_offset,
+                              std::int64_t now) {
   const UtcTime time(seconds(now + kLookAheadSeconds));
   const Transition nearby = transition_near(utc_offset, time);
-  const Match match = find_latest(cron, utc_offset, nearby, time);
-  return {.id = format_id(cron, match),
+  const Match match = find_latest(expression, utc_offset, nearby, time);
+  return {.id = format_id(expression, match),
           .due = match.due.time_since_epoch().count(),
-          .next_due = find_next(cron, utc_offset, nearby, time).time_since_epoch().count()};
+          .next_due = find_next(expression, utc_offset, nearby, time).time_since_epoch().count()};
 }
 
 }  // namespace redlock::schedule

@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <string>
 
-#include "schedule/cron.h"
+#include "schedule/expression.h"
 #include "schedule/time_zone.h"
 
 namespace redlock::schedule {
@@ -12,6 +12,10 @@ namespace redlock::schedule {
 /// A start this early belongs to the next occurrence, because the trigger may come from a host
 /// whose clock is ahead.
 inline constexpr std::int64_t kLookAheadSeconds = 5;
+
+/// A search ends at this distance, which only an expression reaches whose times are all skipped by
+/// transitions, such as 02:30 on the last Sunday of March. The result is then that distant time.
+inline constexpr std::int64_t kMaxSearchSeconds = 100LL * 366 * 86'400;
 
 struct Occurrence {
   /// Stored on the servers and compared between versions, so these formats must not change:
@@ -27,11 +31,12 @@ struct Occurrence {
 
 /// The latest occurrence that is due at `now + kLookAheadSeconds`, in Unix seconds.
 ///
-/// A schedule that matches every hour is due whenever the local clock matches. For other schedules,
-/// local times that a transition skips are due at the transition, as one occurrence; and local
-/// times that it repeats are due again unless Cron::has_fixed_time().
+/// Under DstRule::cron, a schedule that matches every hour is due whenever the local clock matches.
+/// For other schedules, local times that a transition skips are due at the transition, as one
+/// occurrence; and local times that it repeats are due again unless Expression::has_fixed_time().
 ///
 /// Assumes that transitions are more than six days apart and shift the clock by at most one day.
-Occurrence current_occurrence(const Cron& cron, const UtcOffset& utc_offset, std::int64_t now);
+Occurrence current_occurrence(const Expression& expression, const UtcOffset& utc_offset,
+                              std::int64_t now);
 
 }  // namespace redlock::schedule

@@ -6,6 +6,7 @@
 
 #include "base/printable.h"
 #include "schedule/occurrence.h"
+#include "schedule/syntax.h"
 
 namespace redlock::schedule {
 namespace {
@@ -18,23 +19,26 @@ std::int64_t without_look_ahead(std::int64_t time) {
 
 }  // namespace
 
-Result<Timetable> Timetable::parse(const std::string& expression, const std::string& zone) {
-  Result<Cron> cron = parse_cron(expression);
-  if (!cron) {
+Result<Timetable> Timetable::parse(const std::string& text, const std::string& zone,
+                                   DstRule dst_rule) {
+  Result<ParsedSchedule> parsed = parse_schedule(text);
+  if (!parsed) {
     return Error{fmt::format("this version cannot read the schedule '{}'; upgrade redlock-run",
-                             printable(expression))};
+                             printable(text))};
   }
   Result<UtcOffset> offset = shared_zone(zone);
   if (!offset) return offset.error();
-  return Timetable(std::move(cron).value(), std::move(offset).value());
+  Expression& expression = parsed.value().expression;
+  expression.dst_rule = dst_rule;
+  return Timetable(expression, std::move(offset).value());
 }
 
 std::int64_t Timetable::first_after(std::int64_t time) const {
-  return current_occurrence(cron_, zone_, without_look_ahead(time)).next_due;
+  return current_occurrence(expression_, zone_, without_look_ahead(time)).next_due;
 }
 
 std::int64_t Timetable::last_until(std::int64_t time) const {
-  return current_occurrence(cron_, zone_, without_look_ahead(time)).due;
+  return current_occurrence(expression_, zone_, without_look_ahead(time)).due;
 }
 
 }  // namespace redlock::schedule

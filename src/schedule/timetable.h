@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "base/result.h"
-#include "schedule/cron.h"
+#include "schedule/expression.h"
 #include "schedule/time_zone.h"
 
 namespace redlock::schedule {
@@ -14,8 +14,10 @@ namespace redlock::schedule {
 /// All times are in seconds since the epoch, and agree with current_occurrence().
 class Timetable {
  public:
-  /// The arguments are an untrusted Cron::text() and zone_name(). The error message is printable.
-  static Result<Timetable> parse(const std::string& expression, const std::string& zone);
+  /// `text` and `zone` are an untrusted canonical_text() and zone_name(). The error message is
+  /// printable.
+  static Result<Timetable> parse(const std::string& text, const std::string& zone,
+                                 DstRule dst_rule);
 
   /// The earliest scheduled time after `time`.
   std::int64_t first_after(std::int64_t time) const;
@@ -23,9 +25,10 @@ class Timetable {
   std::int64_t last_until(std::int64_t time) const;
 
  private:
-  Timetable(Cron cron, UtcOffset zone) : cron_(std::move(cron)), zone_(std::move(zone)) {}
+  Timetable(const Expression& expression, UtcOffset zone)
+      : expression_(expression), zone_(std::move(zone)) {}
 
-  Cron cron_;
+  Expression expression_;
   UtcOffset zone_;
 };
 

@@ -35,6 +35,21 @@ redis::Command acknowledge_command(const LockKey& key, std::int64_t time) {
                              {"acknowledged", text, text});
 }
 
+redis::Command repeated_start_command(const LockKey& key, std::int64_t time,
+                                      const RepeatedStart& repeat) {
+  const std::string value = std::to_string(repeat.next_due) + " " + repeat.occurrence;
+  return redis::eval_command(scripts::kSetMark, {occurrence_key(key)},
+                             {"repeated", std::to_string(time), value});
+}
+
+std::optional<RepeatedStart> parse_replaced_repeat(const redis::Reply& reply) {
+  if (reply.elements.size() != 2) return std::nullopt;
+  std::string_view value = reply.elements[1].text;
+  const std::optional<std::int64_t> next_due = parse_integer<std::int64_t>(take_field(value, " "));
+  if (!next_due) return std::nullopt;
+  return RepeatedStart{std::string(value), *next_due};
+}
+
 Marks parse_marks(std::string_view text) {
   Marks marks;
   for (std::string_view mark : split_words(text, "\t")) {

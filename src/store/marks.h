@@ -1,10 +1,11 @@
-// Marks are facts on which the due time of a job depends, but which no start records. They are
+// Marks are facts about a job that no start records; most of them affect its due time. They are
 // stored in the occurrence record; lua/lib/marks.lua defines the format. Times are in seconds since
 // the epoch, by the writer's clock.
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "base/strong.h"
@@ -50,6 +51,20 @@ redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
 std::int64_t acknowledged_time(std::int64_t time, std::string_view lock_value);
 /// The command that stores `time` as Marks::acknowledged, if the job has an occurrence record.
 redis::Command acknowledge_command(const LockKey& key, std::int64_t time);
+
+/// The last scheduled occurrence that a host has started more than once.
+struct RepeatedStart {
+  std::string occurrence;
+  /// When the following occurrence is due.
+  std::int64_t next_due = 0;
+};
+
+/// The command that stores `repeat` at `time`, if the job has an occurrence record.
+redis::Command repeated_start_command(const LockKey& key, std::int64_t time,
+                                      const RepeatedStart& repeat);
+/// From its reply, the mark that it has replaced. nullopt after an error, or if there was no
+/// different one.
+std::optional<RepeatedStart> parse_replaced_repeat(const redis::Reply& reply);
 
 /// Parses the marks of a record, with a tab before each. Malformed and unknown ones are skipped.
 Marks parse_marks(std::string_view text);

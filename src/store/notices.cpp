@@ -14,8 +14,8 @@ namespace redlock::store {
 namespace {
 
 /// By Notice::Kind.
-constexpr const char* kKindNames[] = {"held",    "other_schedule", "wrong_clock",
-                                      "dialect", "too_late",       "other"};
+constexpr const char* kKindNames[] = {"held",     "other_schedule", "wrong_clock", "dialect",
+                                      "too_late", "repeated_start", "other"};
 /// The placeholder for an empty field.
 constexpr std::string_view kNone = "-";
 

@@ -26,6 +26,7 @@ struct Notice {
     wrong_clock,     ///< the ID was done before its time, by the run with the token in `detail`
     dialect,         ///< the trigger reads the schedule in `detail` differently
     late,            ///< the duration in `detail` (--max-delay) had passed
+    repeated_start,  ///< the host had already started the ID; `detail` is the schedule
     other,           ///< no occurrence was dropped
   };
 

@@ -20,8 +20,9 @@ std::optional<std::int64_t> parse_stored_number(std::string_view text) {
 
 std::string format_schedule(const StartDetails& details) {
   if (details.schedule.empty()) return "";
-  return fmt::format("schedule={};zone={};due={};next={}", percent_encode(details.schedule, ";[]"),
-                     percent_encode(details.zone, ";[]"), details.due, details.next_due);
+  return fmt::format("schedule={};zone={};due={};next={}{}",
+                     percent_encode(details.schedule, ";[]"), percent_encode(details.zone, ";[]"),
+                     details.due, details.next_due, details.has_systemd_dst ? ";dst=systemd" : "");
 }
 
 std::string with_details(const std::string& token, const StartDetails& details) {
@@ -48,6 +49,7 @@ StartDetails parse_details(std::string_view text) {
     if (name == "zone") details.zone = percent_decode(value);
     if (name == "due") details.due = number.value_or(0);
     if (name == "next") details.next_due = number.value_or(0);
+    if (name == "dst") details.has_systemd_dst = value == "systemd";
     if (name == "offset") details.clock_offset = number;
     if (name == "took") details.took_ms = number;
     if (name == "signal") details.forwarded_signal = parse_integer<int>(value).value_or(0);

@@ -13,12 +13,14 @@ namespace redlock::store {
 /// What an occurrence record stores with a start. Version 1.0.0 stores none of it, and neither does
 /// an archive. Times are in seconds since the epoch.
 struct StartDetails {
-  /// schedule::Cron::text() and schedule::zone_name(); empty without --schedule, or if unknown.
+  /// schedule::canonical_text() and schedule::zone_name(); empty without --schedule, or if unknown.
   std::string schedule = {};
   std::string zone = {};
   /// When the occurrence and the following one are due; 0 without --schedule.
   std::int64_t due = 0;
   std::int64_t next_due = 0;
+  /// The schedule has schedule::DstRule::systemd. Version 1.1.0 ignores this.
+  bool has_systemd_dst = false;
   /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
   std::optional<std::int64_t> clock_offset = {};
   /// Set with the result: core::RunEnd::took in ms, and core::Verdict::forwarded_signal.

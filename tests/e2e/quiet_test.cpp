@@ -248,8 +248,11 @@ TEST_CASE("a terminal shows why a run without -w is still retrying") {
                   .on_terminal(terminal.path())
                   .start();
     std::string shown;
+    run.run_until([&] { return contains(shown += terminal.shown(), " of 10m00s: "); });
+    CHECK(contains(shown, "waiting up to 10m00s for the server"));
+    shown.erase(0, shown.find("waiting for"));
     run.run_until([&] { return contains(shown += terminal.shown(), "of its master"); });
-    CHECK(contains(shown, "waiting for"));
+    CHECK(shown.starts_with("waiting for"));
   }
 }
 

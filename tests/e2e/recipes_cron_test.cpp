@@ -20,9 +20,10 @@ namespace {
 constexpr long kHalfPastTwo = 1'797'474'600;  // 2026-12-17 02:30 UTC
 
 /// $1 is the crontab, $2 the start time, $3 the path of the next_minute library, $4 the crontab's
-/// owner.
+/// owner, $5 the host name.
 constexpr const char* kCron = R"(
 set -e
+hostname "$5"
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /var/spool/cron
 mkdir -m 1730 /var/spool/cron/crontabs
@@ -32,12 +33,16 @@ exec env -i TZ=UTC RR_TIME="$2" LD_PRELOAD="$3" /usr/sbin/cron -f
 )";
 
 /// Starts cron on a simulated host whose clock immediately reaches 02:30. Jobs read the real clock,
-/// so they get `zone` as TZ, which cron itself ignores.
-Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone) {
+/// so they get `zone` as TZ, which cron itself ignores. By default the host has a new name.
+Run start_cron(const Sandbox& sandbox, const std::string& crontab, const std::string& zone,
+               std::string host = "") {
+  static int hosts = 0;
+  if (host.empty()) host = "web" + std::to_string(++hosts);
   const std::string library = "/srv/next_minute.so";  // the sandbox may hide the build directory
   if (!sandbox.exists(library)) sandbox.write(library, read_file(RR_NEXT_MINUTE));
-  return Launch({"unshare", "--mount", "sh", "-c", kCron, "sh", "TZ=" + zone + "\n" + crontab,
-                 std::to_string(kHalfPastTwo - 30), library, sandbox.user()})
+  return Launch({"unshare", "--mount", "--uts", "sh", "-c", kCron, "sh",
+                 "TZ=" + zone + "\n" + crontab, std::to_string(kHalfPastTwo - 30), library,
+                 sandbox.user(), host})
       .under(sandbox.command_prefix())
       .start();
 }
@@ -51,11 +56,11 @@ void wait_for_jobs(Sandbox& sandbox, Run& cron, long long requests) {
   REQUIRE_MESSAGE((finished && !cron.ended()), "cron: " << cron.err());
 }
 
-/// Runs the jobs of `crontab` on one more host, where they send at least `requests` requests.
+/// Runs the jobs of `crontab` on `host` or a new one, where they send at least `requests` requests.
 void run_cron(Sandbox& sandbox, const std::string& crontab, const std::string& zone,
-              long long requests) {
+              long long requests, const std::string& host = "") {
   sandbox.server().reset_counters();
-  Run cron = start_cron(sandbox, crontab, zone);
+  Run cron = start_cron(sandbox, crontab, zone, host);
   wait_for_jobs(sandbox, cron, requests);
 }
 
@@ -86,6 +91,37 @@ TEST_CASE("the introductory crontab runs once each night, and the other host lea
     CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(0));
   }
   CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("three hosts run the introductory job once and without mail after a restart of Redis") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  sandbox.server().stop();
+  const std::string zone = NightlyZones().first_night();
+  const auto start = [&] { return start_cron(sandbox, readme_block(" * * * "), zone); };
+  std::array hosts{start(), start(), start()};
+  for (Run& cron : hosts) REQUIRE(wait_until([&] { return !children_of(cron.pid()).empty(); }));
+  sleep_for(milliseconds(3000));
+  sandbox.server().restart();
+  for (Run& cron : hosts) wait_for_jobs(sandbox, cron, 4);
+  CHECK(sandbox.ran() == "nightly: report\n");
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("a copied line with the same name causes a mail in the second night") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  Sandbox sandbox(kGroupMember);
+  sandbox.install_stub("/srv/report");
+  const std::string original = readme_block(" * * * ");
+  const std::string crontab = original + lines_of(original).back() + "\n";
+  const NightlyZones zones;
+  run_cron(sandbox, crontab, zones.first_night(), 4);
+  CHECK(sandbox.mail() == "");
+  run_cron(sandbox, crontab, zones.second_night(), 5);
+  CHECK(contains(sandbox.mail(), "two jobs share this NAME"));
 }
 
 TEST_CASE("converted lines keep their quotes, % and input, and record a failure in a pipeline") {
@@ -148,7 +184,7 @@ TEST_CASE("polling crontab: later runs are silent, except for one mail if the jo
   sandbox.install_stub("/srv/vacuum");
   const NightlyZones zones;
   const auto poll = [&sandbox](const std::string& zone) {
-    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1);
+    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1, "db");
   };
   poll(zones.first_night());
   poll(zones.first_morning());
@@ -170,7 +206,7 @@ TEST_CASE("polling crontab: one host retries a failed job until it succeeds") {
   sandbox.write("/srv/vacuum", "#!/bin/sh\nprintf x >> tries\n[ $(cat tries) = xx ]\n", 0755);
   const std::string zone = NightlyZones().first_night();
   for (const std::string tries : {"x", "xx", "xx"}) {
-    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1);
+    run_cron(sandbox, recipe_crontab("Catching up"), zone, 1, "db");
     CHECK_SAFETY(sandbox.read("/srv/tries") == tries);
   }
   CHECK(sandbox.mail() == "");

@@ -25,15 +25,16 @@ using ReleasedArgs = std::vector<std::string>;
 
 const std::string kReleasedDirectory = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
 
-enum class Version { format1, format2, format3, current };
+enum class Version { format1, format2, format3, format4, current };
 /// Each released version with the current one, in both orders.
 constexpr std::pair<Version, Version> kPairs[] = {
     {Version::format1, Version::current}, {Version::current, Version::format1},
     {Version::format2, Version::current}, {Version::current, Version::format2},
-    {Version::format3, Version::current}, {Version::current, Version::format3}};
+    {Version::format3, Version::current}, {Version::current, Version::format3},
+    {Version::format4, Version::current}, {Version::current, Version::format4}};
 
 std::string released_directory(Version version) {
-  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/"};
+  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/", "02096af/"};
   return kReleasedDirectory + kCommits[static_cast<int>(version)];
 }
 
@@ -43,7 +44,7 @@ std::string program_of(Version version) {
 
 Requirement has_released() {
   return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
-              exists(program_of(Version::format3)),
+              exists(program_of(Version::format3)) && exists(program_of(Version::format4)),
           "the released versions (scripts/test -R e2e.released builds them in a full clone)"};
 }
 
@@ -318,11 +319,13 @@ ProcessResult run_version(Version version, const Quorum& quorum, const ReleasedA
   return Launch({program_of(version)}).args(quorum.arguments()).args(args).run();
 }
 
-TEST_CASE("version 1.0.0 shares successes and attempts in both directions") {
+TEST_CASE("versions 1.0.0 and 1.1.0 share successes and attempts in both directions") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
     for (const auto& [first, second] : {std::pair(Version::format3, Version::current),
-                                        std::pair(Version::current, Version::format3)}) {
+                                        std::pair(Version::current, Version::format3),
+                                        std::pair(Version::format4, Version::current),
+                                        std::pair(Version::current, Version::format4)}) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -347,7 +350,7 @@ TEST_CASE("version 1.0.0 shares successes and attempts in both directions") {
 TEST_CASE("version 1.0.0 runs a forgotten occurrence again, whichever version has started it") {
   SKIP_UNLESS(has_released());
   for (const std::size_t servers : {1U, 3U}) {
-    for (const Version first : {Version::format3, Version::current}) {
+    for (const Version first : {Version::format3, Version::format4, Version::current}) {
       CAPTURE(servers);
       CAPTURE(static_cast<int>(first));
       const Quorum quorum(servers);
@@ -404,7 +407,7 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   CHECK(contains(once.run("dropped").err, "was skipped"));
   holder.signal(SIGTERM);
   CHECK_EXIT(holder.wait(), exit_with(0));
-  for (const Version old : {Version::format2, Version::format3}) {
+  for (const Version old : {Version::format2, Version::format3, Version::format4}) {
     for (const char* const prefix : {"lock:", ""}) {
       const ProcessResult listing = run_version(old, quorum, {"--history", "--prefix", prefix});
       CHECK_EXIT(listing, exit_with(0));
@@ -467,6 +470,7 @@ TEST_CASE("a job is monitored although 1.0.0 starts and pauses it") {
   const ReleasedArgs line{"-q", "--schedule", "30 2 * * *", "job", "true"};
   CHECK_EXIT(old(line), exit_with(0));
   server.reset_counters();
+  time.host = "web2";
   CHECK_EXIT(time.run(line), exit_with(0));
   CHECK(server.script_calls() == 1);
   CHECK(time.history("job")["due"] == "2030-01-08T02:30:00Z");
@@ -486,6 +490,70 @@ TEST_CASE("a job is monitored although 1.0.0 starts and pauses it") {
   CHECK(time.monitor() == exit_with(1));
   CHECK(contains(old({"--status", "job"}).out, "occurrence '2030-01-08T02:30': done"));
   CHECK(old({"--history"}).err == "");
+}
+
+TEST_CASE(
+    "the archives, schedules, notices and marks of 1.1.0 give the same answers in both versions") {
+  SKIP_UNLESS(has_released());
+  RedisServer server;
+  VirtualTime time(server);
+  const auto old = [&time](const ReleasedArgs& args) {
+    return time.launch(args, program_of(Version::format4)).run();
+  };
+  CHECK_EXIT(old({"--schedule", "30 2 * * *", "job", "true"}), exit_with(0));
+  for (int id = 0; id < 70; ++id)
+    CHECK_EXIT(old({"--once-for", std::to_string(id), "deploy", "true"}), exit_with(0));
+  CHECK_SAFETY(time.run({"--once-for", "0", "deploy", "echo", "again"}).out == "");
+  time.advance_to(VirtualTime::kDay + VirtualTime::kHour);
+  const ReleasedArgs late{"-q", "--schedule", "30 2 * * *", "--max-delay", "1m", "job", "true"};
+  CHECK(contains(old(late).err, "did not start within"));
+  CHECK(time.run(late).err == "");
+  CHECK_EXIT(old({"--pause", "1d", "job"}), exit_with(0));
+  time.advance_to(4 * VirtualTime::kDay + VirtualTime::kHour);
+  const auto theirs = nlohmann::json::parse(old({"--json", "--history", "job"}).out);
+  const nlohmann::json ours = time.history("job");
+  CHECK(ours["due"] == "2030-01-10T02:30:00Z");
+  for (const char* member : {"job_state", "schedule", "due", "next", "missed", "skipped"})
+    CHECK(ours.at(member) == theirs.at(member));
+}
+
+TEST_CASE("released versions share a job with a timer, and ignore its repeated starts") {
+  SKIP_UNLESS(has_released());
+  for (const Version version : {Version::format3, Version::format4}) {
+    RedisServer server;
+    VirtualTime time(server);
+    const auto old = [&](const ReleasedArgs& args) {
+      return time.launch(args, program_of(version)).run();
+    };
+    const ReleasedArgs cron{"-q", "--schedule", "30 2 * * 1-5", "job", "echo", "ran"};
+    const ReleasedArgs timer{"-q", "--schedule", "Mon..Fri 02:30", "job", "echo", "ran"};
+    CHECK(old(cron).out == "ran\n");
+    const ProcessResult first_repeat = time.run(timer);
+    CHECK_SAFETY(first_repeat.out + first_repeat.err == "");
+    time.advance_to(VirtualTime::kDay);
+    CHECK(time.run(timer).out == "ran\n");
+    const ProcessResult skipped = old(cron);
+    CHECK_SAFETY(skipped.out + skipped.err == "");
+    CHECK(contains(time.run(timer).err, "not for the first time"));
+    const ProcessResult history = old({"--history", "job"});
+    CHECK_EXIT(history, exit_with(0));
+    CHECK_FALSE(contains(history.out, "alternate"));
+    if (version == Version::format3) continue;
+    CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(0));
+    time.advance_to(2 * VirtualTime::kDay + VirtualTime::kHour);
+    CHECK_EXIT(old({"--history", "--overdue", "15m"}), exit_with(1));
+  }
+}
+
+TEST_CASE("1.1.0 knows the next time of a calendar expression that it cannot read") {
+  SKIP_UNLESS(has_released());
+  RedisServer server;
+  VirtualTime time(server);
+  CHECK_EXIT(time.run({"--schedule", "Sat *-*-8..14 02:00", "job", "true"}), exit_with(0));
+  const ReleasedArgs check{"--history", "--overdue", "15m"};
+  CHECK_EXIT(time.launch(check, program_of(Version::format4)).run(), exit_with(0));
+  time.advance_to(5 * VirtualTime::kDay);
+  CHECK_EXIT(time.launch(check, program_of(Version::format4)).run(), exit_with(1));
 }
 
 TEST_CASE("the released versions read and extend a history that keeps an old failure") {

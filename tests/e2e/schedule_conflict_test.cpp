@@ -1,13 +1,13 @@
 // One ID that stands for two jobs or for the wrong time is reported instead of skipped silently.
 #include <doctest/doctest.h>
 
-#include <chrono>
 #include <cstdint>
 #include <ctime>
 #include <nlohmann/json.hpp>
 #include <string>
 
 #include "e2e/once_job.h"
+#include "e2e/virtual_time.h"
 #include "support/quorum.h"
 
 TEST_SUITE_BEGIN("schedule_conflict");
@@ -23,8 +23,12 @@ Launch cron(const OnceJob& job, const std::string& schedule, const std::string& 
   return job.launch({"-q", "-E", "0", "--schedule", schedule}, script).env("CRON_TZ", "UTC");
 }
 
+/// A run on a new host, whose clock is ahead.
 Launch ahead(Launch launch, std::int64_t seconds) {
-  return launch.env("LD_PRELOAD", RR_CLOCK_AHEAD).env("RR_AHEAD", std::to_string(seconds));
+  static int hosts = 0;
+  return launch.env("LD_PRELOAD", RR_CLOCK_AHEAD " " RR_HOST_NAME)
+      .env("RR_AHEAD", std::to_string(seconds))
+      .env("RR_HOST_NAME", "web" + std::to_string(++hosts));
 }
 
 Json skipped(const OnceJob& job) {
@@ -113,26 +117,69 @@ TEST_CASE("without the permission for TIME, a clock is compared with that of the
   CHECK(contains(ahead(cron(job, daily()), kDay).run().err, "behind that of this host"));
 }
 
-TEST_CASE("a start that only another scheduler explains is reported, unless the line polls") {
-  using namespace std::chrono;
-  const RedisServer server;
-  const OnceJob job(server);
-  // Debian's cron requires both day fields. 3 January 2026 is a Saturday.
-  const auto output_at = [&job](int day, minutes time) {
-    const sys_seconds when = sys_days(year(2026) / January / day) + time + seconds(10);
-    const std::int64_t offset = when.time_since_epoch().count() - std::time(nullptr);
-    return ahead(cron(job, "30 2 */2 * 6"), offset).run().err;
+TEST_CASE("a start for which only one day field matches is reported, unless the line polls") {
+  RedisServer server;
+  VirtualTime time(server);
+  // Debian's cron requires both day fields. Day 0 is Monday the 7th, and each Pod has its own name.
+  const auto output_on = [&time](int day, const VirtualTime::Args& options = {}) {
+    time.advance_to(day * kDay + 10);
+    time.host = "pod" + std::to_string(day);
+    return time.launch(options).args({"-q", "--schedule", "30 2 */2 * 1", "job", "true"}).run().err;
   };
-  const std::string report = "use '30 2 1-31/2 * 6'";
-  CHECK_FALSE(contains(output_at(3, 2h + 30min), report));
-  CHECK_FALSE(contains(output_at(3, 2h + 45min), report));
-  output_at(5, 2h + 30min);
-  CHECK(contains(output_at(7, 2h + 30min), report));
-  CHECK(skipped(job)[0]["reason"] == "dialect");
-  CHECK_FALSE(contains(output_at(9, 2h), report));
-  CHECK_FALSE(contains(output_at(9, 2h + 30min), report));
-  CHECK(skipped(job)[0]["occurrence"] == "2026-01-07T02:30");
-  CHECK(job.starts() == "2026-01-03T02:30;");
+  const std::string report = "use '30 2 1-31/2 * 1'";
+  CHECK(output_on(0) == "");
+  CHECK(output_on(1) == "");
+  CHECK(contains(output_on(2), report));
+  CHECK(output_on(4, {"--max-delay", "inf"}) == "");
+  CHECK(contains(output_on(6, {"--attempts", "2", "-w", "2h"}), report));
+  const Json history = time.history("job");
+  CHECK(history["runs"].size() == 1);
+  CHECK(history["skipped"].size() == 2);
+  CHECK(history["skipped"][1]["reason"] == "dialect");
+  CHECK(history["skipped"][1]["occurrence"] == "2030-01-09T02:30");
+}
+
+TEST_CASE("hosts with cron and with timers share the occurrences and the schedule of a job") {
+  RedisServer server;
+  VirtualTime time(server);
+  for (int day = 0; day < 4; ++day) {
+    time.advance_to(day * kDay);
+    for (const bool timer : {day % 2 == 0, day % 2 == 1}) {
+      time.host = timer ? "timer" : "cron";
+      const char* const schedule = timer ? "02,14:30" : "30 2/12 * * *";
+      const ProcessResult result = time.run({"-q", "--schedule", schedule, "job", "echo", "ran"});
+      CHECK_SAFETY(result.out == (timer == (day % 2 == 0) ? "ran\n" : ""));
+      CHECK(result.err == "");
+    }
+  }
+  const Json history = time.history("job");
+  CHECK(history["job_state"] == "ok");
+  CHECK_FALSE(history.contains("schedule_problem"));
+}
+
+TEST_CASE("a timer is not overdue for a time that daylight saving skips, or between its days") {
+  RedisServer server;
+  VirtualTime time(server);
+  const auto run = [&time](const char* schedule, const char* name) {
+    CHECK_EXIT(time.run({"--schedule", schedule, name, "true"}), exit_with(0));
+  };
+  // Day 83 is 31 March, on which Berlin has no 02:30.
+  time.advance_to(81 * kDay);
+  run("02:30 Europe/Berlin", "nightly");
+  run("Sat *-*-8..14 04:00", "second_saturday");
+  run("*-*~1 23:00", "last_day");
+  CHECK(time.history("second_saturday")["due"] == "2030-04-13T04:00:00Z");
+  CHECK(time.history("last_day")["due"] == "2030-03-31T23:00:00Z");
+  time.advance_to(82 * kDay + VirtualTime::kHour);
+  // Without --schedule, so that the monitor has to compute the next time.
+  CHECK_EXIT(time.run({"nightly", "true"}), exit_with(0));
+  time.advance_to(83 * kDay + 12 * VirtualTime::kHour);
+  CHECK(time.monitor() == exit_with(0));
+  time.advance_to(84 * kDay);
+  const Json nightly = time.history("nightly");
+  CHECK(nightly["due"] == "2030-04-01T00:30:00Z");
+  CHECK(nightly["missed"][0]["first"] == nightly["due"]);
+  CHECK(time.history("last_day")["job_state"] == "missed");
 }
 
 }  // namespace

@@ -45,13 +45,17 @@ class VirtualTime {
     }
   }
 
+  /// The host name of the following launches.
+  std::string host = "web1";
+
   /// `program` with `args` at the current time, in UTC.
   Launch launch(const Args& args, const std::string& program = binary()) const {
     return Launch({program})
         .args(options_)
         .args(args)
         .env("TZ", "UTC")
-        .env("LD_PRELOAD", RR_CLOCK_AHEAD)
+        .env("LD_PRELOAD", RR_CLOCK_AHEAD " " RR_HOST_NAME)
+        .env("RR_HOST_NAME", host)
         .env("RR_AHEAD", std::to_string(offset_));
   }
   ProcessResult run(const Args& args) const { return launch(args).run(); }

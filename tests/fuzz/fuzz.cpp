@@ -15,8 +15,10 @@
 #include "redis/reply.h"
 #include "redis/server_info.h"
 #include "redis/url.h"
-#include "schedule/dialects.h"
+#include "schedule/canonical_text.h"
+#include "schedule/day_fields.h"
 #include "schedule/occurrence.h"
+#include "schedule/syntax.h"
 #include "schedule/time_zone.h"
 #include "store/history.h"
 #include "store/keys.h"
@@ -88,11 +90,12 @@ void fuzz_names(std::string_view text) {
 /// Four bytes select the time and one transition of the zone; the rest is the expression.
 void fuzz_schedule(std::string_view text) {
   if (text.size() < 4) return;
-  const Result<schedule::Cron> cron = schedule::parse_cron(text.substr(4));
-  if (!cron) {
-    require(is_printable(cron.error().message));
+  const Result<schedule::ParsedSchedule> parsed = schedule::parse_schedule(text.substr(4));
+  if (!parsed) {
+    require(is_printable(parsed.error().message));
     return;
   }
+  const schedule::Expression& expression = parsed.value().expression;
   const auto number = [&](std::size_t i) {
     return std::int64_t{static_cast<unsigned char>(text[i])} - 128;
   };
@@ -102,7 +105,7 @@ void fuzz_schedule(std::string_view text) {
     return number(time < transition ? 2 : 3) * 300;
   };
   const auto at = [&](std::int64_t time) {
-    return schedule::current_occurrence(cron.value(), zone, time - schedule::kLookAheadSeconds);
+    return schedule::current_occurrence(expression, zone, time - schedule::kLookAheadSeconds);
   };
   const schedule::Occurrence current = at(now);
   require(current.due <= now && current.next_due > now);
@@ -110,16 +113,18 @@ void fuzz_schedule(std::string_view text) {
   require(last_second.id == current.id && last_second.next_due == current.next_due);
   require(at(current.next_due).id != current.id);
 
-  const std::string canonical = cron.value().text();
-  const Result<schedule::Cron> copy = schedule::parse_cron(canonical);
-  require(copy.ok() && canonical.size() <= schedule::kMaxCronTextBytes);
-  require(schedule::same_times(copy.value(), cron.value()) && copy.value().text() == canonical);
+  const std::string canonical = schedule::canonical_text(expression);
+  const Result<schedule::ParsedSchedule> stored = schedule::parse_schedule(canonical);
+  require(stored.ok() && canonical.size() <= schedule::kMaxCanonicalTextBytes);
+  schedule::Expression copy = stored.value().expression;
+  copy.dst_rule = expression.dst_rule;
+  require(copy.has_same_times(expression) && schedule::canonical_text(copy) == canonical);
   const schedule::Occurrence same =
-      schedule::current_occurrence(copy.value(), zone, now - schedule::kLookAheadSeconds);
+      schedule::current_occurrence(copy, zone, now - schedule::kLookAheadSeconds);
   require(same.id == current.id && same.next_due == current.next_due);
 
-  const schedule::DialectCheck check = schedule::check_dialects(cron.value(), zone, now);
-  if (check.start) require(!check.is_unexplained && is_printable(check.start->explanation));
+  if (const auto found = schedule::find_either_day_time(expression, zone, now))
+    require(found->due > current.due && schedule::parse_schedule(found->portable_text).ok());
 }
 
 void fuzz_record(std::string_view text) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "sim/run_until.h"
 
@@ -119,7 +120,7 @@ class ScheduledFleet {
     expected_[(*idle)->run_id()] = static_cast<std::size_t>(next - due.begin() - 1);
   }
 
-  const schedule::Cron cron_;
+  const schedule::Expression cron_;
   const schedule::UtcOffset zone_ =
       schedule::time_zone(nullptr, "CET-1CEST,M3.5.0,M10.5.0/3").value();
   std::vector<Duration> skews_;

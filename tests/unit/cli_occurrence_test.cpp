@@ -23,6 +23,8 @@ TEST_CASE("invalid occurrence options are usage errors that name the cause") {
       {{"--schedule", "0 30 2 * * *"}, "fields"},
       {{"--schedule", "@reboot"}, "@reboot"},
       {{"--schedule", "0 0 30 2 *"}, "never"},
+      {{"--schedule", "daily Mars/Olympus"}, "unknown time zone 'Mars/Olympus'"},
+      {{"--schedule", "Sun *-03~7/1 02:30 Europe/Berlin"}, "skips every scheduled time"},
       {{"--schedule", "@daily", "--once-for", "x"}, "mutually exclusive"},
       {{"--schedule", "@daily", "--slots", "2"}, "--slots"},
       {{"--attempts", "2"}, "requires --schedule or --once-for"},
@@ -84,6 +86,17 @@ TEST_CASE("the wait ends when the next occurrence is due") {
   CHECK(resolved(Duration::seconds(60)).wait == Duration::seconds(60));
   CHECK(resolved(Duration::infinite()).wait == Duration::milliseconds(3'599'750));
   CHECK(resolved(Duration::infinite()).occurrence.limits_wait);
+}
+
+TEST_CASE("the zone of a calendar expression overrides the environment") {
+  variables = {{"CRON_TZ", "Asia/Tokyo"}};
+  for (const auto& [text, due] : {std::pair("daily America/Lima", 5), {"daily", 15}}) {
+    Settings settings;
+    settings.schedule = text;
+    resolve_occurrence(settings, fake_getenv, 86'400'000);
+    CHECK(settings.lock.occurrence.details.due == due * 3600);
+    CHECK(settings.lock.occurrence.details.zone == (due == 5 ? "America/Lima" : "Asia/Tokyo"));
+  }
 }
 
 /// The outage limit in seconds of a run that starts `delay` seconds after midnight.

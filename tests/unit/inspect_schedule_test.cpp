@@ -8,6 +8,8 @@
 
 #include "inspect/job_state.h"
 #include "inspect/missed_times.h"
+#include "schedule/canonical_text.h"
+#include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "unit/stored_job.h"
 
@@ -65,14 +67,15 @@ class Nightly {
   }
 
   StoredRun run_at(Time start, Time took, RunState result = RunState::success) {
-    const schedule::Cron cron = schedule::parse_cron(expression).value();
+    const schedule::Expression cron = schedule::parse_cron(expression).value();
     const schedule::Occurrence occurrence =
         schedule::current_occurrence(cron, schedule::shared_zone(zone).value(), start + skew);
     StoredRun run = manual_run(start, took);
     run.occurrence = occurrence.id;
     run.result = result;
     if (!is_old_version)
-      run.details = {cron.text(), stored_zone.value_or(zone), occurrence.due, occurrence.next_due};
+      run.details = {schedule::canonical_text(cron), stored_zone.value_or(zone), occurrence.due,
+                     occurrence.next_due};
     return run;
   }
 

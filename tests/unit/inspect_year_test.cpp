@@ -15,6 +15,8 @@
 #include <vector>
 
 #include "inspect/job_state.h"
+#include "schedule/canonical_text.h"
+#include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "support/seed.h"
 #include "support/test_size.h"
@@ -139,7 +141,7 @@ class Plan {
  public:
   Plan(const char* expression, const char* zone)
       : cron_(schedule::parse_cron(expression).value()),
-        text_(cron_.text()),
+        text_(schedule::canonical_text(cron_)),
         zone_name_(zone),
         zone_(schedule::shared_zone(zone).value()) {}
 
@@ -156,7 +158,7 @@ class Plan {
   bool has_transition(Time from, Time until) const { return zone_(from) != zone_(until); }
 
  private:
-  schedule::Cron cron_;
+  schedule::Expression cron_;
   std::string text_;
   std::string zone_name_;
   schedule::UtcOffset zone_;

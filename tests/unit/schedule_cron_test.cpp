@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "schedule/cron.h"
+#include "schedule/syntax.h"
 #include "support/text.h"
 #include "unit/civil_time.h"
 
@@ -14,7 +15,7 @@ namespace {
 /// Checks the first matches after Friday 2026-12-25T12:00, in both directions.
 void check_matches(const std::string& text, const std::vector<std::string>& expected) {
   CAPTURE(text);
-  const Result<Cron> cron = parse_cron(text);
+  const Result<Expression> cron = parse_cron(text);
   REQUIRE_MESSAGE(cron.ok(), cron.error().message);
   CivilTime time(std::chrono::seconds(test::parse_utc("2026-12-25T12:00")));
   for (const std::string& match : expected) {
@@ -27,7 +28,7 @@ void check_matches(const std::string& text, const std::vector<std::string>& expe
 
 void check_cron_error(const std::string& text, const std::string& expected) {
   CAPTURE(text);
-  const Result<Cron> cron = parse_cron(text);
+  const Result<ParsedSchedule> cron = parse_schedule(text);
   REQUIRE_FALSE(cron.ok());
   CHECK_MESSAGE(test::contains(cron.error().message, expected), cron.error().message);
 }
@@ -142,8 +143,6 @@ TEST_CASE("the syntax of other schedulers is identified") {
   for (const std::string minute : {"H", "H/15", "H(0-29)"})
     check_cron_error(minute + " * * * *", "Jenkins syntax");
   for (const char* text : {"~ * * * *", "0~30 2 * * *"}) check_cron_error(text, "random value");
-  for (const char* text : {"daily", "Mon..Fri *-*-* 02:30:00", "*:0/15", "*-*-01"})
-    check_cron_error(text, "systemd OnCalendar syntax");
 }
 
 }  // namespace

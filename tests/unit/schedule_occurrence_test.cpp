@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "unit/civil_time.h"
 
@@ -46,7 +47,7 @@ TEST_CASE("an ID is in local time unless every hour matches") {
 }
 
 TEST_CASE("a start up to five seconds early belongs to the next occurrence") {
-  const Cron cron = parse_cron("30 2 * * *").value();
+  const Expression cron = parse_cron("30 2 * * *").value();
   const std::int64_t due = test::parse_utc("2024-12-25T02:30");
   const Occurrence previous = current_occurrence(cron, required_zone("UTC"), due - 6);
   CHECK(previous.id == "2024-12-24T02:30");
@@ -176,7 +177,7 @@ std::vector<OracleLog> run_oracle(const UtcOffset& zone, std::int64_t begin, std
 /// Compares both ends of each interval and samples in between, more densely near a transition.
 void compare_with_oracle(const OracleLog& log, const UtcOffset& zone) {
   CAPTURE(log.schedule.text);
-  const Cron cron = parse_cron(log.schedule.text).value();
+  const Expression cron = parse_cron(log.schedule.text).value();
   REQUIRE(log.ids.size() >= 4);
   CHECK(std::set(log.ids.begin(), log.ids.end()).size() == log.ids.size());
   for (std::size_t i = 0; i + 1 < log.due.size(); ++i) {

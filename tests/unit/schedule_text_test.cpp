@@ -6,28 +6,29 @@
 #include <random>
 #include <string>
 
+#include "schedule/canonical_text.h"
 #include "schedule/cron.h"
 
 namespace redlock::schedule {
 namespace {
 
-std::string canonical_text(const std::string& text) {
-  return parse_cron(text).value().text();
+std::string text_of(const std::string& text) {
+  return canonical_text(parse_cron(text).value());
 }
 
 bool has_same_times(const std::string& a, const std::string& b) {
-  return same_times(parse_cron(a).value(), parse_cron(b).value());
+  return parse_cron(a).value().has_same_times(parse_cron(b).value());
 }
 
-void check_text_round_trip(const Cron& cron) {
-  const std::string text = cron.text();
+void check_text_round_trip(const Expression& cron) {
+  const std::string text = canonical_text(cron);
   CAPTURE(text);
-  REQUIRE(text.size() <= kMaxCronTextBytes);
+  REQUIRE(text.size() <= kMaxCanonicalTextBytes);
   REQUIRE(text.find_first_not_of("0123456789*,-/ ") == std::string::npos);
-  const Result<Cron> copy = parse_cron(text);
+  const Result<Expression> copy = parse_cron(text);
   REQUIRE(copy.ok());
-  REQUIRE(same_times(copy.value(), cron));
-  REQUIRE(copy.value().text() == text);
+  REQUIRE(copy.value().has_same_times(cron));
+  REQUIRE(canonical_text(copy.value()) == text);
   if (!cron.matches_every_hour()) REQUIRE(copy.value().has_fixed_time() == cron.has_fixed_time());
 }
 
@@ -58,22 +59,22 @@ TEST_CASE("the canonical text of a common schedule is its usual spelling") {
        {"30 2 * * *", "*/5 * * * *", "0 9 * * 1-5", "* * * * *", "0 */2 * * *", "0 0 1,15 * *",
         "0 0 * * 0,6", "*/15 9-17 * * 1-5", "0 0 1 */3 *", "0 0 */2 * *", "30 2 */2 * 6",
         "30 2 1-31/2 * 6", "0 0 1-7 * */7", "5-50/15 * * * *", "0 9,12,15 * * *", "5/15 2 * * *"})
-    CHECK(canonical_text(text) == text);
+    CHECK(text_of(text) == text);
 }
 
 TEST_CASE("the canonical text does not depend on the spelling") {
   for (const char* text : {"@daily", " 00\t0 1-31 JAN-dec *", "0 0 ? * 0-7", "0 0 1-31 * mon"})
-    CHECK(canonical_text(text) == "0 0 * * *");
-  CHECK(canonical_text("30,0 0-23 * * *") == "*/30 * * * *");
-  CHECK(canonical_text("0 0/3 ? * fri,MON-thu") == "0 */3 * * 1-5");
-  CHECK(canonical_text("0 0 ?/2 * 7") == "0 0 1-31/2 * 0");
+    CHECK(text_of(text) == "0 0 * * *");
+  CHECK(text_of("30,0 0-23 * * *") == "*/30 * * * *");
+  CHECK(text_of("0 0/3 ? * fri,MON-thu") == "0 */3 * * 1-5");
+  CHECK(text_of("0 0 ?/2 * 7") == "0 0 1-31/2 * 0");
 }
 
 TEST_CASE("the canonical text preserves whether a repeated local time is due again") {
-  CHECK(canonical_text("0,30 2 * * *") == "0,30 2 * * *");
-  CHECK(canonical_text("*/30 2 * * *") == "*/30 2 * * *");
-  CHECK(canonical_text("0 0-23/2 * * *") == "0 0-22/2 * * *");
-  CHECK(canonical_text("*/60 2 */2 * 6") == "*/60 2 */2 * 6");
+  CHECK(text_of("0,30 2 * * *") == "0,30 2 * * *");
+  CHECK(text_of("*/30 2 * * *") == "*/30 2 * * *");
+  CHECK(text_of("0 0-23/2 * * *") == "0 0-22/2 * * *");
+  CHECK(text_of("*/60 2 */2 * 6") == "*/60 2 */2 * 6");
 }
 
 TEST_CASE("the canonical text of a random schedule has the same meaning") {
@@ -82,7 +83,7 @@ TEST_CASE("the canonical text of a random schedule has the same meaning") {
     std::string text;
     for (const FieldSyntax& syntax : kFieldSyntax) text += random_cron_field(random, syntax) + " ";
     CAPTURE(text);
-    if (const Result<Cron> cron = parse_cron(text)) check_text_round_trip(cron.value());
+    if (const Result<Expression> cron = parse_cron(text)) check_text_round_trip(cron.value());
   }
 }
 

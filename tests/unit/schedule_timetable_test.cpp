@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "schedule/canonical_text.h"
+#include "schedule/cron.h"
 #include "schedule/occurrence.h"
 #include "schedule/timetable.h"
 #include "unit/civil_time.h"
@@ -44,8 +46,9 @@ TEST_CASE("a timetable has the times of current_occurrence() around a transition
       CAPTURE(std::string(transition.first));
       CAPTURE(std::string(expression));
       const UtcOffset host = time_zone(transition.first, nullptr).value();
-      const Cron cron = parse_cron(expression).value();
-      const Timetable times = Timetable::parse(cron.text(), transition.first).value();
+      const Expression cron = parse_cron(expression).value();
+      const Timetable times =
+          Timetable::parse(canonical_text(cron), transition.first, DstRule::cron).value();
       std::int64_t time = test::parse_utc(transition.second) - 7200;
       for (int i = 0; i < 6; ++i) {
         const Occurrence expected = current_occurrence(cron, host, time);
@@ -61,7 +64,7 @@ TEST_CASE("a timetable has the times of current_occurrence() around a transition
 
 TEST_CASE("a timetable accepts any time") {
   using Limits = std::numeric_limits<std::int64_t>;
-  const Timetable times = Timetable::parse("0 0 29 2 *", "Europe/Berlin").value();
+  const Timetable times = Timetable::parse("0 0 29 2 *", "Europe/Berlin", DstRule::cron).value();
   for (const std::int64_t time : {Limits::min(), Limits::max()})
     CHECK(times.last_until(time) < times.first_after(time));
 }
@@ -75,7 +78,8 @@ TEST_CASE("a stored zone cannot name a file outside of tzdata") {
 }
 
 TEST_CASE("an unreadable schedule is a printable error") {
-  CHECK(Timetable::parse("0 2 * * \x1b", "UTC").error().message.find('\x1b') == std::string::npos);
+  CHECK(Timetable::parse("0 2 * * \x1b", "UTC", DstRule::cron).error().message.find('\x1b') ==
+        std::string::npos);
 }
 
 }  // namespace

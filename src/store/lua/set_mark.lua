@@ -1,4 +1,5 @@
--- Stores a mark, if the job has a valid occurrence record. Returns an error or {OK}.
+-- Stores a mark, if the job has a valid occurrence record. Returns an error, {OK}, or
+-- {OK, VALUE} if the mark had another value before.
 --#include lib/common.lua
 --#include lib/record.lua
 --#include lib/marks.lua
@@ -10,9 +11,10 @@ local VALUE = ARGV[3]
 
 local text = redis.pcall('GET', RECORD_KEY)
 if is_error(text) and not is_wrong_type(text) then return text end
-text = text and with_mark(text, NAME, TIME, VALUE)
 if not text then return {OK} end
+local record, previous = with_mark(text, NAME, TIME, VALUE)
+if not record then return {OK} end
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
 redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
-redis.call('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS)
-return {OK}
+redis.call('SET', RECORD_KEY, record, 'PX', RECORD_TTL_MS)
+return {OK, previous}

@@ -1,0 +1,33 @@
+#include "schedule/day_fields.h"
+
+#include "schedule/canonical_text.h"
+#include "schedule/occurrence.h"
+
+namespace redlock::schedule {
+namespace {
+
+/// The time that a scheduler may take to start a job, such as a Pod.
+constexpr std::int64_t kStartDelaySeconds = 120;
+
+}  // namespace
+
+std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
+                                                  const UtcOffset& utc_offset, std::int64_t now) {
+  // Only systemd reads a calendar expression.
+  if (expression.dst_rule != DstRule::cron || !expression.requires_both_day_fields())
+    return std::nullopt;
+  Fields fields = expression.fields();
+  for (const FieldIndex i : {kDayField, kWeekdayField}) {
+    // With a plain `*`, every scheduler goes by the other field.
+    if (fields[i].is_wildcard && fields[i].values == kFieldSyntax[i].all_values())
+      return std::nullopt;
+    fields[i].is_wildcard = false;
+  }
+  const Expression either = Expression::from_fields(fields).value();
+  const Occurrence theirs = current_occurrence(either, utc_offset, now);
+  const bool is_additional = theirs.due > current_occurrence(expression, utc_offset, now).due;
+  if (!is_additional || now - theirs.due > kStartDelaySeconds) return std::nullopt;
+  return EitherDayTime{theirs.id, theirs.due, canonical_text(either)};
+}
+
+}  // namespace redlock::schedule

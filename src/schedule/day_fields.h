@@ -1,0 +1,31 @@
+// Detects a start by a scheduler that combines the day fields differently. For `30 2 */2 * 6`,
+// cron(8) requires both fields to match, whereas Kubernetes starts the job if either does. Each Pod
+// has a new host name, so those additional starts are not found as repeated starts of one host.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "schedule/expression.h"
+#include "schedule/time_zone.h"
+
+namespace redlock::schedule {
+
+/// A time at which only one of the day fields matches.
+struct EitherDayTime {
+  /// Its occurrence ID under `portable_text`.
+  std::string id;
+  /// In Unix seconds.
+  std::int64_t due = 0;
+  /// An expression that matches if either day field does, in every scheduler.
+  std::string portable_text;
+};
+
+/// The time of that kind for which a run starts at `now`, in Unix seconds: from kLookAheadSeconds
+/// before it to two minutes after it. Always nullopt if schedulers agree about `expression`; then
+/// `utc_offset` is not called.
+std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
+                                                  const UtcOffset& utc_offset, std::int64_t now);
+
+}  // namespace redlock::schedule

@@ -1,0 +1,41 @@
+#include "schedule/syntax.h"
+
+#include <vector>
+
+#include "base/text.h"
+#include "schedule/calendar.h"
+#include "schedule/cron.h"
+
+namespace redlock::schedule {
+namespace {
+
+/// True for every valid calendar expression. For other texts, it only selects the error message.
+bool resembles_calendar(std::string_view text) {
+  const std::vector<std::string_view> words = split_words(text);
+  if (words.empty() || words[0].starts_with('@') || words[0].find("TZ=") != std::string_view::npos)
+    return false;
+  if (text.find(':') != std::string_view::npos) return true;
+  if (is_letter(words[0].front())) return words.size() < kFieldCount;
+  return words.size() <= 2 && words[0].find_first_of("-~") != std::string_view::npos;
+}
+
+}  // namespace
+
+Result<ParsedSchedule> parse_schedule(std::string_view text) {
+  const Result<Expression> cron = parse_cron(text);
+  if (cron) return ParsedSchedule{cron.value()};
+  if (resembles_calendar(text)) return parse_calendar(text);
+  return cron.error();
+}
+
+Comparison compare_schedules(std::string_view a, std::string_view b) {
+  if (a == b) return Comparison::same_times;
+  const Result<ParsedSchedule> first = parse_schedule(a);
+  const Result<ParsedSchedule> second = parse_schedule(b);
+  if (!first || !second) return Comparison::unknown;
+  return first.value().expression.has_same_times(second.value().expression)
+             ? Comparison::same_times
+             : Comparison::different_times;
+}
+
+}  // namespace redlock::schedule
