@@ -60,18 +60,21 @@ void install_report(const Sandbox& sandbox, const std::string& script) {
   if (sandbox.user() != "root") write_files(sandbox, timer.user_drop_in);
 }
 
-void set_report_zone(const Sandbox& sandbox, const std::string& zone) {
-  sandbox.write(drop_in_path(kReportService, "zone"),
-                "[Service]\nEnvironment=CRON_TZ=" + zone + "\n");
+void set_zone(const Sandbox& sandbox, const std::string& unit, const std::string& zone) {
+  sandbox.write(drop_in_path(unit, "zone"), "[Service]\nEnvironment=CRON_TZ=" + zone + "\n");
 }
 
-/// Gives the host private Persistent= state, in which the timer last triggered three days ago.
-void simulate_downtime(const SystemdHost& host) {
+void set_report_zone(const Sandbox& sandbox, const std::string& zone) {
+  set_zone(sandbox, kReportService, zone);
+}
+
+/// Gives the host private Persistent= state, in which `timer` last triggered a week ago.
+void simulate_downtime(const SystemdHost& host, const std::string& timer) {
   const ProcessResult result =
       host.shell(
               "mount -t tmpfs tmpfs /var/lib/systemd && mkdir /var/lib/systemd/timers && "
-              "touch -d '3 days ago' /var/lib/systemd/timers/stamp-" +
-              kReportTimer)
+              "touch -d '7 days ago' /var/lib/systemd/timers/stamp-" +
+              timer)
           .run();
   REQUIRE_MESSAGE(result.termination == exit_with(0), result.err);
 }
@@ -102,7 +105,7 @@ TEST_CASE("systemd timer: three hosts run each night's job once, despite catch-u
   const SystemdHost late(sandbox);
   CHECK(unit_diagnostics(first, kReportService) == "");
   CHECK(unit_diagnostics(first, kReportTimer) == "");
-  for (const SystemdHost* host : {&first, &second, &late}) simulate_downtime(*host);
+  for (const SystemdHost* host : {&first, &second, &late}) simulate_downtime(*host, kReportTimer);
 
   // All hosts have missed the trigger. Two catch up together.
   for (const SystemdHost* host : {&first, &second}) {
@@ -213,6 +216,10 @@ TEST_CASE("systemd timer: the unit fails if the job exits 75 or the server is do
   CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
   CHECK(host.property(kReportService, "ExecMainStatus") == "75");
   sandbox.server().stop();
+  sandbox.write(
+      drop_in_path(kReportService, "z-timeout"),
+      "[Service]\nEnvironment=\"REDLOCK_OPTIONS=--schedule daily --connect-timeout 1s\"\n");
+  host.systemctl("daemon-reload");
   CHECK(host.shell("systemctl start " + kReportService).run().termination == exit_with(1));
   CHECK(host.property(kReportService, "ExecMainStatus") == "69");
 }
@@ -233,6 +240,113 @@ TEST_CASE("systemd timer: the job does not run if the server setting is malforme
   CHECK(sandbox.ran() == "");
 }
 
+const std::string kCleanupService = "app-cleanup.service";
+
+/// The units of the recipe for an existing timer, with its drop-in. The job fails while /srv/broken
+/// exists.
+class CleanupTimer {
+ public:
+  CleanupTimer() {
+    set_zone(sandbox, kCleanupService, NightlyZones().first_morning());
+    for (const auto& [path, content] : files_in(blocks.at(0)))
+      sandbox.write("/usr/local" + path.substr(std::string("/usr").size()), content);
+    write_files(sandbox, blocks.at(1));
+    for (const std::string program : {"prepare", "cleanup", "notify"}) {
+      sandbox.write("/usr/local/bin/" + program,
+                    "#!/bin/sh\necho $(id -un): ${0##*/} $* >> /srv/log\n[ ! -e /srv/broken ]\n",
+                    0755);
+    }
+  }
+
+  /// Adds `lines` to the section [Service] of the drop-in.
+  void add(const std::string& lines) const {
+    const auto [path, content] = files_in(blocks.at(1)).at(0);
+    sandbox.write(path, content + "\n" + lines);
+  }
+
+  const std::vector<std::string> blocks = recipe("Existing systemd timer");
+  Sandbox sandbox{"root"};
+};
+
+TEST_CASE("existing timer: three hosts catch up once, after the server has returned") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  CleanupTimer timer;
+  Sandbox& sandbox = timer.sandbox;
+  timer.add("ExecStopPost=sh -c 'printenv SERVICE_RESULT >> /srv/results'\n");
+  sandbox.write(drop_in_path("app-cleanup.timer", "delay"),
+                "[Timer]\nRandomizedDelaySec=500ms\nAccuracySec=1ms\n");
+  const SystemdHost hosts[] = {SystemdHost(sandbox), SystemdHost(sandbox), SystemdHost(sandbox)};
+  CHECK(unit_diagnostics(hosts[0], kCleanupService) == "");
+  sandbox.server().stop();
+  for (const SystemdHost& host : hosts) {
+    simulate_downtime(host, "app-cleanup.timer");
+    host.systemctl("start app-cleanup.timer");
+    host.wait_for(kCleanupService, "ActiveState", "activating");
+  }
+  sleep_for(milliseconds(2000));
+  sandbox.server().restart();
+  wait_for_report_results(sandbox, 3);
+  CHECK_SAFETY(sandbox.read("/srv/log") == "daemon: cleanup --expired\n");
+}
+
+TEST_CASE("existing timer: several Exec lines run on one host, and a failure is overdue") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  CleanupTimer timer;
+  Sandbox& sandbox = timer.sandbox;
+  sandbox.write(drop_in_path(kCleanupService, "hooks"),
+                "[Service]\nExecStartPre=prepare\nExecStartPost=notify\n");
+  timer.add(timer.blocks.at(2));
+  const SystemdHost first(sandbox);
+  const SystemdHost second(sandbox);
+  first.systemctl("start app-cleanup");
+  second.systemctl("start app-cleanup");
+  CHECK_SAFETY(sandbox.read("/srv/log") ==
+               "daemon: prepare\ndaemon: cleanup --expired\ndaemon: notify\n");
+  const Launch monitor = sandbox.shell("redlock-run --history --overdue 0");
+  CHECK_EXIT(monitor.run(), exit_with(0));
+
+  CHECK_EXIT(sandbox.shell("redlock-run --yes --forget app-cleanup").run(), exit_with(0));
+  sandbox.write("/srv/broken", "");
+  CHECK_EXIT(first.shell("systemctl start app-cleanup").run(), exit_with(1));
+  CHECK(contains(monitor.run().out, "app-cleanup: overdue"));
+}
+
+/// Waits until `unit` has failed for good, after three attempts and no others.
+void check_failed_after_retries(const Sandbox& sandbox, const std::string& unit) {
+  sandbox.write(drop_in_path(unit, "z-quick"), "[Service]\nRestartSec=100ms\n");
+  const SystemdHost hosts[] = {SystemdHost(sandbox), SystemdHost(sandbox)};
+  for (const SystemdHost& host : hosts) host.systemctl("start --no-block " + unit);
+  for (const SystemdHost& host : hosts) {
+    host.wait_for(unit, "ExecMainStatus", "75");
+    host.wait_for(unit, "ActiveState", "failed");
+  }
+  CHECK_SAFETY(lines_of(sandbox.read("/srv/log")).size() == 3);
+}
+
+TEST_CASE("existing timer: with retries, the units stay failed after the last attempt") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  const CleanupTimer timer;
+  timer.add(timer.blocks.at(3));
+  timer.sandbox.write("/srv/broken", "");
+  check_failed_after_retries(timer.sandbox, kCleanupService);
+}
+
+TEST_CASE("systemd timer: with retries, the units stay failed after the last attempt") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("systemctl", "systemd"));
+  Sandbox sandbox("root");
+  install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/log\nexit 1\n");
+  std::string files = TimerRecipe().drop_ins;
+  files.insert(files.rfind('"'), " -E 75 --attempts 3 -w 2h");
+  const std::string retries = recipe("Existing systemd timer").at(3);
+  write_files(sandbox, files + retries.substr(retries.find("Restart=")));
+  set_report_zone(sandbox, NightlyZones().first_night());
+  check_failed_after_retries(sandbox, kReportService);
+}
+
 TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
@@ -240,7 +354,9 @@ TEST_CASE("ExecCondition: a third-party unit with its own user runs on only one 
   sandbox.install_stub("/usr/local/bin/cleanup");
   sandbox.write("/usr/local/lib/systemd/system/app-cleanup.service",
                 "[Service]\nType=oneshot\nUser=daemon\nExecStart=/usr/local/bin/cleanup\n");
-  write_files(sandbox, recipe("Existing systemd unit")[0]);
+  sandbox.write(drop_in_path("app-cleanup.service", "one-host"),
+                "[Service]\nSupplementaryGroups=redlock\n"
+                "ExecCondition=redlock-run --once-per 1h app-cleanup -- true\n");
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   CHECK(unit_diagnostics(first, "app-cleanup.service") == "");

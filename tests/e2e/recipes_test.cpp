@@ -26,7 +26,7 @@ TEST_CASE("every recipe has a test") {
       // recipes_cron_test.cpp
       "Healthchecks and other ping services",
       // recipes_systemd_test.cpp
-      "systemd timer", "Existing systemd unit", "Leader election",
+      "Existing systemd timer", "systemd timer", "Leader election",
       // recipes_script_test.cpp
       "Locking a whole script", "Locking part of a script",
       // recipes_ci_test.cpp

@@ -23,7 +23,7 @@ Run boot(const Sandbox& sandbox, const TestCgroup& group) {
     sandbox.write("/etc/systemd/system/" + std::string(target) + ".target", "[Unit]\n");
   }
   return Launch({"unshare", "--pid", "--fork", "--kill-child", "--mount", "--mount-proc",
-                 "--cgroup", "sh", "-c", kBoot, "sh", kUnitPath})
+                 "--cgroup", "--uts", "sh", "-c", kBoot, "sh", kUnitPath})
       .under(sandbox.command_prefix())
       .under(group.command_prefix())
       .start();
@@ -45,11 +45,12 @@ SystemdHost::SystemdHost(const Sandbox& sandbox)
             shell("systemctl is-active default.target").run().termination == exit_with(0));
   });
   REQUIRE_MESSAGE((up && !run_.ended()), "systemd did not start: " << run_.out() << run_.err());
+  CHECK_EXIT(shell("hostname host" + std::to_string(init_)).run(), exit_with(0));
 }
 
 std::vector<std::string> SystemdHost::command_prefix() const {
-  return {"nsenter", "-t",    std::to_string(init_), "--net", "--mount",
-          "--root",  "--pid", "--wdns=/srv"};
+  return {"nsenter", "-t",    std::to_string(init_), "--net", "--mount", "--root",
+          "--pid",   "--uts", "--wdns=/srv"};
 }
 
 Launch SystemdHost::shell(const std::string& script) const {

@@ -10,8 +10,8 @@
 
 namespace redlock::test {
 
-/// Runs the installed systemd as init, with stubs for the standard targets and the units in
-/// /etc/systemd/system and /usr/local/lib/systemd/system.
+/// Runs the installed systemd as init under a host name of its own, with stubs for the standard
+/// targets and the units in /etc/systemd/system and /usr/local/lib/systemd/system.
 class SystemdHost {
  public:
   explicit SystemdHost(const Sandbox& sandbox);
