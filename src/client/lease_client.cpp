@@ -62,6 +62,12 @@ bool needs_replication(const core::Request& request, core::ReplyCode code) {
   return executed && request.end && request.start && request.end->verdict.is_success();
 }
 
+/// Whether the request maintains a granted lease, or records the end of its run.
+bool serves_lease(const core::Request& request) {
+  return request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal ||
+         request.end;
+}
+
 }  // namespace
 
 LeaseClient::LeaseClient(Url url, redis::SentinelCredentials sentinel_credentials,
@@ -452,8 +458,8 @@ void LeaseClient::on_ready() {
   sentinels_.start(timeouts_.connect, required_sentinels());
 }
 
-/// Tries the next candidate. If a failover is possible, discovery repeats until the deadline. An
-/// acquire fails instead, because the lease retries it with a growing backoff.
+/// Tries the next candidate. If a failover is possible and a lease depends on the result, discovery
+/// repeats until the deadline. Other requests fail, and the lease retries them with a backoff.
 void LeaseClient::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
   const bool permanent = !failure.is_retryable();
@@ -466,7 +472,9 @@ void LeaseClient::on_connect_failed(Failure failure) {
   if (!redirected_.empty() && unreachable_.reason.empty()) unreachable_ = failure;
   if (failure_.reason.empty()) failure_ = std::move(failure);
   const TimePoint now = os::EventLoop::now();
-  const bool repeats = !permanent && !no_failover && !wants_new_lock();
+  const bool is_urgent =
+      std::ranges::any_of(waiting_, serves_lease) || std::ranges::any_of(redirected_, serves_lease);
+  const bool repeats = !permanent && !no_failover && is_urgent;
   if (now >= deadline_ || (candidates_.empty() && !repeats)) return fail_all(failure_);
   session_.reset();
   sentinels_.stop();

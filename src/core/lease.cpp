@@ -208,6 +208,7 @@ void Lease::on(const Tick&) {
     case State::backing_off:
       if (phase_end_ <= now_) {
         if (give_up_at_ <= now_) return finish_rollback();
+        if (has_seen_outage_) repeat_releases();
         begin_attempt();
       } else {
         send_due_releases();

@@ -276,6 +276,8 @@ class Lease {
   TimePoint attempt_deadline() const;
   /// Whether the replies prove that the occurrence has used up --attempts (core/exhaustion.h).
   bool is_exhausted() const;
+  /// Whether a start of another run has no result, but may still be cancelled or completed.
+  bool awaits_unfinished_start() const;
   /// Whether the current attempt began late, so that it only reads.
   bool is_late_attempt() const { return attempt_began_ >= late_at_; }
   /// Whether a late attempt has had the replies with which a timely one would have won the vote.
@@ -303,6 +305,9 @@ class Lease {
   void start_budget();
   /// The end of LeaseConfig::outage_limit.
   TimePoint outage_deadline() const { return began_at_ + config_.outage_limit; }
+  /// Whether this run has waited for its servers, and the outage limit has not ended. Other runs
+  /// may then still be waiting, with a key or a start from a request whose reply was lost.
+  bool is_after_outage() const { return has_seen_outage_ && now_ < outage_deadline(); }
   /// After --wait has ended without a result: continues until the outage limit, like a run without
   /// --wait.
   void continue_without_wait();
@@ -323,7 +328,7 @@ class Lease {
   bool wins_tie() const;
   /// The delay before the next attempt if no notification arrives. It grows with each call.
   Duration next_backoff();
-  /// The minimum delay before an attempt or a release is repeated while waits_for_servers().
+  /// The minimum of that delay while is_after_outage().
   Duration outage_backoff() const;
 
   // Between two attempts (lease_wait.cpp).
@@ -402,6 +407,8 @@ class Lease {
   void begin_releases(TimePoint end, Duration linger);
   /// Sends or repeats the release on each server that needs one and has not refused it.
   void send_due_releases();
+  /// Repeats the releases that have failed during an outage. The next acquires wait for them.
+  void repeat_releases();
   /// Whether the server may have our key, has a pending request that sets it, still needs the run's
   /// result, or has a wait queue entry to remove.
   bool needs_release(const ServerState& server) const;
@@ -482,6 +489,7 @@ class Lease {
 
   // Retry policy.
   TimePoint began_at_ = TimePoint::past();  ///< the time of Begin
+  bool has_seen_outage_ = false;            ///< see is_after_outage()
   /// Whether the run waits for another holder (--wait); see continue_without_wait().
   bool waits_ = config_.wait > Duration();
   Backoff backoff_;                            ///< the growing part of next_backoff()

@@ -169,7 +169,10 @@ void Lease::evaluate_attempt() {
   }
   if (waits_for_records()) return;
   if (result_) return fail_attempt(Refusal::already_done, Retry::never);
-  if (is_exhausted()) return fail_attempt(Refusal::exhausted, Retry::never);
+  if (is_exhausted()) {
+    if (awaits_unfinished_start()) return fail_attempt(Refusal::unavailable, Retry::until_timeout);
+    return fail_attempt(Refusal::exhausted, Retry::never);
+  }
   if (is_free_too_late()) return fail_attempt(Refusal::late, Retry::never);
   const std::size_t held = count_replies(ReplyCode::held);
   const std::size_t finished = count_replies(ReplyCode::finished);

@@ -106,6 +106,11 @@ bool Lease::is_exhausted() const {
   return core::is_exhausted(other_starts(), config_.max_starts, holders);
 }
 
+bool Lease::awaits_unfinished_start() const {
+  return is_after_outage() &&
+         std::ranges::count(other_starts(), Start::State::running, &Start::state) > 0;
+}
+
 bool Lease::is_free_too_late() const {
   return is_late_attempt() && count_servers(&ServerState::was_free) >= quorum() &&
          !other_holder_outlasts_ttl();
@@ -126,6 +131,7 @@ bool Lease::awaits_start_of_holder() const {
       holder.notifies_next && !holder.is_running && !holder.is_retained && !holder.is_pause;
   // A single server records the start together with the key.
   if (!reserved && !(holder.is_running && servers_.size() > 1)) return false;
+  if (is_after_outage()) return true;
   // The holder may wait for the records of slow servers, and then sends one more request.
   const Duration limit = config_.timing.node_timeout * 2;
   return now_ < first_held_at_ + limit &&

@@ -33,6 +33,13 @@ void Lease::send_due_releases() {
   }
 }
 
+/// A restarted server may refuse the next acquire, which is then not released. The earlier attempt
+/// would stay in its history, and be reported as a dead run.
+void Lease::repeat_releases() {
+  for (ServerState& server : servers_) server.retry_at = now_;
+  send_due_releases();
+}
+
 void Lease::handle_release_reply(ServerState& server, const PendingRequest& request,
                                  const Outcome& outcome) {
   // Leaving the queue is not retried: the server skips a waiter that is no longer subscribed.
@@ -67,8 +74,8 @@ void Lease::handle_release_reply(ServerState& server, const PendingRequest& requ
     case ReplyCode::unknown:
       record_reply(server, request, outcome);
       server.release_failed = true;
-      server.retry_at = now_ + error_backoff();
-      if (waits_for_servers()) server.retry_at = std::max(server.retry_at, now_ + outage_backoff());
+      // During an outage, repeat_releases() does this before the next attempt.
+      server.retry_at = waits_for_servers() ? TimePoint::never() : now_ + error_backoff();
       if (state_ == State::acquiring && has_other_slot(server)) server.replied = true;
       break;
     case ReplyCode::invalid_record:

@@ -119,6 +119,7 @@ void Lease::plan_retry(Retry retry) {
   if (retry != Retry::until_outage_limit) last = std::max(last, failing_since_ + kBriefRetry);
   last = std::min(last, give_up_at_ - kBudgetGrace);
   retry_by_ = retry != Retry::never && now_ < last ? last : TimePoint::never();
+  if (waits_for_servers()) has_seen_outage_ = true;
   if (breaks_tie()) {
     skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie();
     return;
@@ -146,7 +147,7 @@ Duration Lease::next_backoff() {
   if (!waits_ && backoff > kMaxQuickBackoff) {
     backoff = random_between(random_, kMaxQuickBackoff / 2, kMaxQuickBackoff);
   }
-  if (waits_for_servers()) return std::max(backoff, outage_backoff());
+  if (is_after_outage() && !breaks_tie()) return std::max(backoff, outage_backoff());
   if (!breaks_tie() || wins_tie()) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : servers_) {

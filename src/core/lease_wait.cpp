@@ -61,14 +61,15 @@ void Lease::finish_rollback() {
   const bool try_again = now_ < give_up_at_ && (waiting || !definite);
   if (!final && try_again) return immediate ? begin_attempt() : begin_backoff();
   const Refusal why = final ? last_refusal_ : conclude();
-  const bool has_result = final || why == Refusal::held || why == Refusal::contended;
+  const bool has_holder = why == Refusal::held || why == Refusal::contended;
+  const bool has_result = final || (has_holder && !awaits_start_of_holder());
   if (waits_ && !has_result && now_ < outage_deadline()) return continue_without_wait();
   const bool in_queue = std::ranges::any_of(servers_, &ServerState::in_queue);
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;
   // A dropped occurrence is reported with its holder, so that must be known even if the replies
   // were late, and a minority must not turn it into a pause.
-  const bool held = (why == Refusal::held || why == Refusal::contended) && confirmed_holder_;
+  const bool held = has_holder && confirmed_holder_;
   if (held && (!last_held_ || (last_held_->holder.is_pause && !confirmed_holder_->holder.is_pause)))
     last_held_ = confirmed_holder_;
   effects_.emplace_back(GaveUp{.why = why,

@@ -308,11 +308,11 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   if (own == starts.end()) return std::nullopt;
   return Incident{
       {Kind::repeated_start, "repeat:" + hash_of(schedule), occurrence_.id, schedule},
-      fmt::format("this start was skipped, and not for the first time: {} was already started {} "
-                  "(this host); either the crontab or timer has more times than --schedule, or "
-                  "two jobs share this NAME; if the extra starts are intended (polling), add "
-                  "--max-delay inf",
-                  occurrence_name(occurrence_.id), origin_text(*own))};
+      fmt::format(
+          "repeated start skipped: this host already started {} at {}; unless this run is "
+          "manual, either the crontab or timer has more times than --schedule, or two jobs "
+          "share this NAME; if the extra starts are intended (polling), add --max-delay inf",
+          occurrence_name(occurrence_.id), local_time(start_time(*own)))};
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {

@@ -24,6 +24,7 @@
 #include "report/holder_text.h"
 #include "report/incidents.h"
 #include "report/occurrence_text.h"
+#include "schedule/occurrence.h"
 #include "store/keys.h"
 #include "store/occurrences.h"
 
@@ -238,8 +239,16 @@ std::string RunLogger::timeout_prefix(TimePoint now) const {
     return fmt::format("gave up after {}: ", format_duration(waited));
   const Duration timeout = server_timeout();
   if (waited < timeout) return {};
-  return fmt::format("gave up after {}{}: ", format_duration(waited),
-                     timeout == config_.lock.timing.connect_timeout ? " (--connect-timeout)" : "");
+  const char* limit = "";
+  const std::int64_t next_due = config_.lock.occurrence.details.next_due;
+  if (timeout == config_.lock.timing.connect_timeout) {
+    limit = " (--connect-timeout)";
+  } else if (run_.lease().is_late()) {
+    limit = " (--max-delay)";
+  } else if (os::wall_ms() / 1000 + schedule::kLookAheadSeconds >= next_due) {
+    limit = " because the next occurrence is due";
+  }
+  return fmt::format("gave up after {}{}: ", format_duration(waited), limit);
 }
 
 Duration RunLogger::server_timeout() const {
@@ -363,6 +372,14 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
   }
 }
 
+bool RunLogger::is_below_min_uptime() const {
+  for (std::size_t i = 0; i < servers_.size(); ++i) {
+    if (run_.lease().report(ServerIndex(i)).reply_code == core::ReplyCode::below_min_uptime)
+      return true;
+  }
+  return false;
+}
+
 void RunLogger::log_unavailable(TimePoint now) {
   const bool host_is_late =
       now - delayed_at_ < kHostDelay || (start_declined_ && reasons_.of_servers(true, now).empty());
@@ -382,6 +399,7 @@ void RunLogger::log_unavailable(TimePoint now) {
                        core::quorum_of(servers_.size()), servers_.size(),
                        reasons_.of_refusal(true, now));
   }
+  if (is_below_min_uptime() && config_.lock.wait == Duration()) text += "; use -w to wait";
   if (servers_.size() == 1 && run_.lease().may_have_key(ServerIndex(0)) &&
       !config_.lock.outer_lease) {
     text +=

@@ -265,7 +265,9 @@ Result<UtcOffset> load_shared_zone(const std::string& name) {
   if (name.empty()) return Error{"the job's time zone has no name; set CRON_TZ on its hosts"};
   const bool is_name = is_shared_name(name) || is_posix_tz(name);
   const Result<UtcOffset> zone = is_name ? time_zone(name.c_str(), nullptr) : Error{};
-  if (!zone) return Error{fmt::format("unknown time zone '{}'; install tzdata", printable(name))};
+  if (!zone)
+    return Error{
+        fmt::format("unknown time zone '{}'; check the name, or install tzdata", printable(name))};
   return UtcOffset([cache = std::make_shared<OffsetCache>(zone.value())](std::int64_t time) {
     return cache->offset_at(time);
   });

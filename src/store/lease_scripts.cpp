@@ -285,7 +285,7 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
                                  printable(Duration() - Duration::seconds(uptime)))
                    : fmt::format("the server started {}s ago", uptime);
     return {make_outcome(ReplyCode::below_min_uptime,
-                         cause + ", so --min-uptime excludes it from the quorum; use -w to wait")};
+                         cause + ", so --min-uptime excludes it from the quorum")};
   }
   return unexpected();
 }

@@ -131,7 +131,7 @@ TEST_CASE("the wait for the servers ends at --max-delay with an error") {
   const OnceJob job({"-r", "redis://127.0.0.1:" + std::to_string(port.number())});
   const ProcessResult result = nightly(job, {"-q", "--max-delay", "4s"}, NightlyZones()).run();
   CHECK_EXIT(result, exit_with(69));
-  CHECK(contains(result.err, "gave up after "));
+  CHECK(contains(result.err, " (--max-delay): cannot get the lock"));
   CHECK(contains(result.err, "connection refused"));
 }
 

@@ -369,7 +369,8 @@ TEST_CASE("a host without the job's zone reports a stopped job, and says what it
   CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
   time.advance_to(kDay + 2 * kHour);
   CHECK_EXIT(monitor(), exit_with(78));
-  CHECK(contains(monitor().out, "unknown time zone 'Europe/Berlin'; install tzdata"));
+  CHECK(contains(monitor().out,
+                 "unknown time zone 'Europe/Berlin'; check the name, or install tzdata"));
 }
 
 TEST_CASE("--overdue requires --history, and excludes --within") {

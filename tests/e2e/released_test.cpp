@@ -534,7 +534,7 @@ TEST_CASE("released versions share a job with a timer, and ignore its repeated s
     CHECK(time.run(timer).out == "ran\n");
     const ProcessResult skipped = old(cron);
     CHECK_SAFETY(skipped.out + skipped.err == "");
-    CHECK(contains(time.run(timer).err, "not for the first time"));
+    CHECK(contains(time.run(timer).err, "repeated start skipped"));
     const ProcessResult history = old({"--history", "job"});
     CHECK_EXIT(history, exit_with(0));
     CHECK_FALSE(contains(history.out, "alternate"));

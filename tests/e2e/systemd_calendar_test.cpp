@@ -40,6 +40,7 @@ class Generator {
     return min + static_cast<unsigned>(random_() % (max - min + 1));
   }
 
+  /// The implicit end of a step is in brackets; see spelling().
   std::string expression() {
     constexpr std::array kKeywords = {"minutely", "hourly",    "daily",        "weekly",
                                       "monthly",  "quarterly", "semiannually", "yearly"};
@@ -48,7 +49,7 @@ class Generator {
     if (pick(0, 1) == 0) text += date() + " ";
     if (!text.empty() && pick(0, 5) == 0) return text.substr(0, text.size() - 1);
     // Transitions are in the first hours of the day.
-    text += component(0, pick(0, 1) == 0 ? 3 : 23);
+    text += pick(0, 1) == 0 ? fmt::format("{},{}", pick(0, 3), pick(0, 3)) : component(0, 23);
     text += ":" + component(0, 59);
     return pick(0, 3) == 0 ? text + ":00" : text;
   }
@@ -83,7 +84,11 @@ class Generator {
     const unsigned room = from_end ? first - min : max - first;
     const unsigned form = pick(0, 4);
     std::string text = pick(0, 1) == 0 ? std::to_string(first) : fmt::format("{:02}", first);
-    if (form == 0 && room > 0) return text + "/" + std::to_string(pick(1, room));
+    if (form == 0 && room > 0) {
+      const unsigned step = pick(1, room);
+      if (from_end) return fmt::format("[{}..]{}/{}", first - room / step * step, text, step);
+      return fmt::format("{}[..{}]/{}", text, max, step);
+    }
     if (form > 2 || first == max) return text;
     const unsigned last = pick(first + 1, max);
     text += ".." + std::to_string(last);
@@ -93,14 +98,28 @@ class Generator {
   std::mt19937_64 random_{test_seed()};
 };
 
+/// A generated expression with or without the parts in brackets, which do not change its meaning.
+std::string spelling(const std::string& generated, bool with_ends) {
+  std::string text;
+  bool in_brackets = false;
+  for (const char c : generated) {
+    if (c == '[' || c == ']') {
+      in_brackets = c == '[';
+    } else if (with_ends || !in_brackets) {
+      text += c;
+    }
+  }
+  return text;
+}
+
 using Times = std::vector<std::string>;
 
-/// The next `count` times of each expression after `base`, in UTC. An expression is missing if
+/// The next times of each expression after `base`, in UTC. An expression is missing if
 /// systemd has given up its search, which it does after 1,000 steps.
 std::map<std::string, Times> systemd_times(std::vector<std::string> expressions, std::int64_t base,
-                                           const std::string& zone, int count) {
+                                           const std::string& zone) {
   const ProcessResult result =
-      Launch({"systemd-analyze", "calendar", fmt::format("--iterations={}", count),
+      Launch({"systemd-analyze", "calendar", fmt::format("--iterations={}", kIterations),
               fmt::format("--base-time=@{}", base)})
           .args(expressions)
           .env("TZ", zone)
@@ -119,21 +138,6 @@ std::map<std::string, Times> systemd_times(std::vector<std::string> expressions,
   std::map<std::string, Times> by_text;
   for (std::size_t i = 0; i < all.size(); ++i) by_text[expressions[i]] = all[i];
   return by_text;
-}
-
-/// systemd overlooks a time if a step carries over two fields, as `0/5:00` does at the end of a
-/// month. Adds those of `own` to `expected` that it does find when it searches from just before
-/// them.
-Times with_overlooked(Times expected, const Times& own, const std::string& text,
-                      const std::string& zone) {
-  for (const std::string& time : own) {
-    if (std::ranges::count(expected, time) > 0) continue;
-    if (systemd_times({text}, parse_utc(time) - 1, zone, 1)[text] == Times{time})
-      expected.push_back(time);
-  }
-  std::ranges::sort(expected);
-  expected.resize(std::min<std::size_t>(expected.size(), kIterations));
-  return expected;
 }
 
 /// The same as a run computes them. Also checks that a monitor finds them from the stored text.
@@ -162,32 +166,56 @@ Times own_times(const std::string& text, std::int64_t time, const std::string& d
   return times;
 }
 
+/// Whether one of `times` is in the last hour before the clock is set back.
+bool has_repeated_time(const Times& times, const std::string& zone) {
+  const schedule::UtcOffset offset = schedule::shared_zone(zone).value();
+  return std::ranges::any_of(times, [&offset](const std::string& time) {
+    return offset(parse_utc(time)) > offset(parse_utc(time) + 3600);
+  });
+}
+
+/// Returns the number of expressions whose times are exactly those of systemd. The others must be
+/// explained by one of its two known faults.
+int compare_batch(Generator& generator, const std::string& zone, std::int64_t base,
+                  bool names_zone) {
+  const std::string host_zone = names_zone ? "UTC" : zone;
+  std::vector<std::string> expressions;
+  std::map<std::string, std::string> with_ends;
+  for (int i = 0; i < 80; ++i) {
+    const std::string generated = generator.expression() + (names_zone ? " " + zone : "");
+    expressions.push_back(spelling(generated, false));
+    with_ends[expressions.back()] = spelling(generated, true);
+  }
+  int identical = 0;
+  for (const auto& entry : systemd_times(expressions, base, host_zone)) {
+    const std::string& text = entry.first;
+    INFO("'", text, "' in ", zone, " after @", base);
+    const Times own = own_times(text, base, host_zone);
+    if (own == entry.second) {
+      ++identical;
+      continue;
+    }
+    // With `~`, it can choose the second pass through a repeated time.
+    if (contains(text, "~") && has_repeated_time(own, zone)) continue;
+    // It can omit a time after a step without an end has exceeded its field.
+    for (const auto& bounded : systemd_times({with_ends[text]}, base, host_zone))
+      CHECK(own == bounded.second);
+  }
+  return identical;
+}
+
 TEST_CASE("calendar expressions have the same times as in systemd") {
   SKIP_UNLESS(has_program("systemd-analyze", "systemd"));
   Generator generator;
-  int compared = 0;
-  for (const auto& transition : kTransitions) {
-    const std::string zone = transition.first;
+  int identical = 0;
+  for (const auto& [zone, transition] : kTransitions) {
     for (const unsigned lead : {120U, 3000U, 7000U, 200'000U, 20'000'000U}) {
-      const std::int64_t base = parse_utc(transition.second) - generator.pick(lead / 2, lead);
-      // In one batch, the zone is part of the expression.
-      const bool is_named = lead == 7000;
-      std::vector<std::string> expressions(80);
-      for (std::string& text : expressions)
-        text = generator.expression() + (is_named ? " " + zone : "");
-      const std::string host_zone = is_named ? "UTC" : zone;
-      for (const auto& entry : systemd_times(expressions, base, host_zone, kIterations)) {
-        const std::string& text = entry.first;
-        INFO("'", text, "' in ", zone, " after @", base);
-        const Times own = own_times(text, base, host_zone);
-        const bool has_step = contains(text.substr(0, text.find(" " + zone)), "/");
-        CHECK(own ==
-              (has_step ? with_overlooked(entry.second, own, text, host_zone) : entry.second));
-        ++compared;
-      }
+      const std::int64_t base = parse_utc(transition) - generator.pick(lead / 2, lead);
+      identical += compare_batch(generator, zone, base, /*names_zone=*/lead == 7000);
     }
   }
-  CHECK(compared > 4000);
+  MESSAGE(identical, " expressions have identical times");
+  CHECK(identical > 4000);
 }
 
 }  // namespace

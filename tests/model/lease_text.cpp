@@ -80,8 +80,8 @@ void LeaseText::write(std::string& text, const PendingRequest& request, TimePoin
 std::string LeaseText::common(const core::Lease& lease) {
   const auto& [config, random, state, now, servers, next_request, phase_end, effects, attempt,
                fence, attempt_began, stragglers, vote_duration, result, records_until,
-               ignores_server_counts, late_at, began_at, waits, backoff, give_up, retry_by,
-               failing_since, last_held, confirmed_holder, first_held_at, last_held_at,
+               ignores_server_counts, late_at, began_at, has_seen_outage, waits, backoff, give_up,
+               retry_by, failing_since, last_held, confirmed_holder, first_held_at, last_held_at,
                last_refusal, rapid_attempts, ties, skips_backoff, suspending, backoff_began,
                poll_interval, queued_poll_interval, jitter, throttled_until, notified_attempt_at,
                standby_until, notified_slot, ticket, round, round_began, next_round, retake_until,
@@ -102,9 +102,9 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
   RR_ASSERT(hold_until == TimePoint::past());
   RR_ASSERT(late_at.is_never());  // the simulator covers --max-delay
-  // It also covers the outage limit. Without one, these members never change.
+  // It also covers the outage limit. Without one, these members have no effect.
   RR_ASSERT(config.outage_limit == Duration());
-  (void)std::tie(began_at, waits);
+  (void)std::tie(began_at, has_seen_outage, waits);
   if (config.once) {
     // Only these runs have an ID, and therefore break ties.
     if (state != LeaseState::releasing) model::write(text, static_cast<std::uint64_t>(ties));

@@ -77,6 +77,27 @@ TEST_CASE("after an outage that ends in time, the job runs once and no host prin
   }
 }
 
+TEST_CASE("a host whose request was executed just before a restart is not reported by the others") {
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    CAPTURE(seed);
+    World world(fleet(seed, 1 + 2 * (seed % 2), 3));
+    const TimePoint back = kDue + Duration::seconds(2) + world.rng.up_to(kTtl * 3);
+    for (const auto& server : world.servers) {
+      server->reply_delay = Duration::seconds(2);
+      world.schedule.at(kDue + Duration::milliseconds(1200), [&world, &server] {
+        world.for_links_of(server->index, [](Link& link) { link.reset_connection(); });
+        server->crash(Memory::kept);
+        server->reply_delay = Duration();
+      });
+      world.schedule.at(back, [&server] { server->start(); });
+    }
+    start_all(world, random_wait(world));
+    run_until(world, kDue + kLimit * 2);
+    REQUIRE(world.counts.jobs == 1);
+    REQUIRE(world.mail.all().empty());
+  }
+}
+
 TEST_CASE("after a longer outage, every host prints an error at the limit") {
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     CAPTURE(seed);
