@@ -300,16 +300,16 @@ class Lease {
   bool is_result_recorded() const;
 
   // Timeouts and retries before the lock is granted (lease_retry.cpp).
-  /// Starts the time for acquiring the lock: --wait or, without it, the longer of --connect-timeout
-  /// and the outage limit.
+  /// Starts the time for acquiring the lock: --wait or, without it, --connect-timeout and the
+  /// outage limit.
   void start_budget();
   /// The end of LeaseConfig::outage_limit.
   TimePoint outage_deadline() const { return began_at_ + config_.outage_limit; }
   /// Whether this run has waited for its servers, and the outage limit has not ended. Other runs
   /// may then still be waiting, with a key or a start from a request whose reply was lost.
   bool is_after_outage() const { return has_seen_outage_ && now_ < outage_deadline(); }
-  /// After --wait has ended without a result: continues until the outage limit, like a run without
-  /// --wait.
+  /// Instead of giving up without a result, for example at the end of --wait: continues until the
+  /// outage limit, like a run without --wait.
   void continue_without_wait();
   /// Flags the servers whose reply is late, so that the attempt stops waiting for them.
   void mark_overdue();

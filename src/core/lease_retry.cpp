@@ -31,7 +31,12 @@ constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
 }  // namespace
 
 void Lease::start_budget() {
-  const TimePoint timeout = std::max(now_ + config_.timing.connect_timeout, outage_deadline());
+  Duration budget = config_.timing.connect_timeout;
+  // A shorter outage limit, such as --max-delay, also shortens a long --connect-timeout. The run
+  // keeps the default time, which even healthy servers may need.
+  if (config_.outage_limit > Duration() && config_.outage_limit < budget)
+    budget = std::min(budget, kDefaultConnectTimeout);
+  const TimePoint timeout = std::max(now_ + budget, outage_deadline());
   give_up_at_ = waits_ ? now_ + config_.wait : timeout + kBudgetGrace;
   failing_since_ = TimePoint::never();
   first_held_at_ = TimePoint::never();
@@ -39,7 +44,7 @@ void Lease::start_budget() {
 
 void Lease::continue_without_wait() {
   waits_ = false;
-  give_up_at_ = outage_deadline() + kBudgetGrace;
+  give_up_at_ = std::max(give_up_at_, outage_deadline() + kBudgetGrace);
   begin_attempt();
 }
 

@@ -63,7 +63,8 @@ void Lease::finish_rollback() {
   const Refusal why = final ? last_refusal_ : conclude();
   const bool has_holder = why == Refusal::held || why == Refusal::contended;
   const bool has_result = final || (has_holder && !awaits_start_of_holder());
-  if (waits_ && !has_result && now_ < outage_deadline()) return continue_without_wait();
+  const bool may_retry = waits_ || !retry_by_.is_never();
+  if (!has_result && may_retry && now_ < outage_deadline()) return continue_without_wait();
   const bool in_queue = std::ranges::any_of(servers_, &ServerState::in_queue);
   if (in_queue && !handing_over_) return leave_queues();
   state_ = State::ended;

@@ -6,6 +6,8 @@
 
 namespace redlock::core {
 
+inline constexpr Duration kDefaultConnectTimeout = Duration::seconds(15);
+
 /// Start from for_ttl(), override members as needed, then call check().
 struct Timing {
   /// How long a server keeps the key after one acquire or renew. At least 500 ms.
@@ -22,7 +24,7 @@ struct Timing {
   /// a large process tree on a busy host.
   Duration kill_margin;
   /// The budget for reaching the servers and getting a definite result, independent of the TTL.
-  Duration connect_timeout = Duration::seconds(15);
+  Duration connect_timeout = kDefaultConnectTimeout;
   /// node_timeout was set explicitly: a server that exceeds it is not given connect_timeout.
   bool strict_node_timeout = false;
 

@@ -19,20 +19,19 @@ namespace {
 
 /// One item of a comma-separated list.
 struct CronElement {
-  /// `*`, `?`, `N` and `N-M`, each with or without `/STEP`.
-  enum class Form { asterisk, question_mark, value, range };
+  /// `*` or `?`, `N` and `N-M`, each with or without `/STEP`.
+  enum class Form { star, value, range };
 
   Form form;
-  /// Both ends are inclusive. Sunday is 7 if it was written so, or if the range wraps.
+  /// Both ends are inclusive. Sunday is 7 if it was written so, or if it ends a range such as
+  /// `sat-sun`.
   unsigned first;
   unsigned last;
-  /// The range was written as `N-0` or `N-sun`, with N > 0.
-  bool wraps = false;
   bool has_step = false;
   std::uint64_t step = 1;
 
   /// True for `*` and `?`, with any step.
-  bool is_star() const { return form == Form::asterisk || form == Form::question_mark; }
+  bool is_star() const { return form == Form::star; }
   /// True for `N/STEP`.
   bool is_open_range() const { return form == Form::value && has_step; }
 
@@ -129,8 +128,7 @@ Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
 
 /// Parses `*`, `?`, `VALUE` or `VALUE-VALUE`.
 Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax) {
-  if (text == "*") return CronElement{Form::asterisk, syntax.min, syntax.max};
-  if (text == "?") return CronElement{Form::question_mark, syntax.min, syntax.max};
+  if (text == "*" || text == "?") return CronElement{Form::star, syntax.min, syntax.max};
   const std::size_t dash = text.find('-');
   const Result<unsigned> first = parse_value(text.substr(0, dash), syntax);
   if (!first) return first.error();
@@ -139,7 +137,7 @@ Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax
   if (!last) return last.error();
   if (first.value() <= last.value()) return CronElement{Form::range, first.value(), last.value()};
   if (syntax.cyclic && last.value() == syntax.min)
-    return CronElement{Form::range, first.value(), syntax.max_with_alias(), /*wraps=*/true};
+    return CronElement{Form::range, first.value(), syntax.max_with_alias()};
   return Error{fmt::format("the range is reversed; to wrap around, use '{}-{},{}-{}'",
                            first.value(), syntax.max_with_alias(), syntax.min, last.value())};
 }

@@ -168,17 +168,23 @@ Duration Checks::progress_limit() const {
   const Duration ttl = plan.timing.ttl + plan.timing.ttl / 50;
   const Duration uptime =
       plan.min_uptime > Duration() ? plan.min_uptime + Duration::seconds(2) : Duration();
-  const Duration max_backoff = Duration::seconds(3);
+  const Duration max_backoff = Duration::seconds(plan.outage_limits ? 5 : 3);
   // No notification is sent if a pause is replaced by a shorter one, so the waiters have to poll.
   const Duration max_poll = Duration::seconds(plan.job_pauses ? 61 : 0);
   return std::max(ttl, uptime) + max_poll + max_backoff + Duration::milliseconds(1500);
 }
 
 void Checks::check_progress() {
-  const auto is_waiting = [](const auto& host) {
+  // A run without an attempt left needs no lock. Until its outage limit, it may wait for a result.
+  const auto awaits_result = [this](const Host& host) {
+    const Command& command = host.command();
+    return command.max_starts > 0 && state_of(host).other_starts.size() >= command.max_starts &&
+           world_.schedule.now() < host.began() + command.outage_limit;
+  };
+  const auto is_waiting = [&awaits_result](const auto& host) {
     return host->run() != nullptr && !host->runner.paused() &&
            host->run()->supervision().state() == core::Supervision::State::waiting &&
-           host->command().wait.is_infinite();
+           host->command().wait.is_infinite() && !awaits_result(*host);
   };
   const auto is_holding = [](const auto& host) {
     return host->guard.job_alive() || host->guard.exists();

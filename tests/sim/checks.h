@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -108,6 +109,8 @@ class Checks {
     /// Data loss left it without a quorum of keys before its first renewal.
     bool lost_initial_quorum = false;
     bool saw_low_uptime = false;
+    /// The other runs whose starts of its occurrence a server has reported.
+    std::set<std::string> other_starts;
     /// When a connection was first and last refused.
     TimePoint first_refused = TimePoint::never();
     TimePoint last_refused = TimePoint::past();

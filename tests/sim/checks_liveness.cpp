@@ -30,6 +30,9 @@ void Checks::join_contest(const Host& host) {
 void Checks::record_rejection(const Host& host, const core::Outcome& outcome) {
   RunState& run = state_of(host);
   if (outcome.reply_code == core::ReplyCode::below_min_uptime) run.saw_low_uptime = true;
+  for (const core::Start& start : outcome.starts.value_or(core::Starts())) {
+    if (start.counts() && start.run != run_name(host.run_id())) run.other_starts.insert(start.run);
+  }
   if (outcome.reply_code == core::ReplyCode::unknown && !outcome.transient) {
     run.last_refused = world_.schedule.now();
     run.first_refused = std::min(run.first_refused, run.last_refused);

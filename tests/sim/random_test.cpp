@@ -120,6 +120,11 @@ TEST_CASE("random simulation runs that wait for their servers satisfy all invari
   check_random_plans(outage_plan_from_seed, test::full_or_quick(1500U, 300U));
 }
 
+TEST_CASE("a run whose replies became stale while it was paused continues to its outage limit") {
+  const Plan plan = outage_plan_from_seed(404495);
+  CHECK(passes(plan, run_simulation(plan)));
+}
+
 TEST_CASE("a minority hides neither a holder behind a pause nor a dead holder") {
   for (const Plan& plan :
        {reporting_plan_from_seed(919615469), occurrence_plan_from_seed(1980584197)})
