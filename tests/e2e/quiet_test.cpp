@@ -215,7 +215,9 @@ TEST_CASE("a success after a forwarded signal counts, but is reported and shown 
   const RedisServer server;
   const OnceJob job(server);
   const TempDir dir;
-  const std::string script = "trap 'exit 0' TERM; touch " + dir.file("in") + "; sleep 600 & wait";
+  // The child creates the file, because a child that starts after the signal would keep the lock.
+  const std::string script =
+      "trap 'exit 0' TERM; sh -c 'touch " + dir.file("in") + "; exec sleep 600' & wait";
   Run run = job.launch(cron("1.4"), script).start();
   run.run_until([&] { return exists(dir.file("in")); });
   run.signal(SIGTERM);

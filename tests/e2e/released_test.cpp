@@ -400,8 +400,8 @@ TEST_CASE("released versions read a job with archives, notices and a forwarded s
   const Quorum quorum(1);
   const OnceJob once(quorum.arguments());
   const TempDir dir;
-  Run holder = once.launch({"--once-for", "x"},
-                           "trap 'exit 0' TERM; touch " + dir.file("in") + "; sleep 600 & wait")
+  Run holder = once.launch({"--once-for", "x"}, "trap 'exit 0' TERM; sh -c 'touch " +
+                                                    dir.file("in") + "; exec sleep 600' & wait")
                    .start();
   holder.run_until([&] { return exists(dir.file("in")); });
   CHECK(contains(once.run("dropped").err, "was skipped"));
