@@ -119,12 +119,24 @@ std::string file_text(const OptionValue& value, const Option& option) {
   return text;
 }
 
+/// Whether `text` has a URL with credentials, or a setting for a password, as after a lost line
+/// break.
+bool has_credentials(std::string_view text) {
+  if (text.find('@', std::min(text.find("://"), text.size())) != std::string_view::npos)
+    return true;
+  while (text.find('=') != std::string_view::npos) {
+    const std::string key = normalize_key(trimmed(take_field(text, "=")));
+    if (key.ends_with("password") || key.ends_with("password-command")) return true;
+  }
+  return false;
+}
+
 const Option& option_for(const ConfigLine& line) {
   for (const Option& option : all_options()) {
     if (option.is_presettable() && !option.has(kNotInFile) && option.key() == line.key)
       return option;
   }
-  fail(fmt::format("{}: unknown configuration key '{}'{}", line.location, printable(line.key),
+  fail(fmt::format("{}: unknown configuration key{}", line.location,
                    suggest(line.key, "--" + line.key, Origin::file)),
        config::kExitConfig);
 }
@@ -165,6 +177,9 @@ OptionValues file_values(const std::string& path) {
     const Option& option = option_for(line);
     OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
     value.text = file_text(value, option);
+    // Messages show values such as paths, and the prefix is also visible on the servers.
+    if (!option.has(kMayHavePassword) && has_credentials(value.text))
+      value.reject("the value contains credentials; put each setting on a line of its own");
     values[&option].push_back(value);
   }
   return values;

@@ -25,7 +25,7 @@ std::string unquote(std::string text, const Option& option) {
 bool is_read_variable(std::string_view name) {
   return in_comma_list(name, "REDLOCK_RUN_PASSWORD,REDLOCK_RUN_SENTINEL_PASSWORD") ||
          std::ranges::any_of(all_options(), [name](const Option& option) {
-           return !option.has(kInformation) && option.variable() == name;
+           return option.has_variable() && option.variable() == name;
          });
 }
 
@@ -49,13 +49,29 @@ bool is_service_link(std::string_view name, std::string_view value) {
 OptionValues environment_values(config::GetEnv get_env) {
   OptionValues values;
   for (const Option& option : all_options()) {
-    if (option.has(kInformation)) continue;
+    if (!option.has_variable()) continue;
     const std::string variable = option.variable();
     const char* const text = get_env(variable.c_str());
     if (text == nullptr || (*text == '\0' && !option.has(kAllowEmpty))) continue;
     values[&option].push_back({unquote(text, option), Origin::environment, variable});
   }
   return values;
+}
+
+std::vector<config::Config::Warning> empty_variables(const OptionValues& given,
+                                                     config::GetEnv get_env) {
+  std::vector<config::Config::Warning> warnings;
+  for (const Option& option : all_options()) {
+    if (!option.has(kSafeguard) || given.contains(&option)) continue;
+    const std::string variable = option.variable();
+    if (get_env(variable.c_str()) == nullptr) continue;
+    warnings.push_back(
+        {LogLevel::error,
+         fmt::format("{} is empty, so the default applies, which can weaken the lock; give the "
+                     "variable a value, or unset it",
+                     variable)});
+  }
+  return warnings;
 }
 
 std::vector<config::Config::Warning> unknown_variables(char* const* environment) {

@@ -30,10 +30,8 @@ void store_prefix(Settings& settings, Value value) {
   const bool quoted = text.starts_with('"') || text.starts_with('\'') || has(" #");
   const bool suspect = has("\"") || has("'") || has("\u201C") || has("#") || has(" ;");
   if ((value.is_preset() && quoted) || (value.origin == Origin::file && suspect)) {
-    value.reject(fmt::format(
-        "'{}' contains a quote or a comment; write the prefix without quotes, and comments "
-        "on lines of their own",
-        text));
+    value.reject(value.invalid("prefix") +
+                 "; write it without quotes, and comments on lines of their own");
   }
   settings.lock.prefix = text;
 }
@@ -97,7 +95,7 @@ std::string report_path(Value value) {
   std::string path = absolute_path(value.text);
   for (const char* const inherited : {"/dev/std", "/dev/fd/", "/proc/self/"}) {
     if (!path.starts_with(inherited)) continue;
-    value.reject(fmt::format("'{}' is reserved for COMMAND; specify a regular file", value.text));
+    value.reject(value.invalid("path") + ", which is reserved for COMMAND; specify a regular file");
   }
   return path;
 }
@@ -144,6 +142,13 @@ void store_note(Settings& settings, Value value) {
   settings.lock.note = redis::redact_url_passwords(value.text);
 }
 
+void store_config_file(Settings& settings, Value value) {
+  // Without its file, a run would use other servers or another prefix than the other hosts.
+  if (value.text.empty())
+    value.reject("the path is empty; to read no configuration file, use /dev/null");
+  settings.config_file = value.text;
+}
+
 template <Information information>
 void store_information(Settings& settings, Value) {
   settings.information = information;
@@ -174,9 +179,9 @@ constexpr Option kOptions[] = {
     {kLock, "--slots", "N", "allow up to N concurrent holders [1]",
      [](Settings& s, Value v) { s.slots = v.integer(1, store::kMaxSlots); }},
     {kLock, "--min-hold", "DUR", "hold the lock for at least DUR [0]",
-     [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }},
+     [](Settings& s, Value v) { s.lock.min_hold = hold_duration(s, v, "min-hold"); }, kSafeguard},
     {kLock, "--note", "TEXT", "publish TEXT and the user name with a run or pause", store_note,
-     kVerbatim},
+     kVerbatim | kMayHavePassword},
     {kLock, "--on-error", "MODE",
      "if the servers are unavailable: fail, skip, or\nrun without the lock [fail]",
      [](Settings& s, Value v) {
@@ -190,21 +195,21 @@ constexpr Option kOptions[] = {
      }},
 
     {kOnce, "--schedule", "EXPR", "run once per scheduled time (cron or OnCalendar=)",
-     [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kNoVariable | kSelectsWork},
+     [](Settings& s, Value v) { s.schedule = v.text; }, kCommon | kRejectsVariable | kSelectsWork},
     {kOnce, "--once-for", "ID", "skip COMMAND and exit 0 if ID has succeeded", store_occurrence,
-     kCommon | kNoVariable | kSelectsWork},
+     kCommon | kRejectsVariable | kSelectsWork},
     {kOnce, "--attempts", "N",
      "start COMMAND at most N times per scheduled time\nor ID [1 with --schedule, inf with "
      "--once-for]",
      [](Settings& s, Value v) {
        s.attempts = v.text == "inf" ? 0 : v.integer(1, core::kMaxStarts);
      },
-     kNoVariable},
+     kRejectsVariable},
     {kOnce, "--max-delay", "DUR",
      "with --schedule: do not start COMMAND later than\nDUR after the scheduled time [inf]",
      store_max_delay, kNoVariable},
     {kOnce, "--once-per", "DUR", "after a success, retain the lock for 0.9 x DUR",
-     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }},
+     [](Settings& s, Value v) { s.lock.once_per = hold_duration(s, v, "once-per"); }, kSafeguard},
 
     {kWaiting, "-n,--nonblock,--nb,--nonblocking", "",
      "exit immediately if the lock is held (default)",
@@ -219,17 +224,18 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) { s.output.held_code = v.integer(0, 255); }, kCommon},
 
     {kServers, "-r,--redis", "URL", "server; repeat for a quorum [redis://127.0.0.1]",
-     [](Settings& s, Value v) { s.urls.push_back(v); }, kCommon | kRepeatable},
+     [](Settings& s, Value v) { s.urls.push_back(v); }, kCommon | kRepeatable | kMayHavePassword},
     {kServers, "--user", "NAME", "user name for URLs without one",
      [](Settings& s, Value v) { s.user = v.text; }},
     {kServers, "--password-file", "FILE", "read the password for URLs without one from FILE",
-     [](Settings& s, Value v) { s.servers.password.file = v.text; }},
+     [](Settings& s, Value v) { s.password_file = v; }},
     {kServers, "--password-command", "CMD", "run CMD to get the password for URLs without one",
-     [](Settings& s, Value v) { s.servers.password.command = v.text; }, kVerbatim},
+     [](Settings& s, Value v) { s.servers.password.command = v.text; },
+     kVerbatim | kMayHavePassword},
     {kServers, "--sentinel-user", "NAME", "user name for Sentinel authentication",
      [](Settings& s, Value v) { s.servers.sentinel.user = v.text; }},
     {kServers, "--sentinel-password-file", "FILE", "read the Sentinel password from FILE",
-     [](Settings& s, Value v) { s.sentinel_password_file = v.text; }},
+     [](Settings& s, Value v) { s.sentinel_password_file = v; }},
     {kServers, "--connect-timeout", "DUR", "timeout for reaching the servers [15s]",
      [](Settings& s, Value v) { s.connect_timeout = v.duration(); }},
     {kServers, "--node-timeout", "DUR", "timeout for each reply from a server [ttl/20]",
@@ -237,9 +243,9 @@ constexpr Option kOptions[] = {
     {kServers, "--min-uptime", "DUR",
      "exclude servers started less than DUR ago from\nthe quorum [ttl with 3 or more servers, else "
      "0]",
-     [](Settings& s, Value v) { s.min_uptime = lease_duration(v); }},
+     [](Settings& s, Value v) { s.min_uptime = lease_duration(v); }, kSafeguard},
     {kServers, "--wait-replicas", "N", "require N replicas to acknowledge the lock [0]",
-     [](Settings& s, Value v) { s.servers.wait_replicas = v.integer(0, 1000); }},
+     [](Settings& s, Value v) { s.servers.wait_replicas = v.integer(0, 1000); }, kSafeguard},
 
     {kTls, "--cacert", "FILE", "trust the CAs in FILE instead of the system's",
      [](Settings& s, Value v) { s.servers.tls.ca_file = tls_value(s, v); }},
@@ -270,7 +276,7 @@ constexpr Option kOptions[] = {
     {kJob, "-k,--kill-after", "DUR", "send SIGKILL DUR after the stop signal\n[5s, at most ttl/4]",
      [](Settings& s, Value v) { s.kill_after = v.duration(); }},
     {kJob, "--kill-margin", "DUR", "send SIGKILL DUR before the lease expires [ttl/20]",
-     [](Settings& s, Value v) { s.kill_margin = v.duration(); }},
+     [](Settings& s, Value v) { s.kill_margin = v.duration(); }, kSafeguard},
     {kJob, "--leftover", "MODE",
      "if processes remain in COMMAND's session after\nit exits: wait, kill, release [wait]",
      [](Settings& s, Value v) {
@@ -286,7 +292,8 @@ constexpr Option kOptions[] = {
      [](Settings& s, Value v) {
        if (v.text.empty()) fail(v.source + " is empty; use off, auto or a directory");
        s.tree.cgroup = v.text;
-     }},
+     },
+     kSafeguard},
     {kJob, "--notify", "MODE", "process that notifies systemd: self, child, off\n[self]",
      [](Settings& s, Value v) {
        s.tree.notify = v.choice<Notify>(
@@ -310,14 +317,14 @@ constexpr Option kOptions[] = {
      kAction | kCommon},
     {kInspection, "--pause", "DUR",
      "do not start NAME, or the jobs matching GLOB,\non any host for DUR", store_pause,
-     kAction | kNoVariable},
+     kAction | kRejectsVariable},
     {kInspection, "--resume", "",
      "end the pause of NAME, or of the jobs matching\nGLOB unless it was set by name",
-     store_action<Action::resume>, kAction | kNoVariable},
+     store_action<Action::resume>, kAction | kRejectsVariable},
     {kInspection, "--forget", "",
      "delete the history, occurrences and pause of NAME;\n"
      "with --once-for or --schedule, only let that\noccurrence run again",
-     store_action<Action::forget>, kAction | kNoVariable},
+     store_action<Action::forget>, kAction | kRejectsVariable},
     {kInspection, "--yes", "", "do not prompt with --break or --forget",
      [](Settings& s, Value v) { s.inspect.assume_yes = v.boolean(); }, kNoPreset},
     {kInspection, "--check", "", "check the servers, permissions and settings",
@@ -334,7 +341,7 @@ constexpr Option kOptions[] = {
     {kGeneral, "--metrics-file", "FILE", "write Prometheus textfile metrics to FILE",
      store_metrics_file},
     {kGeneral, "--config", "FILE", "read FILE instead of the default configuration",
-     [](Settings& s, Value v) { s.config_file = v.text; }, kEarly | kNotInFile},
+     store_config_file, kEarly | kNotInFile | kSafeguard},
     {kGeneral, "-h", "", "show the most common options and exit",
      store_information<Information::short_help>, kInformation},
     {kGeneral, "--help", "", "show all options and exit", store_information<Information::long_help>,

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cli/options.h"
 #include "os/signals.h"
+#include "redis/url.h"
 
 namespace redlock::cli {
 
@@ -20,10 +21,15 @@ void OptionValue::reject(std::string_view reason) const {
        origin == Origin::file ? config::kExitConfig : config::kExitUsage);
 }
 
+std::string OptionValue::invalid(std::string_view kind) const {
+  if (origin == Origin::file) return fmt::format("invalid {}", kind);
+  return fmt::format("invalid {} '{}'", kind, redis::redact_url_passwords(text));
+}
+
 bool OptionValue::boolean() const {
   if (text == "0" || text == "false" || text == "no" || text == "off") return false;
   if (text == "1" || text == "true" || text == "yes" || text == "on") return true;
-  reject(fmt::format("invalid value '{}'; expected 1 or 0", text));
+  reject(invalid("value") + "; expected 1 or 0");
 }
 
 Duration OptionValue::duration(std::string_view hint) const {
@@ -32,19 +38,18 @@ Duration OptionValue::duration(std::string_view hint) const {
   std::string zeroed = text;
   std::ranges::replace_if(zeroed, is_digit, '0');
   if (parse_duration(zeroed)) reject(fmt::format("{} is too long", text));
-  reject(fmt::format("invalid duration '{}' (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d){}", text,
-                     hint));
+  reject(fmt::format("{} (examples: 10, 0.5, 500ms, 30s, 1h30m, 1d){}", invalid("duration"), hint));
 }
 
 int OptionValue::integer(int min, int max) const {
   const auto parsed = parse_integer<int>(text);
   if (parsed && *parsed >= min && *parsed <= max) return *parsed;
-  reject(fmt::format("'{}' is not a number from {} to {}", text, min, max));
+  reject(fmt::format("{}; expected a number from {} to {}", invalid("value"), min, max));
 }
 
 int OptionValue::signal() const {
   if (const auto parsed = os::parse_signal(text)) return *parsed;
-  reject(fmt::format("invalid signal '{}' (examples: TERM, SIGINT, 15)", text));
+  reject(invalid("signal") + " (examples: TERM, SIGINT, 15)");
 }
 
 }  // namespace redlock::cli

@@ -29,6 +29,9 @@ struct OptionValue {
   bool is_preset() const { return origin != Origin::command_line; }
   /// Fails with `source` and `reason`. The exit status is 78 for the file, otherwise 64.
   [[noreturn]] void reject(std::string_view reason) const;
+  /// The start of a reason: "invalid KIND 'TEXT'", without URL passwords. Text from the file is
+  /// omitted, because a mistyped line can have a password anywhere; `source` locates it.
+  std::string invalid(std::string_view kind) const;
 
   bool boolean() const;
   /// `hint` is appended to a syntax error.
@@ -43,7 +46,7 @@ struct OptionValue {
       if (text == name) return value;
       names.append(names.empty() ? "" : ", ").append(name);
     }
-    reject("invalid value '" + text + "'; expected one of: " + names);
+    reject(invalid("value") + "; expected one of: " + names);
   }
 };
 

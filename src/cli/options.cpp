@@ -38,7 +38,7 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
     if (option->has(kEarly) != early) continue;
     for (const OptionValue& value : values) {
       // Released versions would ignore the variable and repeat the job, and nested runs inherit it.
-      if (option->has(kNoVariable) && value.is_preset()) {
+      if (option->has(kRejectsVariable) && value.is_preset()) {
         value.reject(
             fmt::format("not supported as a variable; use {} on the command line", option->name()));
       }
@@ -64,6 +64,7 @@ void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv 
                                ? *settings.config_file
                                : find_default_config(get_env("XDG_CONFIG_HOME"), get_env("HOME"));
   if (!path.empty()) given.merge(file_values(path));
+  settings.warnings = empty_variables(given, get_env);
   store_values(settings, given, /*early=*/true);
   store_values(settings, given, /*early=*/false);
   if (settings.action == config::Action::check) store_sources(settings, path, get_env);

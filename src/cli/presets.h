@@ -16,10 +16,17 @@ std::string normalize_key(std::string_view name);
 /// the one in /etc. Returns an empty string if neither exists. Both arguments may be nullptr.
 std::string find_default_config(const char* config_home, const char* home);
 
-/// Calls fail() if the file is unreadable or malformed, or has an unknown key.
+/// Calls fail() if the file is unreadable or malformed, or has an unknown key. The message
+/// has the line number, but no text from the file, which could be a password.
 OptionValues file_values(const std::string& path);
 
+/// An empty variable counts as unset, except for an option with kAllowEmpty.
 OptionValues environment_values(config::GetEnv get_env);
+
+/// A message for each option with kSafeguard whose variable is empty, unless another source has
+/// supplied a value. `given` has the values from all sources.
+std::vector<config::Config::Warning> empty_variables(const OptionValues& given,
+                                                     config::GetEnv get_env);
 
 /// A message for each unknown REDLOCK_RUN_* variable in the null-terminated `environment`, except
 /// those that a container platform generates.

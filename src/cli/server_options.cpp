@@ -1,7 +1,10 @@
 // Combines the options for server URLs, credentials and TLS.
 #include <fmt/format.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <map>
 #include <utility>
 #include <vector>
@@ -17,8 +20,10 @@ namespace {
 
 /// Translates a StackExchange.Redis connection string as Azure shows it, such as
 /// `host:6380,password=secret,ssl=True`, to a URL with USER and PASSWORD in place of the
-/// credentials. Returns nullopt if `text` is not a valid connection string with options.
-std::optional<std::string> url_for_connection_string(std::string_view text) {
+/// credentials. For a value from the file, the other parts are placeholders too. Returns nullopt if
+/// the value is not a valid connection string with options.
+std::optional<std::string> url_for_connection_string(const OptionValue& value) {
+  std::string_view text = value.text;
   std::vector<std::string_view> hosts;
   std::map<std::string, std::string> options;
   while (!text.empty()) {
@@ -40,6 +45,7 @@ std::optional<std::string> url_for_connection_string(std::string_view text) {
   if (options.contains("user")) url += "USER";
   if (options.contains("password")) url += ":PASSWORD";
   if (!url.ends_with('/')) url += '@';
+  const std::string start = url;
   for (const std::string_view host : hosts) {
     // With TLS, the default port of StackExchange.Redis differs from that of a URL.
     const bool needs_port = tls && !sentinel && host.find(':') == std::string_view::npos;
@@ -50,7 +56,15 @@ std::optional<std::string> url_for_connection_string(std::string_view text) {
     if (options.contains(name)) url.append("/").append(options[name]);
   }
   if (!redis::parse_url(url)) return std::nullopt;
-  return url;
+  return value.origin == Origin::file ? start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT") : url;
+}
+
+/// An empty value usually comes from an unset variable in a template. Neither the local server nor
+/// the rest of a quorum may replace the intended one, because they do not exclude the other hosts.
+[[noreturn]] void reject_empty_servers(const OptionValue& value) {
+  fail(value.source +
+           " is empty: set it to the server that all hosts share, such as redis://lock-server",
+       value.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
 }
 
 /// One value per server. A preset may list several URLs, separated by whitespace.
@@ -60,14 +74,16 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
   std::vector<OptionValue> urls;
   for (const OptionValue& value : values) {
     // Before splitting, because a connection string may contain spaces.
-    if (const auto url = url_for_connection_string(value.text)) {
+    if (const auto url = url_for_connection_string(value)) {
       value.reject("connection strings are not supported; use the URL " + *url);
     }
     if (!value.is_preset()) {
       urls.push_back(value);
       continue;
     }
-    for (const std::string_view url : split_words(value.text))
+    const std::vector<std::string_view> words = split_words(value.text);
+    if (words.empty()) reject_empty_servers(value);
+    for (const std::string_view url : words)
       urls.push_back({std::string(url), value.origin, value.source});
   }
   if (urls.size() > kMaxServers) {
@@ -75,12 +91,8 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
                      kMaxServers));
   }
   if (!urls.empty()) return urls;
-  // A lock on localhost does not exclude other hosts, so it must not replace an intended server.
-  if (get_env("REDLOCK_RUN_REDIS") != nullptr) {
-    fail(
-        "REDLOCK_RUN_REDIS is empty: set it to the server that all hosts share, such as "
-        "redis://lock-server");
-  }
+  if (get_env("REDLOCK_RUN_REDIS") != nullptr)
+    reject_empty_servers({"", Origin::environment, "REDLOCK_RUN_REDIS"});
   return {{"redis://127.0.0.1:6379", Origin::none, "--redis"}};
 }
 
@@ -91,20 +103,25 @@ std::optional<std::string> password_from_variable(const char* value) {
   return text.empty() ? std::nullopt : std::optional(text);
 }
 
-std::string password_from_file(const std::string& path) {
-  Result<std::string> password = redis::read_password({.file = path});
+std::string password_from_file(const OptionValue& path) {
+  // The value may be the password itself, so it is shown only if such a file exists.
+  if (path.is_preset() && ::access(path.text.c_str(), F_OK) != 0) {
+    fail(fmt::format("{}: cannot read the file: {}", path.source, std::strerror(errno)),
+         config::kExitConfig);
+  }
+  Result<std::string> password = redis::read_password({.file = path.text});
   if (!password) fail(password.error().message, config::kExitConfig);
   return std::move(password).value();
 }
 
 /// The password for URLs without one. A password command is not run until a connection needs it.
-std::optional<std::string> default_password(const redis::PasswordSource& source,
-                                            config::GetEnv get_env) {
+std::optional<std::string> default_password(const Settings& settings, config::GetEnv get_env) {
+  const redis::PasswordSource& source = settings.servers.password;
   if (!source.command.empty()) {
     if (!source.file.empty()) fail("--password-file and --password-command are mutually exclusive");
     return std::nullopt;
   }
-  if (!source.file.empty()) return password_from_file(source.file);
+  if (!source.file.empty()) return password_from_file(settings.password_file);
   if (auto password = password_from_variable(get_env("REDLOCK_RUN_PASSWORD"))) return password;
   return password_from_variable(get_env("REDISCLI_AUTH"));
 }
@@ -144,9 +161,9 @@ redis::Url parse_server(const Settings& settings, const OptionValue& value) {
 void resolve_servers(Settings& settings, config::GetEnv get_env) {
   redis::ServerConfig& servers = settings.servers;
   servers.is_default = settings.urls.empty();
-  // If the working directory is unknown, only absolute paths work.
+  servers.password.file = settings.password_file.text;
   if (servers.password.exists()) servers.password.directory = current_directory();
-  const std::optional<std::string> password = default_password(servers.password, get_env);
+  const std::optional<std::string> password = default_password(settings, get_env);
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
     if (url.user.empty()) url.user = settings.user;
@@ -156,7 +173,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
     url.password = password;
     url.password_changes = servers.password.exists();
   }
-  servers.sentinel.password = settings.sentinel_password_file.empty()
+  servers.sentinel.password = settings.sentinel_password_file.text.empty()
                                   ? password_from_variable(get_env("REDLOCK_RUN_SENTINEL_PASSWORD"))
                                   : password_from_file(settings.sentinel_password_file);
   if (servers.tls.certificate.empty() != servers.tls.key.empty()) {

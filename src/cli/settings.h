@@ -40,7 +40,8 @@ struct Settings : config::Config {
 
   std::vector<OptionValue> urls;
   std::string user;
-  std::string sentinel_password_file;
+  OptionValue password_file;
+  OptionValue sentinel_password_file;
   std::string tls_source;  ///< an option on the command line that requires a TLS server
 };
 

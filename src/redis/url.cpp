@@ -253,9 +253,7 @@ std::optional<std::string> apply_query_parameter(std::string_view name, const st
 /// `has_db`: the path specifies a database.
 ParseError parse_query(std::string_view query, bool has_db, Url& url) {
   if (has_control_characters(query)) return "the query contains a control character";
-  // After a password with an unencoded '&', a name could be the rest of that password.
-  bool may_quote = true;
-  while (!query.empty()) {
+  for (int position = 1; !query.empty(); ++position) {
     std::string_view field = take_field(query, "&");
     if (field.empty()) continue;
     if (field.find('=') == std::string_view::npos) return "a query parameter must be NAME=VALUE";
@@ -268,10 +266,9 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
       if (has_db && url.db != previous) return "it specifies two different databases";
       has_db = true;
     } else if (const ParseError error = apply_query_parameter(name, *value, url)) {
-      return may_quote ? fmt::format("the parameter '{}' {}", printable(name, 40), *error)
-                       : "a parameter after the password " + *error;
+      // The name is not shown: after a typing error, it could be part of a password.
+      return fmt::format("parameter {} of the query {}", position, *error);
     }
-    if (name == "password") may_quote = false;
   }
   if (url.verify && !url.tls) return "a TLS parameter requires rediss://";
   return std::nullopt;

@@ -65,7 +65,7 @@ bool is_url(std::string_view text);
 ///   unix://[user[:password]@]/path
 /// and the first three with `rediss` for TLS. `valkey` is an alias of `redis`. A query may follow;
 /// see apply_query_parameter(). %XX is decoded everywhere; '+' is literal. The error is a usage
-/// error and quotes no part of the URL except its scheme and the name of a parameter.
+/// error and quotes no part of the URL.
 Result<Url> parse_url(std::string_view text);
 
 /// Locates the passwords of URLs in arbitrary text, so that they can be hidden. Returns

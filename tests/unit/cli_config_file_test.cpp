@@ -9,6 +9,7 @@
 #include "cli/options.h"
 #include "cli/presets.h"
 #include "support/temp_dir.h"
+#include "support/text.h"
 #include "unit/option_driver.h"
 
 TEST_SUITE_BEGIN("cli.config_file");
@@ -137,16 +138,51 @@ TEST_CASE_FIXTURE(Fixture, "the command line overrides the environment, which ov
 
 TEST_CASE_FIXTURE(Fixture, "an error in the file has status 78 and names the file and line") {
   const std::string path = dir.file("redlock-run.conf");
-  CHECK(usage_error("\nttl = soon\n").starts_with(path + ":2: ttl: invalid duration 'soon'"));
-  CHECK(usage_error("ttll = 5\n") ==
-        path + ":1: unknown configuration key 'ttll'; did you mean ttl?");
+  CHECK(usage_error("\nttl = soon\n").starts_with(path + ":2: ttl: invalid duration ("));
+  CHECK(usage_error("ttll = 5\n") == path + ":1: unknown configuration key; did you mean ttl?");
   CHECK(usage_error("ttl 5\n") == path + ":1: syntax error; expected key = value");
   CHECK(usage_error("redis = localhost\n").starts_with(path + ":1: redis: "));
   CHECK(usage_error("prefix = \"app:\"\n").find("without quotes") != std::string::npos);
   CHECK(usage_error("prefix = app: # ours\n").find("lines of their own") != std::string::npos);
   CHECK(usage_error("password = x\n").find("--password-file") != std::string::npos);
-  CHECK(usage_error("status = 1\n").find("'status'") != std::string::npos);
-  CHECK(usage_error("config = x\n").find("'config'") != std::string::npos);
+  CHECK(usage_error("status = 1\n").starts_with(path + ":1: unknown configuration key"));
+}
+
+TEST_CASE_FIXTURE(Fixture, "an empty server is an error, whatever the other lines contain") {
+  const std::string path = dir.file("redlock-run.conf");
+  for (const std::string empty : {"", " \t", "\xC2\xA0", "\"\"", "' '", "\"\" # unset"}) {
+    CAPTURE(empty);
+    const std::string line = "redis =" + empty + "\n";
+    CHECK(usage_error(line).starts_with(path + ":1: redis is empty"));
+    CHECK(
+        usage_error("redis = redis://a\n" + line + line).starts_with(path + ":2: redis is empty"));
+    CHECK(
+        usage_error("export REDLOCK_RUN_REDIS=" + empty).starts_with(path + ":1: redis is empty"));
+  }
+}
+
+TEST_CASE_FIXTURE(Fixture, "an empty path does not disable the configuration file") {
+  CHECK(test::contains(std::get<UsageError>(parse("", {"--config", ""})).message,
+                       "the path is empty"));
+  variables["REDLOCK_RUN_CONFIG"] = "\"\"";
+  CHECK(test::contains(std::get<UsageError>(parse("")).message, "the path is empty"));
+}
+
+TEST_CASE_FIXTURE(Fixture, "an empty variable is reported if it selects a weaker default") {
+  for (const std::string name :
+       {"ONCE_PER", "MIN_HOLD", "MIN_UPTIME", "WAIT_REPLICAS", "KILL_MARGIN", "CGROUP", "CONFIG"}) {
+    variables = {{"XDG_CONFIG_HOME", dir.path()}, {"REDLOCK_RUN_" + name, ""}};
+    const auto warnings = options("").warnings;
+    REQUIRE(warnings.size() == 1);
+    CHECK(warnings[0].level == LogLevel::error);
+    CHECK(warnings[0].text.starts_with("REDLOCK_RUN_" + name + " is empty"));
+  }
+  // The packaged unit sets the first of these.
+  variables = {{"XDG_CONFIG_HOME", dir.path()},
+               {"REDLOCK_RUN_REDIS", ""},
+               {"REDLOCK_RUN_ONCE_PER", ""},
+               {"REDLOCK_RUN_WAIT", ""}};
+  CHECK(options("redis = redis://a\nonce-per = 1h\n").warnings.empty());
 }
 
 TEST_CASE_FIXTURE(Fixture, "an explicit file must exist and replaces the default file") {

@@ -68,8 +68,6 @@ TEST_CASE("--max-delay has no limit by default, and is valid wherever --schedule
   CHECK(limit({"--max-delay", "inf", "job", "true"}).is_infinite());
   CHECK(limit({"--max-delay", "1m", "--status", "job"}) == Duration::seconds(60));
   CHECK(limit({"--max-delay", "1m", "--check"}) == Duration::seconds(60));
-  CHECK(test::contains(usage_error({"job", "true"}, {{"REDLOCK_RUN_MAX_DELAY", "1h"}}).message,
-                       "use --max-delay on the command line"));
 }
 
 TEST_CASE("the wait ends when the next occurrence is due") {

@@ -261,7 +261,8 @@ TEST_CASE("conflicting or invalid server options are rejected") {
   CHECK(contains(option_error({"--cacert", "c"}).message, "use a rediss:// URL"));
   for (const char* number : {"-1", "x", "", "1.5", "99999999999999999999"}) {
     CAPTURE(std::string(number));
-    CHECK(contains(option_error({"--wait-replicas", number}).message, "is not a number from 0 to"));
+    CHECK(
+        contains(option_error({"--wait-replicas", number}).message, "expected a number from 0 to"));
   }
   const UsageError slotless = usage_error({"-r", "redis+cluster://h", "a}b", "true"});
   CHECK(slotless.code == 78);
