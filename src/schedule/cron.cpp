@@ -174,11 +174,11 @@ Result<FieldSource> parse_field(std::string_view text, const FieldSyntax& syntax
   return field;
 }
 
-/// True if the field has a form that only Kubernetes defines. No text that version 1.0.0 accepts
-/// may qualify, because its meaning would change.
+/// True if the field has `?` or `N/STEP`, which only Kubernetes defines. No text that version 1.0.0
+/// accepts may qualify, because its meaning would change. Neither do the spellings that Kubernetes
+/// merely tolerates, such as a trailing comma: they are usually typing errors in a crontab line.
 bool has_kubernetes_syntax(const FieldSource& field) {
-  const auto commas = static_cast<std::size_t>(std::ranges::count(field.text, ','));
-  return contains_any(field.text, "?+") || field.elements.size() <= commas ||
+  return contains_any(field.text, "?") ||
          std::ranges::any_of(field.elements, &CronElement::is_open_range);
 }
 
@@ -242,8 +242,7 @@ Result<Expression> parse_cron(std::string_view text) {
     if (!field) return field.error();
     source[i] = std::move(field).value();
   }
-  const bool is_kubernetes =
-      normalized != text || std::ranges::any_of(source, has_kubernetes_syntax);
+  const bool is_kubernetes = std::ranges::any_of(source, has_kubernetes_syntax);
   Fields fields;
   for (std::size_t i = 0; i < kFieldCount; ++i) {
     for (const CronElement& element : source[i].elements)

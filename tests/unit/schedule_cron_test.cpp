@@ -89,9 +89,14 @@ TEST_CASE("empty elements, plus signs and Unicode spaces are accepted, as in Kub
     check_matches(text, {"2026-12-25T12:01", "2026-12-25T12:02", "2026-12-25T13:01"});
 }
 
+TEST_CASE("these spellings do not change the rule for the day fields") {
+  for (const char* text : {"0 0 */2 * mon", "0 0 */2 * mon,", "0 0 ,*/2 * mon", "+0 0 */+2 * mon",
+                           "0\u00a00 */2 * mon", "0 0 */2 * mon\v"})
+    check_matches(text, {"2027-01-11T00:00", "2027-01-25T00:00", "2027-02-01T00:00"});
+}
+
 TEST_CASE("syntax that only Kubernetes defines selects its rule for the day fields") {
-  for (const char* text : {"0 0 ?/2 * mon", "0 0 1/2 * mon", "0 0 */2 ? mon", "0 0/24 */2 * mon",
-                           "0 0 */2 * mon,", "+0 0 */2 * mon", "0\u00a00 */2 * mon"})
+  for (const char* text : {"0 0 ?/2 * mon", "0 0 1/2 * mon", "0 0 */2 ? mon", "0 0/24 */2 * mon"})
     check_matches(text, {"2026-12-27T00:00", "2026-12-28T00:00", "2026-12-29T00:00"});
   for (const char* text : {"0 0 ?/1 * mon", "0 0 5,? * mon", "0 0 5,* ? mon", "0 0 */1 ? mon"})
     check_matches(text, {"2026-12-28T00:00", "2027-01-04T00:00"});
