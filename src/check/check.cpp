@@ -291,8 +291,17 @@ std::list<MasterCheck> check_masters(const config::Config& config, client::Batch
 void check_replicas(const config::Config& config, MasterCheck& node, client::BatchClient& client) {
   if (node.failure) return;
   ServerFacts& facts = node.facts;
-  // With a single-server URL, clients never connect to the addresses of the replicas.
-  const bool direct = config.servers.urls[node.server_index].kind != redis::Url::Kind::server;
+  // With a single-server URL, runs never connect to the addresses of the replicas. Any client that
+  // may replicate can announce such an address, so it must not receive the password.
+  const redis::Url& url = config.servers.urls[node.server_index];
+  const bool direct = url.kind != redis::Url::Kind::server;
+  if (!direct && url.has_password()) {
+    for (const redis::Endpoint& replica : node.replicas) {
+      facts.unchecked_replicas.emplace_back(
+          replica.display(), "not contacted, because only the URL's server may get the password");
+    }
+    return;
+  }
   for (const ReplicaCheck& replica : client.query_nodes<ReplicaCheck>(
            node.server_index, node.replicas, node.key, config.lock.occurrence.exists())) {
     if (replica.denial) {

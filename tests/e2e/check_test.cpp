@@ -306,6 +306,20 @@ TEST_CASE("--check reports a replica whose fast clock would expire locks early a
   CHECK_MESSAGE(contains(result.out, "s ahead: after"), result.out);
 }
 
+TEST_CASE("--check does not send the password of a single server to an announced address") {
+  RedisServer stranger({.password = "other"});
+  RedisServer master({.arguments = {"--repl-diskless-sync-delay", "0"}, .password = "pw"});
+  const RedisServer replica(
+      {{"--replicaof", "127.0.0.1", std::to_string(master.port()), "--masterauth", "pw",
+        "--replica-announce-port", std::to_string(stranger.port())}});
+  REQUIRE(wait_until([&master] { return master.online_replicas() == 1; }));
+  stranger.reset_counters();
+  const ProcessResult result = check(master.url(":pw"));
+  CHECK_EXIT(result, exit_with(0));
+  CHECK_MESSAGE(contains(result.out, stranger.name() + ": not contacted"), result.out);
+  CHECK(stranger.info("stats", "total_connections_received") == "0");
+}
+
 TEST_CASE("--check distinguishes a denied, an unsupported and a failed command") {
   RedisServer server;
   struct Row {
