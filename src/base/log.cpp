@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <cstdlib>
 #include <ctime>
@@ -21,6 +22,10 @@ namespace {
 
 // PIPE_BUF: a writable pipe accepts this many bytes without blocking.
 constexpr std::size_t kMaxLineBytes = 4096;
+
+constexpr std::size_t kMaxKeptErrors = 100;
+/// Limits the delay of the exit if stderr is read only after it, or never.
+constexpr std::chrono::seconds kFlushTimeout(10);
 
 constexpr std::string_view kClearLine = "\r\x1b[K";
 
@@ -37,11 +42,18 @@ char priority_of(LogLevel level) {
   return kPriorities[static_cast<std::size_t>(level)];
 }
 
-/// Polls instead of setting O_NONBLOCK, because COMMAND shares the open file description.
-bool try_write(std::string_view line) {
+/// Whether a write to stderr would succeed or fail without blocking. Polls instead of setting
+/// O_NONBLOCK, because COMMAND shares the open file description.
+bool wait_for_stderr(std::chrono::milliseconds timeout) {
   pollfd target{STDERR_FILENO, POLLOUT, 0};
-  if (::poll(&target, 1, 0) != 1 || (target.revents & POLLOUT) == 0) return false;
-  return ::write(STDERR_FILENO, line.data(), line.size()) >= 0;
+  return ::poll(&target, 1, static_cast<int>(timeout.count())) == 1;
+}
+
+/// On failure, errno is EAGAIN if stderr is only full.
+bool try_write(std::string_view line) {
+  if (wait_for_stderr({})) return ::write(STDERR_FILENO, line.data(), line.size()) >= 0;
+  errno = EAGAIN;
+  return false;
 }
 
 /// Replaces line breaks and control characters, so that untrusted text cannot control the terminal.
@@ -67,6 +79,16 @@ Log::Log(std::string prefix, LogLevel max_level)
     : prefix_(std::move(prefix)), max_level_(max_level), to_journal_(is_journal(STDERR_FILENO)) {
   prefix_ += ": ";
   if (to_journal_) prefix_.erase(0, prefix_.find(": ") + 2);
+}
+
+Log::~Log() {
+  using Clock = std::chrono::steady_clock;
+  const Clock::time_point deadline = Clock::now() + kFlushTimeout;
+  while (!kept_errors_.empty() && !write_backlog() && errno == EAGAIN) {
+    const auto left = std::chrono::ceil<std::chrono::milliseconds>(deadline - Clock::now());
+    if (left.count() <= 0) return;
+    wait_for_stderr(left);
+  }
 }
 
 void Log::enable_json(const std::string& name, const std::string& occurrence) {
@@ -98,21 +120,41 @@ std::string Log::line_start(LogLevel level) const {
   return name_ ? priority : priority + prefix_;
 }
 
+std::string Log::format_line(LogLevel level, std::string_view text) const {
+  std::string line =
+      sanitize(line_start(level) + (name_ ? format_json(level, text) : std::string(text)));
+  const std::size_t room = kMaxLineBytes - 1 - (status_shown_ ? kClearLine.size() : 0);
+  line.resize(std::min(line.size(), room));
+  return line + '\n';
+}
+
+bool Log::write_backlog() {
+  while (!kept_errors_.empty() && try_write(kept_errors_.front())) kept_errors_.pop_front();
+  if (!kept_errors_.empty()) return false;
+  if (dropped_ == 0) return true;
+  const std::string notice =
+      fmt::format("{} earlier lines were dropped: stderr was not being read", dropped_);
+  if (try_write(format_line(LogLevel::warning, notice))) dropped_ = 0;
+  return dropped_ == 0;
+}
+
 void Log::write(LogLevel level, std::string_view text) {
   if (!is_enabled(level)) return;
   const int saved_errno = errno;
-  if (dropped_ > 0) {
-    const std::string message =
-        std::to_string(dropped_) + " earlier lines were dropped: stderr was not being read";
-    const std::string notice = name_ ? format_json(LogLevel::warning, message) : message;
-    if (try_write(line_start(LogLevel::warning) + notice + '\n')) dropped_ = 0;
+  std::string line = format_line(level, text);
+  if (std::exchange(status_shown_, false)) line.insert(0, kClearLine);
+  if (!write_backlog() || !try_write(line)) {
+    if (level == LogLevel::error) {
+      kept_errors_.push_back(std::move(line));
+    } else {
+      ++dropped_;
+    }
   }
-  std::string line;
-  if (std::exchange(status_shown_, false)) line = kClearLine;
-  line += sanitize(line_start(level) + (name_ ? format_json(level, text) : std::string(text)));
-  if (line.size() >= kMaxLineBytes) line.resize(kMaxLineBytes - 1);
-  line.push_back('\n');
-  if (!try_write(line)) ++dropped_;
+  // The oldest error is dropped, because the latest ones explain how the run has ended.
+  if (kept_errors_.size() > kMaxKeptErrors) {
+    kept_errors_.pop_front();
+    ++dropped_;
+  }
   errno = saved_errno;
 }
 

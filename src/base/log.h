@@ -1,7 +1,8 @@
-// Non-blocking logging to stderr. A line that cannot be written immediately is dropped and counted,
-// because a blocked write would delay lease renewal.
+// Logging to stderr that never delays a lease renewal. If stderr is full, as when COMMAND writes
+// faster than its reader reads, errors are kept for later. Other lines are dropped and counted.
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -20,6 +21,11 @@ class Log {
   /// Lines start with `prefix` ("PROGRAM" or "PROGRAM: LOCK") and a colon. If stderr is the journal
   /// (see JOURNAL_STREAM in systemd.exec(5)), a syslog priority replaces the program name.
   Log(std::string prefix, LogLevel max_level);
+  /// Writes the errors that were kept, and waits up to 10 s for stderr to accept them. The lock
+  /// must therefore be released first.
+  ~Log();
+  Log(const Log&) = delete;
+  Log& operator=(const Log&) = delete;
 
   /// Switches to JSON lines with the time, the level and the lock `name`, and `occurrence` unless
   /// it is empty. Disables show_status().
@@ -41,6 +47,10 @@ class Log {
 
  private:
   std::string line_start(LogLevel level) const;
+  /// The complete line, with its newline.
+  std::string format_line(LogLevel level, std::string_view text) const;
+  /// Writes the kept errors and then the number of dropped lines. Returns whether nothing is left.
+  bool write_backlog();
   std::string format_json(LogLevel level, std::string_view text) const;
 
   /// Includes the trailing colon.
@@ -50,6 +60,8 @@ class Log {
   /// The lock name; set only in JSON mode.
   std::optional<std::string> name_;
   std::string occurrence_;
+  /// Complete lines, the oldest first.
+  std::deque<std::string> kept_errors_;
   int dropped_ = 0;
   bool status_shown_ = false;
 };

@@ -599,8 +599,11 @@ void RunLogger::log_signal(const core::Verdict& verdict) {
   const bool exited = verdict.ending == core::Ending::command_exited;
   const int number = exited ? verdict.forwarded_signal : verdict.value;
   const std::string signal = os::signal_name(number);
-  // Like a shell, do not tell a person about their own Ctrl-C, or about a pipe to head(1).
-  const bool expected = (number == SIGINT || number == SIGPIPE) && ::isatty(STDERR_FILENO) == 1;
+  // Like a shell, do not report a person's own Ctrl-C, or a pipe to head(1). The latter does need
+  // attention if it has used an attempt of an unattended job.
+  const bool is_attended = ::isatty(STDERR_FILENO) == 1;
+  const bool expected = (number == SIGINT && is_attended) ||
+                        (number == SIGPIPE && (is_attended || !config_.lock.occurrence.exists()));
   std::string text;
   if (verdict.ending == core::Ending::interrupted) {
     text = fmt::format("received {} before COMMAND was started", signal);

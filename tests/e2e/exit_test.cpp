@@ -26,9 +26,10 @@ void check_scripts(const std::vector<std::pair<std::string, std::string>>& expec
       CAPTURE(expectations[i].first);
       const ProcessResult& result = runs[i - first].wait();
       CHECK_EXIT(result, expectations[i].second);
-      const bool exited = result.termination.starts_with("exit");
-      CHECK(std::ranges::count(result.err, '\n') == (exited ? 0 : 1));
-      CHECK(contains(result.err, "COMMAND was terminated by SIG") == !exited);
+      const bool is_reported =
+          !result.termination.starts_with("exit") && result.termination != killed_by(SIGPIPE);
+      CHECK(std::ranges::count(result.err, '\n') == (is_reported ? 1 : 0));
+      CHECK(contains(result.err, "COMMAND was terminated by SIG") == is_reported);
       CHECK(!result.dumped_core);
     }
   }

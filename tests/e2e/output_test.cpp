@@ -1,6 +1,8 @@
 // Output on stdout and stderr. A blocked stderr must never delay killing the job.
 #include <doctest/doctest.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -123,6 +125,43 @@ void check_fenced_with_stderr(int err) {
 TEST_CASE("a full stderr pipe delays neither renewals nor killing the job") {
   const Pipe pipe;
   check_fenced_with_stderr(pipe.writer.get());
+}
+
+TEST_CASE("the error that explains the end of a job is written once a full pipe is read") {
+  for (const bool loses_lease : {false, true}) {
+    RedisServer server;
+    Pipe pipe;
+    Run run =
+        redlock(server, {"-q", "--ttl", "3s", "--max-run", loses_lease ? "0" : "1s", "job", "yes"})
+            .descriptor(1, pipe.writer.get())
+            .descriptor(2, pipe.writer.get())
+            .start();
+    pollfd writable{pipe.writer.get(), POLLOUT, 0};
+    REQUIRE(wait_until([&] { return ::poll(&writable, 1, 0) == 0; }));
+    pipe.writer.reset();
+    if (loses_lease) server.del(kJobKey);
+    // The end is recorded, and the lock released, without a reader.
+    REQUIRE(wait_until([&] { return !contains(server.get(kJobHistory).value_or(""), "running"); }));
+    CHECK(!server.exists(kJobKey));
+    const bool is_explained =
+        contains(drain(pipe.reader.get()), loses_lease ? "was deleted" : "(--max-run)");
+    CHECK(is_explained);
+    CHECK_EXIT(run.wait(), exit_with(loses_lease ? 122 : 124));
+  }
+}
+
+TEST_CASE("a closed pipe ends COMMAND silently, unless that uses an attempt") {
+  RedisServer server;
+  Pipe pipe;
+  pipe.reader.reset();
+  const auto errors_with = [&](const std::vector<std::string>& options) {
+    const ProcessResult result =
+        redlock(server, options).args({"job", "yes"}).descriptor(1, pipe.writer.get()).run();
+    CHECK_EXIT(result, killed_by(SIGPIPE));
+    return result.err;
+  };
+  CHECK(errors_with({}) == "");
+  CHECK(contains(errors_with({"-q", "--once-for", "x"}), "was terminated by SIGPIPE"));
 }
 
 TEST_CASE("stderr on a full disk delays neither renewals nor killing the job") {

@@ -208,7 +208,7 @@ TEST_CASE("JSON lines contain the lock name and remain valid when truncated") {
   }
 }
 
-TEST_CASE("logging to a full pipe does not block, and dropped lines are reported once") {
+TEST_CASE("logging to a full pipe does not block: errors are kept, and other lines counted") {
   test::in_child([] {
     FullPipe pipe;
     ::dup2(pipe.writer.get(), STDERR_FILENO);
@@ -220,8 +220,9 @@ TEST_CASE("logging to a full pipe does not block, and dropped lines are reported
     EXPECT_IN_CHILD(log.is_enabled(LogLevel::info));
     pipe.drain();
     log.error("four");
-    EXPECT_IN_CHILD(pipe.available() ==
-                    "p: 3 earlier lines were dropped: stderr was not being read\np: four\n");
+    EXPECT_IN_CHILD(
+        pipe.available() ==
+        "p: one\np: 2 earlier lines were dropped: stderr was not being read\np: four\n");
     log.error("five");
     EXPECT_IN_CHILD(pipe.available() == "p: five\n");
   });
@@ -248,7 +249,7 @@ TEST_CASE("logging does not set O_NONBLOCK on stderr") {
   CHECK((::fcntl(STDERR_FILENO, F_GETFL) & O_NONBLOCK) == 0);
 }
 
-TEST_CASE("a failed write preserves errno and counts as a dropped line") {
+TEST_CASE("a failed write preserves errno, and the error is written later") {
   const UniqueFd full(::open("/dev/full", O_WRONLY | O_CLOEXEC));
   REQUIRE(full);
   Log log("p", LogLevel::error);
@@ -258,8 +259,23 @@ TEST_CASE("a failed write preserves errno and counts as a dropped line") {
     log.error("lost");
     CHECK(errno == EXDEV);
   }
-  CHECK(writes_of([&log] { log.error("x"); }) ==
-        Lines{"p: 1 earlier lines were dropped: stderr was not being read\n", "p: x\n"});
+  CHECK(writes_of([&log] { log.error("x"); }) == Lines{"p: lost\n", "p: x\n"});
+}
+
+TEST_CASE("only the latest errors are kept, and the destructor writes them") {
+  test::in_child([] {
+    FullPipe pipe;
+    ::dup2(pipe.writer.get(), STDERR_FILENO);
+    {
+      Log log("p", LogLevel::error);
+      for (int i = 1; i <= 103; ++i) log.error(std::to_string(i));
+      pipe.drain();
+    }
+    const std::string text = pipe.available();
+    EXPECT_IN_CHILD(text.starts_with("p: 4\np: 5\n"));
+    EXPECT_IN_CHILD(
+        text.ends_with("p: 103\np: 3 earlier lines were dropped: stderr was not being read\n"));
+  });
 }
 
 TEST_CASE("logging tolerates a closed stderr and a broken pipe") {
