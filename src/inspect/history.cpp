@@ -19,7 +19,7 @@
 #include "os/terminal.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
-#include "report/report_files.h"
+#include "report/replace_file.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
@@ -153,8 +153,8 @@ class HistoryOutput {
 
   int export_metrics(bool is_complete) {
     const std::int64_t now = current_time().seconds;
-    const std::optional<Error> error =
-        report::update_metrics_file(config_.inspect.metrics_file, [&](const std::string& before) {
+    const std::optional<Error> error = report::replace_file(
+        config_.inspect.metrics_file, report::WriteMode::shared, [&](const std::string& before) {
           return is_complete ? metrics_->text(before, now) : metrics_->text_after_failure(before);
         });
     if (error) log_.error(error->message);

@@ -16,22 +16,30 @@ constexpr std::string_view kSuccessMetric = "redlock_history_last_success_timest
 constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
 
-/// The lines of `text` that an export does not write.
-std::string other_lines(std::string_view text) {
-  std::string others;
-  for (const std::string_view line : split_words(text, "\n")) {
-    const std::string_view metric = report::metric_name(line);
-    if (metric != kExportMetric && metric != kSuccessMetric && metric != kDueMetric &&
-        metric != kPausedMetric)
-      others.append(line) += '\n';
-  }
-  return others;
-}
+struct Gauge {
+  std::string_view name;
+  /// Do not reword this: node_exporter drops a metric whose text differs between files.
+  std::string_view help;
+};
 
-/// Do not reword a help text: node_exporter drops a metric whose text differs between files.
-std::string gauge_text(std::string_view metric, std::string_view help, const std::string& series) {
-  if (series.empty()) return "";
-  return fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{2}", metric, help, series);
+constexpr Gauge kGauges[] = {
+    {kExportMetric, "Time of the last complete export; 0: none yet."},
+    {kSuccessMetric, "End of the last success on any host; 0: none yet."},
+    {kDueMetric, "Scheduled time for which the job still has to succeed."},
+    {kPausedMetric, "1 if the job is paused, otherwise 0."},
+};
+
+/// The label `glob="..."` of the series in `line`; empty if it has none.
+std::string_view glob_label_of(std::string_view line) {
+  take_field(line, "{");
+  // A value can contain any text, so the labels have to be read in order.
+  while (line.find('"') != std::string_view::npos) {
+    std::size_t end = line.find('"') + 1;
+    while (end < line.size() && line[end] != '"') end += line[end] == '\\' ? 2U : 1U;
+    if (line.starts_with("glob=")) return line.substr(0, end + 1);
+    line.remove_prefix(std::min(end + 2, line.size()));  // the quote and the comma
+  }
+  return {};
 }
 
 /// A job without a success is exported with the time 0, which raises an alert. That is premature
@@ -52,34 +60,46 @@ HistoryMetrics::HistoryMetrics(const config::Config& config) {
 void HistoryMetrics::add(const Job& job) {
   std::string labels = report::metric_label("name", job.name);
   if (!glob_label_.empty()) labels += ',' + glob_label_;
-  const auto series = [&labels](std::string_view metric, std::int64_t value) {
-    return fmt::format("{}{{{}}} {}\n", metric, labels, value);
+  const auto add_series = [&](std::string_view metric, std::int64_t value) {
+    series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
   };
   if (job.last_success() || is_success_expected(job))
-    last_success_ += series(kSuccessMetric, job.last_success().value_or(0));
+    add_series(kSuccessMetric, job.last_success().value_or(0));
   // If the due time is unknown, its lower bound cannot hide a missed run.
-  if (job.schedule) due_ += series(kDueMetric, job.schedule->due);
-  paused_ += series(kPausedMetric, job.pause ? 1 : 0);
+  if (job.schedule) add_series(kDueMetric, job.schedule->due);
+  add_series(kPausedMetric, job.pause ? 1 : 0);
 }
 
 std::string HistoryMetrics::text(const std::string& before, std::int64_t now) const {
-  return other_lines(before) + export_time_text(now) +
-         gauge_text(kSuccessMetric, "End of the last success on any host; 0: none yet.",
-                    last_success_) +
-         gauge_text(kDueMetric, "Scheduled time for which the job still has to succeed.", due_) +
-         gauge_text(kPausedMetric, "1 if the job is paused, otherwise 0.", paused_);
+  return replace_series(before, series_, now);
 }
 
 std::string HistoryMetrics::text_after_failure(const std::string& before) const {
-  const bool has_export =
-      std::ranges::count(split_words(before, "\n"), kExportMetric, report::metric_name) > 0;
-  return has_export ? before : other_lines(before) + export_time_text(0);
+  const bool has_export = std::ranges::any_of(split_words(before, "\n"), [this](auto line) {
+    return line.starts_with(kExportMetric) && glob_label_of(line) == glob_label_;
+  });
+  return has_export ? before : replace_series(before, {}, 0);
 }
 
-std::string HistoryMetrics::export_time_text(std::int64_t time) const {
+std::string HistoryMetrics::replace_series(std::string_view before, Series series,
+                                           std::int64_t export_time) const {
   const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
-  return gauge_text(kExportMetric, "Time of the last complete export; 0: none yet.",
-                    fmt::format("{}{} {}\n", kExportMetric, labels, time));
+  series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, export_time);
+  std::string text;
+  for (const std::string_view line : split_words(before, "\n")) {
+    const auto* const gauge = std::ranges::find(kGauges, report::metric_name(line), &Gauge::name);
+    if (gauge == std::end(kGauges)) {
+      text.append(line) += '\n';
+    } else if (!line.starts_with('#') && glob_label_of(line) != glob_label_) {
+      series[gauge->name].append(line) += '\n';
+    }
+  }
+  // The format requires all series of a metric to be adjacent.
+  for (const auto& [name, help] : kGauges) {
+    if (series.contains(name))
+      text += fmt::format("# HELP {0} {1}\n# TYPE {0} gauge\n{2}", name, help, series[name]);
+  }
+  return text;
 }
 
 }  // namespace redlock::inspect

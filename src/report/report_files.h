@@ -1,13 +1,9 @@
-// Writes the result file and the metrics file at the end of a run: atomically, and without blocking
-// on an unresponsive file system.
+// Writes the result file and the metrics file at the end of a run.
 #pragma once
 
-#include <functional>
 #include <optional>
-#include <string>
 
 #include "base/log.h"
-#include "base/result.h"
 #include "config/config.h"
 #include "config/exit_code.h"
 #include "core/verdict.h"
@@ -23,14 +19,6 @@ struct RunResult {
   std::optional<RunRecord> record = {};
   Incidents incidents = {};
 };
-
-/// Returns the new content. `before` is the previous content of a metrics file, otherwise empty.
-using ContentBuilder = std::function<std::string(const std::string& before)>;
-
-/// Replaces the file, which runs may update at the same time. `build_content` is called in a child
-/// process.
-std::optional<Error> update_metrics_file(const std::string& path,
-                                         const ContentBuilder& build_content);
 
 /// Updates the files that `config` names, each with a time limit. Call after the release. A failure
 /// is logged as an error, and must not change the exit status.

@@ -89,7 +89,26 @@ TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
       CHECK(exported_value(metrics, metric + job_labels) >= 0);
     CHECK(!contains(metrics, "web"));
   }
+  std::filesystem::remove(host.file);
   CHECK(!contains(host.export_metrics({"*"}), "glob"));
+}
+
+TEST_CASE("an export replaces only the series of its own glob") {
+  const ExportingHost host;
+  for (const char* name : {"db", "plan", R"(x\",glob=)"}) host.run({name, "true"});
+  for (const char* glob : {"db*", "*", "pl*"}) host.export_metrics({glob});
+  host.run({"--forget", "--yes", "db"});
+  host.run({"--pause", "1h", "*"});
+  const std::string metrics = host.export_metrics({"*"});
+  CAPTURE(metrics);
+  for (const char* labels : {"", R"({glob="db*"})", R"({glob="pl*"})"})
+    CHECK(exported_value(metrics, kExportSeries + labels) > 0);
+  CHECK(exported_value(metrics, kPausedSeries + R"({name="db",glob="db*"})") == 0);
+  CHECK(exported_value(metrics, kPausedSeries + R"({name="plan",glob="pl*"})") == 0);
+  CHECK(exported_value(metrics, kPausedSeries + R"({name="plan"})") == 1);
+  CHECK(exported_value(metrics, kPausedSeries + R"({name="x\\\",glob="})") == 1);
+  CHECK(exported_value(metrics, kPausedSeries + R"({name="db"})") == -1);
+  CHECK(metrics.find("# TYPE " + kPausedSeries) == metrics.rfind("# TYPE " + kPausedSeries));
 }
 
 TEST_CASE("an export replaces the file atomically") {

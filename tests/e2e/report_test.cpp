@@ -1,8 +1,13 @@
 // Machine-readable output: --result-file, --metrics-file and --json.
 #include <doctest/doctest.h>
+#include <fcntl.h>
+#include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
+#include <array>
+#include <cstdint>
 #include <nlohmann/json.hpp>
 #include <sstream>
 #include <string>
@@ -12,6 +17,7 @@
 #include "support/lock_run.h"
 #include "support/process.h"
 #include "support/requirements.h"
+#include "support/unprivileged.h"
 
 TEST_SUITE_BEGIN("report");
 
@@ -238,6 +244,80 @@ TEST_CASE("output files may be symlinks or FIFOs, but not /dev/stdout") {
   CHECK(parsed(reader.out())["outcome"] == "success");
   const ProcessResult to_stdout = probe_job(server, {"--result-file", "/dev/stdout"}, {}).run();
   CHECK_EXIT(to_stdout, exit_with(64));
+}
+
+TEST_CASE("a report file keeps its owner, group and mode") {
+  SKIP_UNLESS(is_root());
+  RedisServer server;
+  const Unprivileged user;
+  constexpr gid_t kCollector = 4321;
+  for (const char* const option : {"--result-file", "--metrics-file"}) {
+    const std::string path = user.file(option);
+    touch(path);
+    REQUIRE(::chown(path.c_str(), Unprivileged::kUser, kCollector) == 0);
+    REQUIRE(::chmod(path.c_str(), 0640) == 0);
+    // The owner is not a member of the group, and so cannot give it to a new file.
+    for (const Launch& launch : {redlock(server, {option, path, "job", "true"}),
+                                 user.job(server, {option, path}, {"true"})}) {
+      REQUIRE(::truncate(path.c_str(), 0) == 0);
+      CHECK(launch.run().err == "");
+      struct stat file{};
+      REQUIRE(::stat(path.c_str(), &file) == 0);
+      CHECK(file.st_size > 0);
+      CHECK(file.st_uid == Unprivileged::kUser);
+      CHECK(file.st_gid == kCollector);
+      CHECK((file.st_mode & 07777) == 0640);
+    }
+  }
+}
+
+TEST_CASE("a report file keeps its access control list") {
+  RedisServer server;
+  const TempDir dir;
+  const std::string path = dir.write("metrics", "", 0600);
+  // The kernel's form of u::rw,u:4321:r,g::-,m::r,o::- on a little-endian machine.
+  const std::array<std::uint32_t, 11> acl = {2,   0x60001, ~0U, 0x40002, 4321, 0x4,
+                                             ~0U, 0x40010, ~0U, 0x20,    ~0U};
+  constexpr const char* kName = "system.posix_acl_access";
+  SKIP_UNLESS((Requirement{::setxattr(path.c_str(), kName, acl.data(), sizeof acl, 0) == 0,
+                           "a temporary directory with POSIX ACLs"}));
+  CHECK(redlock(server, {"--metrics-file", path, "job", "true"}).run().err == "");
+  CHECK(contains(read_file(path), "redlock_run_runs_total"));
+  std::array<std::uint32_t, 11> kept{};
+  CHECK(::getxattr(path.c_str(), kName, kept.data(), sizeof kept) == sizeof kept);
+  CHECK(kept == acl);
+}
+
+TEST_CASE("another program's lock on the directory does not prevent the metrics") {
+  RedisServer server;
+  const TempDir dir;
+  const UniqueFd directory(::open(dir.path().c_str(), O_RDONLY | O_CLOEXEC));
+  REQUIRE(::flock(directory.get(), LOCK_EX) == 0);
+  CHECK(redlock(server, {"--metrics-file", dir.file("metrics"), "job", "true"}).run().err == "");
+  CHECK(contains(read_file(dir.file("metrics")), "redlock_run_runs_total"));
+}
+
+// fs.protected_symlinks applies to the whole machine, so a mount option takes its place.
+TEST_CASE("a report is not written through a link that the kernel refuses to follow") {
+  SKIP_UNLESS(is_privileged());
+  RedisServer server;
+  const TempDir links;
+  const TempDir targets;
+  targets.write("existing", "old");
+  for (const char* const name : {"existing", "missing"}) {
+    REQUIRE(::symlink(targets.file(name).c_str(), links.file(name).c_str()) == 0);
+    for (const char* const option : {"--result-file", "--metrics-file"}) {
+      const ProcessResult result =
+          redlock(server, {option, links.file(name), "job", "true"})
+              .under({"unshare", "--mount", "sh", "-c",
+                      R"(mount --bind -o nosymfollow "$0" "$0" && exec "$@")", links.path()})
+              .run();
+      CHECK_EXIT(result, exit_with(0));
+      CHECK(contains(result.err, "cannot write " + links.file(name)));
+    }
+  }
+  CHECK(read_file(targets.file("existing")) == "old");
+  CHECK(!exists(targets.file("missing")));
 }
 
 TEST_CASE("with --json, every stderr line is a JSON object, even for a name with invalid UTF-8") {

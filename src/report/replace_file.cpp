@@ -1,0 +1,173 @@
+#include "report/replace_file.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <sys/xattr.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <climits>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <string_view>
+#include <utility>
+
+#include "base/files.h"
+#include "base/printable.h"
+#include "base/unique_fd.h"
+#include "os/child_process.h"
+#include "os/entropy.h"
+
+namespace redlock::report {
+namespace {
+
+/// Limits the delay that a hung file system can cause.
+constexpr Duration kWriteTimeout = Duration::seconds(2);
+/// How long to wait for other runs that are writing to the same file.
+constexpr Duration kFileLockTimeout = Duration::seconds(20);
+constexpr std::size_t kMaxSharedFileSize = 16'000'000;
+
+/// The child sends its result, 0 or an errno, as one byte. This byte precedes the result if the
+/// child has to wait for other writers.
+constexpr int kWaitingForLock = 255;
+
+void send_status(int out, int status) {
+  const auto byte = static_cast<unsigned char>(status);
+  static_cast<void>(::write(out, &byte, 1) == 1);
+}
+
+bool write_all(int fd, std::string_view text) {
+  while (!text.empty()) {
+    const ssize_t written = ::write(fd, text.data(), text.size());
+    if (written < 0 && errno == EINTR) continue;
+    if (written < 0) return false;
+    text.remove_prefix(static_cast<std::size_t>(written));
+  }
+  return true;
+}
+
+/// Writes to an existing file. Returns 0 or an errno.
+int write_in_place(const std::string& path, int flags, std::string_view text) {
+  const UniqueFd file(::open(path.c_str(), O_WRONLY | O_CLOEXEC | flags));
+  return file && write_all(file.get(), text) ? 0 : errno;
+}
+
+/// The file that a path leads to. The rename must replace it, rather than a symbolic link.
+struct Target {
+  std::string path;
+  /// Has the lock of a shared file. Invalid, with errno set, if the file cannot be opened.
+  UniqueFd file;
+};
+
+/// Opens `path` or creates it. The kernel follows the links, so that its rules apply, such as
+/// fs.protected_symlinks. This is repeated if the file has been replaced in the meantime.
+Target open_target(const std::string& path, WriteMode mode, int parent) {
+  for (bool has_waited = false;;) {
+    UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666));
+    // A read-only file can still be replaced.
+    if (!file && errno == EACCES) {
+      file.reset(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+      errno = EACCES;
+    }
+    if (!file) return {};
+    if (mode == WriteMode::shared && ::flock(file.get(), LOCK_EX | LOCK_NB) != 0) {
+      if (!std::exchange(has_waited, true)) send_status(parent, kWaitingForLock);
+      static_cast<void>(::flock(file.get(), LOCK_EX));
+    }
+    std::array<char, PATH_MAX> real{};
+    struct stat opened{};
+    struct stat named{};
+    if (::realpath(path.c_str(), real.data()) == nullptr || ::fstat(file.get(), &opened) != 0 ||
+        ::lstat(real.data(), &named) != 0)
+      return {};
+    if (opened.st_ino == named.st_ino && opened.st_dev == named.st_dev)
+      return {real.data(), std::move(file)};
+  }
+}
+
+/// Gives `copy` the owner, group, mode and ACL of the file `path`, as far as that is permitted.
+/// Returns false if the members of its group would lose access.
+bool copy_access_rights(const std::string& path, int copy) {
+  struct stat file{};
+  if (::lstat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) return true;
+  const bool has_group = ::fchown(copy, static_cast<uid_t>(-1), file.st_gid) == 0;
+  static_cast<void>(::fchmod(copy, file.st_mode & 0777));
+  constexpr const char* kAcl = "system.posix_acl_access";
+  std::array<char, 4096> acl{};
+  if (const ssize_t size = ::lgetxattr(path.c_str(), kAcl, acl.data(), acl.size()); size > 0)
+    static_cast<void>(::fsetxattr(copy, kAcl, acl.data(), static_cast<std::size_t>(size), 0));
+  static_cast<void>(::fchown(copy, file.st_uid, static_cast<gid_t>(-1)) == 0);
+  return has_group || (file.st_mode & S_IRGRP) == 0 || (file.st_mode & S_IROTH) != 0;
+}
+
+/// Returns 0 or an errno.
+int write_and_rename(const std::string& path, std::string_view text) {
+  // Not derived from the target's name, because that could exceed NAME_MAX.
+  const std::string temporary = fmt::format(
+      "{}.redlock-run.{:08x}", path.substr(0, path.rfind('/') + 1), os::random_bits() & 0xffffffff);
+  const UniqueFd out(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
+  if (!out) return errno;
+  const bool keeps_group = copy_access_rights(path, out.get());
+  if (keeps_group && write_all(out.get(), text) && ::rename(temporary.c_str(), path.c_str()) == 0)
+    return 0;
+  const int error = errno;
+  ::unlink(temporary.c_str());
+  // EBUSY: a bind-mounted file, as in a container, cannot be replaced by a rename.
+  return !keeps_group || error == EBUSY ? write_in_place(path, O_TRUNC, text) : error;
+}
+
+/// Returns 0 or an errno.
+int update(const std::string& path, WriteMode mode, const ContentBuilder& build_content,
+           int parent) {
+  struct stat file{};
+  if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode))
+    return write_in_place(path, O_APPEND, build_content(""));
+  // Without a lock or a link, no empty file has to be created first.
+  if (mode == WriteMode::exclusive && read_symlink(path).empty())
+    return write_and_rename(path, build_content(""));
+  // A shared file must be readable by collectors that run as other users.
+  if (mode == WriteMode::shared) ::umask(022);
+  const Target target = open_target(path, mode, parent);
+  if (!target.file) return errno;
+  if (mode == WriteMode::exclusive) return write_and_rename(target.path, build_content(""));
+  const Result<std::string> before = read_small_file(target.path, kMaxSharedFileSize);
+  return before.ok() ? write_and_rename(target.path, build_content(before.value())) : EFBIG;
+}
+
+}  // namespace
+
+std::optional<Error> replace_file(const std::string& path, WriteMode mode,
+                                  const ContentBuilder& build_content) {
+  const auto failure = [&path](const char* why) {
+    return Error{fmt::format("cannot write {}: {}", printable(path), why)};
+  };
+  // The runner has changed to "/" by now, so the path would lead elsewhere.
+  if (!path.starts_with('/'))
+    return failure("the working directory has been deleted; use an absolute path");
+  const std::optional<os::PipedChild> child = os::PipedChild::start(
+      [&](int out) { send_status(out, update(path, mode, build_content, out)); });
+  if (!child) return failure(std::strerror(errno));
+  std::string statuses;
+  const auto last_status = [&statuses] { return static_cast<unsigned char>(statuses.back()); };
+  bool readable = wait_readable(child->pipe.get(), kWriteTimeout);
+  bool received = readable && child->read(statuses);
+  const bool waits = received && last_status() == kWaitingForLock;
+  if (waits) {
+    readable = wait_readable(child->pipe.get(), kFileLockTimeout);
+    received = readable && child->read(statuses);
+  }
+  if (!readable) {
+    child->kill();
+    return failure(waits ? "timed out waiting for other writers"
+                         : "the file system is not responding");
+  }
+  child->wait();
+  if (!received) return failure("the writer process was killed");
+  return last_status() == 0 ? std::nullopt : std::optional(failure(std::strerror(last_status())));
+}
+
+}  // namespace redlock::report

@@ -1,0 +1,25 @@
+// Replaces a report file: atomically, with the same access rights, and without blocking on an
+// unresponsive file system.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "base/result.h"
+
+namespace redlock::report {
+
+/// Updates of a `shared` file are serialized between runs, and each sees the previous content.
+enum class WriteMode { exclusive, shared };
+
+/// Returns the new content. `before` is the previous content of a shared file, otherwise empty.
+using ContentBuilder = std::function<std::string(const std::string& before)>;
+
+/// Replaces `path`, or appends to it if it is not a regular file. `path` must be the result of
+/// absolute_path(). A child process calls `build_content` and does the work, for at most 2 s, or
+/// 20 s more if it has to wait for other writers. The error names the file.
+std::optional<Error> replace_file(const std::string& path, WriteMode mode,
+                                  const ContentBuilder& build_content);
+
+}  // namespace redlock::report
