@@ -205,6 +205,9 @@ struct Job {
   /// The occurrence record of some server has a start or a schedule. The record outlives the
   /// history.
   bool has_record = false;
+  /// Some server has issued a fencing token that its history does not cover, as for a run whose
+  /// history has expired. After --forget, an empty history covers the tokens for 90 days.
+  bool has_unlisted_token = false;
   /// nullopt if no run with --schedule is recorded.
   std::optional<Schedule> schedule = {};
   /// No quorum of the occurrence records could be read, so `schedule` is unreliable.

@@ -137,6 +137,10 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   job.has_record = job.schedule || std::ranges::any_of(copies, [](const JobCopy& copy) {
                      return !copy.occurrence_ids.empty();
                    });
+  job.has_unlisted_token = std::ranges::any_of(copies, [](const JobCopy& copy) {
+    return std::ranges::any_of(
+        copy.locks, [&copy](const auto& lock) { return lock.second.fence > copy.history.fence; });
+  });
   job.is_available = availability_of(job);
   return job;
 }

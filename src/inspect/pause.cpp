@@ -189,7 +189,7 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   resolved.lock.slot_keys.clear();
   const Job literal = read_job(resolved, client, {.waiters = false});
   // Version 1.0.0 takes every operand as a name, so a job that has run under it has precedence.
-  if (has_ever_run(literal)) {
+  if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
     return by_name(config, client, log);
   }

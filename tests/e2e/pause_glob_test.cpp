@@ -2,6 +2,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <ctime>
 #include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
@@ -243,6 +244,20 @@ TEST_CASE("a job whose name has a wildcard stays addressable") {
   fleet.run({"--resume", "*"});
   CHECK(fleet.names({"--list"}) == "a* ");
   CHECK(fleet.run({"--resume", "a\\*"}).out == "a*: resumed\n");
+}
+
+TEST_CASE(
+    "a name with a wildcard remains a name after its history has expired, but not after --forget") {
+  RedisServer server;
+  const GlobFleet fleet({"-r", server.url()}, {"reports"});
+  // The counter is the time of the last run, in ms.
+  server.set("{lock:report?}:fence", std::to_string((std::time(nullptr) - 100L * 86'400) * 1000));
+  fleet.run({"--pause", "1h", "report?"});
+  CHECK(fleet.names({"--list"}) == "report? ");
+  fleet.run({"--resume", "report?"});
+  CHECK(fleet.names({"--list"}) == "");
+  fleet.run({"--forget", "--yes", "report?"});
+  CHECK(fleet.names({"--pause", "1h", "report?"}) == "reports ");
 }
 
 TEST_CASE("a glob requires SCAN in addition to the minimum permissions") {
