@@ -153,8 +153,8 @@ rr_add_layer(config rr_store rr_schedule)
 rr_add_layer(cli rr_config CLI11::CLI11)
 rr_add_layer(report rr_config)
 rr_add_layer(guard rr_config)
-rr_add_layer(run rr_client rr_report rr_guard)
 rr_add_layer(inspect rr_client rr_report)
+rr_add_layer(run rr_inspect rr_guard)
 rr_add_layer(check rr_inspect)
 
 # In a release, --version includes the source date, as the package versions do.

@@ -29,7 +29,6 @@
 #include "guard/environment.h"
 #include "guard/nesting.h"
 #include "inspect/actions.h"
-#include "inspect/read_job.h"
 #include "inspect/report_break.h"
 #include "inspect/report_once.h"
 #include "os/cgroup.h"
@@ -172,11 +171,7 @@ report::RunResult prepare_and_run(const config::Config& config, run::ProcessCont
     const auto tls = make_tls(config);
     if (!tls.ok()) return misconfigured(tls.error());
     context.tls = tls.value().get();
-    const auto find_success = [&] {
-      client::BatchClient client(config.servers, config.lock.timing, context.tls, context.signals);
-      return inspect::read_success(config, client);
-    };
-    if (auto result = run::preflight(config, get_environment, find_success, log)) return *result;
+    if (auto result = run::preflight(config, get_environment, context, log)) return *result;
     const auto cgroup = make_cgroup(config.tree.cgroup, log);
     if (!cgroup.ok()) return misconfigured(cgroup.error());
     context.cgroup = cgroup.value().get();

@@ -30,7 +30,6 @@ TimePoint StopSequence::unkillable_from_now() const {
 
 StopEffects StopSequence::step(TimePoint now, const StopInput& input) {
   now_ = now;
-  effects_.clear();
   if (state_ != State::over) {
     std::visit([this](const auto& event) { on(event); }, input);
   }

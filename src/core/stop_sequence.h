@@ -6,8 +6,10 @@
 // "Tree" means all descendants of the guard; "session" those in COMMAND's session or adopted later.
 #pragma once
 
+#include <array>
+#include <cstddef>
+#include <initializer_list>
 #include <variant>
-#include <vector>
 
 #include "base/time.h"
 #include "core/deadlines.h"
@@ -63,7 +65,24 @@ enum class StopEffect {
   finish,                ///< no process is left to supervise
 };
 
-using StopEffects = std::vector<StopEffect>;
+/// The effects of one step. The capacity is fixed, because the guard must not allocate memory.
+class StopEffects {
+ public:
+  StopEffects(std::initializer_list<StopEffect> effects = {}) {
+    for (const StopEffect effect : effects) push_back(effect);
+  }
+
+  void push_back(StopEffect effect) { effects_.at(size_++) = effect; }
+  const StopEffect* begin() const { return effects_.data(); }
+  const StopEffect* end() const { return begin() + size_; }
+  bool empty() const { return size_ == 0; }
+  bool operator==(const StopEffects&) const = default;
+
+ private:
+  /// A step has each effect at most once.
+  std::array<StopEffect, static_cast<std::size_t>(StopEffect::finish) + 1> effects_{};
+  std::size_t size_ = 0;
+};
 
 class StopSequence {
  public:

@@ -166,8 +166,13 @@ void Handle::handle_message(const Event& message, std::vector<core::RunInput>& i
       }
       break;
     }
-    case Event::Type::ended:
-      inputs.emplace_back(core::CommandEnded{message.status});
+    case Event::Type::exited:
+    case Event::Type::killed:
+    case Event::Type::dumped_core:
+      inputs.emplace_back(
+          core::CommandEnded{{.signalled = message.type != Event::Type::exited,
+                              .value = message.number,
+                              .dumped_core = message.type == Event::Type::dumped_core}});
       break;
     case Event::Type::leftovers:
       survivors_ = used_entries(message.pids);

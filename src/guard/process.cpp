@@ -191,7 +191,8 @@ void Process::detach() {
     for (const int fd : spec_.cgroup->descriptors()) kept[count++] = fd;
   }
   os::close_all_except(std::span(kept).first(count));
-  os::detach_stdio_and_cwd(true);
+  os::detach_stdio(true);
+  os::detach_cwd();
 }
 
 void Process::deferred_setup() {
@@ -313,9 +314,8 @@ void Process::wake_runner() {
 }
 
 void Process::on_ended(const os::ChildExit& end) {
-  const core::CommandStatus status{
-      .signalled = end.signalled, .value = end.value, .dumped_core = end.dumped_core};
-  send({.type = Event::Type::ended, .status = status});
+  const Event::Type killed = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
+  send({.type = end.signalled ? killed : Event::Type::exited, .number = end.value});
 }
 
 }  // namespace

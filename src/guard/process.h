@@ -56,6 +56,7 @@ struct Request {
   Type type = Type::wake;
   int number = 0;
   core::Recipient to = core::Recipient::main;
+  int unused = 0;  ///< fills the padding, which would be sent uninitialized
   std::int64_t time = 0;
 };
 
@@ -68,7 +69,9 @@ struct Event {
     cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
     start_failed,    ///< number: errno
     stop_changed,    ///< see stopped_by
-    ended,           ///< status: how COMMAND ended
+    exited,          ///< number: COMMAND's exit status
+    killed,          ///< number: the signal that terminated COMMAND
+    dumped_core,     ///< the same, with a core dump
     leftovers,       ///< pids: processes of the session that outlive COMMAND
     daemons,         ///< pids: processes that have left the session and outlive it
     stop_deadline,   ///< see stop_at
@@ -77,11 +80,12 @@ struct Event {
   };
   Type type = Type::finished;
   int number = 0;
-  core::CommandStatus status = {};
   /// Truncated if there are more; unused entries are 0.
   std::array<pid_t, 8> pids{};
 };
-static_assert(std::is_trivially_copyable_v<Request> && std::is_trivially_copyable_v<Event>);
+static_assert(std::has_unique_object_representations_v<Request> &&
+                  std::has_unique_object_representations_v<Event>,
+              "messages are sent as bytes, so they must have no padding");
 
 /// The guard's process name.
 inline constexpr char kProcessName[] = "redlock-guard";

@@ -220,7 +220,8 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time b
   std::size_t starts = 0;
   for (const Event& event : events) {
     if (!is_later(event)) continue;
-    if (event.counts) {
+    // A failed exec uses no attempt, but is a failure for its own time.
+    if (event.counts || (event.run && event.run->state == store::RunState::not_started)) {
       covered = std::min(covered, scheduled_time(event, times) - 1);
       ++starts;
     } else if (times.includes(event.details)) {

@@ -339,12 +339,6 @@ Job read_job(const config::Config& config, client::BatchClient& client, const Re
   return merge(config, config.lock.name.get(), copies, current_time());
 }
 
-std::optional<core::Start> read_success(const config::Config& config, client::BatchClient& client) {
-  const std::optional<Occurrence> occurrence = read_job(config, client).occurrence;
-  if (!occurrence || occurrence->state != Occurrence::State::done) return std::nullopt;
-  return occurrence->starts.front();
-}
-
 std::vector<client::ServerResult> read_copies(const config::Config& config,
                                               client::BatchClient& client, const ReadPlan& plan,
                                               std::size_t server_index,

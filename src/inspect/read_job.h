@@ -35,10 +35,6 @@ struct ReadPlan {
 /// Reads the job that `config` names, with all slots that it has used.
 Job read_job(const config::Config& config, client::BatchClient& client, const ReadPlan& plan = {});
 
-/// The successful start of the configured occurrence on any one server; nullopt if no server that
-/// could be read has one. Writes nothing.
-std::optional<core::Start> read_success(const config::Config& config, client::BatchClient& client);
-
 /// Returns the copies to fill from a node. They must outlive the read.
 using SelectCopies = std::function<std::vector<JobCopy*>(const client::ServerResult&)>;
 /// For a listing: fills many copies from each of the `nodes` of one server. Slots are not searched

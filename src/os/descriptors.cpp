@@ -45,9 +45,12 @@ void close_all_except(std::span<int> kept) {
   });
 }
 
-void detach_stdio_and_cwd(bool include_stderr) {
+void detach_cwd() {
   // Best effort: nothing depends on this succeeding.
-  if (::chdir("/") != 0) return;
+  static_cast<void>(::chdir("/") == 0);
+}
+
+void detach_stdio(bool include_stderr) {
   const UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
   if (!null) return;
   for (int fd = 0; fd <= (include_stderr ? 2 : 1); ++fd) ::dup2(null.get(), fd);

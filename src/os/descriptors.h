@@ -17,8 +17,11 @@ void close_inherited_descriptors();
 /// Closes every descriptor above 2 that is not in `kept`. Sorts `kept`; ignores negative entries.
 void close_all_except(std::span<int> kept);
 
-/// Changes to "/" and redirects stdin, stdout and optionally stderr to /dev/null, so that this
-/// process keeps no mount busy and no pipe open.
-void detach_stdio_and_cwd(bool include_stderr);
+/// Changes to "/", so that this process keeps no mount busy.
+void detach_cwd();
+
+/// Redirects stdin, stdout and optionally stderr to /dev/null, so that this process keeps no pipe
+/// open.
+void detach_stdio(bool include_stderr);
 
 }  // namespace redlock::os

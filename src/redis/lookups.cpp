@@ -7,12 +7,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstring>
 #include <functional>
 #include <utility>
 #include <vector>
 
+#include "base/files.h"
 #include "base/printable.h"
 #include "os/child_process.h"
 #include "os/descriptors.h"
@@ -142,11 +142,11 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   os::restore_signals(signals);
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // stdin belongs to COMMAND.
-  os::detach_stdio_and_cwd(false);
-  if (::chdir(source.directory.c_str()) != 0) {
-    return kErrorTag +
-           fmt::format("cannot change to directory {}: {}", source.directory, std::strerror(errno));
-  }
+  os::detach_stdio(false);
+  // The runner changes to "/" when COMMAND starts. If the original directory is no longer
+  // accessible, absolute paths must still work, and a shell must not complain about a deleted
+  // directory.
+  if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
   const Result<std::string> password = read_password(source);
   return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
 }

@@ -11,7 +11,7 @@ namespace redlock::redis {
 struct PasswordSource {
   std::string file = {};
   std::string command = {};  ///< for /bin/sh
-  /// The working directory for both; empty for the current one.
+  /// The working directory for both, as long as it is accessible; empty if it is unknown.
   std::string directory = {};
 
   bool exists() const { return !file.empty() || !command.empty(); }

@@ -22,6 +22,7 @@
 #include "os/identity.h"
 #include "os/own_cgroup.h"
 #include "os/process_tree.h"
+#include "run/exec_prediction.h"
 
 namespace redlock::run {
 namespace {
@@ -418,6 +419,11 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 }
 
 void Runtime::spawn(const core::Spawn& effect) {
+  if (context_.rechecks_command) {
+    // A failed exec would use no attempt either, but that of `#!/usr/bin/env PROGRAM` succeeds.
+    const int error = predict_exec_error(config_.tree.command.front());
+    if (error != 0) return feed(core::ExecFailed{error});
+  }
   const guard::ExecArguments command(config_.tree.command, command_environment(effect));
   const TimePoint latest_start =
       std::min(effect.start_by - config_.lock.timing.renew_interval, run_.lease().late_at());
@@ -435,7 +441,8 @@ void Runtime::spawn(const core::Spawn& effect) {
 /// Once COMMAND has inherited the descriptors and working directory, the runner must not hold them.
 void Runtime::release_inherited_resources() {
   os::close_inherited_descriptors();
-  os::detach_stdio_and_cwd(false);
+  os::detach_stdio(false);
+  os::detach_cwd();
 }
 
 void Runtime::feed_guard() {

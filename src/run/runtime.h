@@ -43,6 +43,8 @@ struct ProcessContext {
   redis::Tls* tls = nullptr;
   /// The memory of argv, which ps displays.
   std::span<char> arguments;
+  /// COMMAND could not be executed before the wait, so it is checked again before its start.
+  bool rechecks_command = false;
 };
 
 class Runtime {

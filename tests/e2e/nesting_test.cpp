@@ -1,6 +1,7 @@
 // Re-entrancy: inside a job that holds a lock, redlock-run with the same NAME joins its lease.
 #include <doctest/doctest.h>
 
+#include <sstream>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,22 @@ TEST_CASE("a nested run shares the outer lease and does not release it") {
     CHECK(result.err.empty());
     CHECK(quorum.only_records_left());
   }
+}
+
+TEST_CASE("an occurrence runs in the environment of a run that has ended, as at(1) keeps it") {
+  RedisServer server;
+  std::istringstream variables(redlock(server, {"job", "env"}).run().out);
+  Launch later = redlock(server, {"--once-for", "x", "job", "echo", "ran"});
+  for (std::string name, value;
+       std::getline(variables, name, '=') && std::getline(variables, value);) {
+    if (name.starts_with("REDLOCK_")) later.env(name, value);
+  }
+  server.set_px(kJobKey, "somebody", 600'000);
+  CHECK_EXIT(later.run(), exit_with(75));
+  server.del(kJobKey);
+  const ProcessResult result = later.run();
+  CHECK_EXIT(result, exit_with(0));
+  CHECK(result.out == "ran\n");
 }
 
 TEST_CASE("COMMAND receives TERM exactly once through nested runs") {

@@ -4,6 +4,7 @@
 #include <poll.h>
 #include <signal.h>
 
+#include <ctime>
 #include <filesystem>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -49,7 +50,7 @@ std::string check_reported_exit(const Launch& launch, const std::string& outcome
   return result.err;
 }
 
-TEST_CASE("a COMMAND that cannot be executed is reported without connecting to a server") {
+TEST_CASE("a COMMAND that cannot be executed is reported without acquiring the lock") {
   const TempDir dir;
   dir.write("plain", "#!/bin/sh\n", 0644);
   dir.write("orphan", "#! /no/such/interpreter -x\n", 0755);
@@ -75,7 +76,6 @@ TEST_CASE("a COMMAND that cannot be executed is reported without connecting to a
               {{"./denied"}, 126, "check the #! line"},
               {{"-c", "true"}, 127, "cannot run '/no/such/shell'"}};
   RedisServer server;
-  server.reset_counters();
   for (const auto& row : rows) {
     for (const char* const wait : {"0", "inf"}) {
       CAPTURE(row.command);
@@ -85,7 +85,72 @@ TEST_CASE("a COMMAND that cannot be executed is reported without connecting to a
       CHECK(contains(check_reported_exit(launch, "not_started", row.code), row.reason));
     }
   }
-  CHECK(server.info("stats", "total_connections_received") == "0");
+  CHECK(!server.exists(kJobFence));
+}
+
+TEST_CASE("a waiting run checks COMMAND again after the deployment that blocks it") {
+  for (const bool is_paused : {false, true}) {
+    for (const bool is_repaired : {true, false}) {
+      CAPTURE(is_paused);
+      CAPTURE(is_repaired);
+      RedisServer server;
+      const TempDir dir;
+      const std::string job = dir.write("job", "#!/usr/bin/env interpreter\n", 0755);
+      const Launch launch =
+          redlock(server, {"-w", "60s", "--once-for", "x", "--attempts", "1", "job", job})
+              .env("PATH", dir.path());
+      if (is_paused) {
+        CHECK_EXIT(redlock(server, {"--pause", "1h", "job"}).run(), exit_with(0));
+      } else {
+        server.set_px(kJobKey, "deployment", 600'000);
+      }
+      Run run = launch.start();
+      run.run_until([&] { return contains(run.err(), "checking again"); });
+      const auto repair = [&dir] { dir.write("interpreter", "#!/bin/sh\nexit 11\n", 0755); };
+      if (is_repaired) repair();
+      server.del(kJobKey);
+      CHECK_EXIT(redlock(server, {"--resume", "job"}).run(), exit_with(0));
+      CHECK_EXIT(run.wait(), exit_with(is_repaired ? 11 : 127));
+      // The only attempt is still available if COMMAND was not started.
+      repair();
+      CHECK_EXIT(launch.run(), exit_with(is_repaired ? 75 : 11));
+    }
+  }
+}
+
+TEST_CASE("the monitors report a new job that no host can execute") {
+  for (const std::size_t servers : {1U, 3U}) {
+    Quorum quorum(servers);
+    const auto run = [&quorum](const std::vector<std::string>& args, int status) {
+      const ProcessResult result = redlock(quorum, args).env("CRON_TZ", "UTC").run();
+      CHECK_EXIT(result, exit_with(status));
+      return result.out;
+    };
+    // Half a day from the nearest scheduled time.
+    const std::string daily =
+        "0 " + std::to_string((std::time(nullptr) / 3600 + 12) % 24) + " * * *";
+    run({"--schedule", daily, "healthy", "true"}, 0);
+    // Neither these runs nor that of one faulty host are failures of a job.
+    run({"--schedule", daily, "--max-delay", "1h", "late", "./missing"}, 127);
+    run({"--pause", "1h", "paused"}, 0);
+    run({"--schedule", daily, "paused", "./missing"}, 127);
+    run({"healthy", "./missing"}, 127);
+    CHECK(!contains(run({"--history", "healthy"}, 0), "not started"));
+    run({"--history", "--within", "1h"}, 0);
+    run({"--history", "--overdue", "1h"}, 0);
+
+    run({"plain", "./missing"}, 127);
+    run({"converted", "true"}, 0);
+    for (const char* const name : {"new", "new", "converted"})
+      run({"--schedule", daily, name, "./missing"}, 127);
+    const std::string within = run({"-q", "--history", "--within", "1h"}, 1);
+    CHECK(contains(within, "new: no success recorded"));
+    CHECK(contains(within, "plain: no success recorded"));
+    CHECK(run({"-q", "--history", "--overdue", "1h"}, 1).starts_with("new: "));
+    CHECK(contains(run({"--history", "converted", "--overdue", "1h"}, 0), "due "));
+    CHECK(run({"--schedule", daily, "new", "echo", "ran"}, 0) == "ran\n");
+    run({"--history", "--overdue", "1h"}, 0);
+  }
 }
 
 TEST_CASE("the check of COMMAND accepts whatever exec accepts") {

@@ -136,7 +136,8 @@ TEST_CASE("detaching redirects stdin, stdout and optionally stderr, and changes 
       const UniqueFd file(::open("file", O_RDWR | O_CREAT | O_CLOEXEC, 0600));
       for (int fd = 0; fd <= 2; ++fd) ::dup2(file.get(), fd);
       const int free_before = next_descriptor();
-      detach_stdio_and_cwd(include_stderr);
+      detach_stdio(include_stderr);
+      detach_cwd();
       EXPECT_IN_CHILD(is_null(0));
       EXPECT_IN_CHILD(is_null(1));
       EXPECT_IN_CHILD(is_null(2) == include_stderr);

@@ -1,0 +1,102 @@
+#include "run/exec_prediction.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstdlib>
+#include <string_view>
+
+#include "base/files.h"
+#include "base/text.h"
+#include "base/unique_fd.h"
+#include "os/child_process.h"
+
+namespace redlock::run {
+namespace {
+
+/// After this time the run proceeds, and the guard limits an exec that hangs.
+constexpr Duration kExecCheckTimeout = Duration::seconds(1);
+/// The kernel follows at least this many nested #! lines.
+constexpr int kMaxInterpreterDepth = 4;
+/// Kernels before 5.1 read only this much of a #! line.
+constexpr std::size_t kInterpreterLineSize = 128;
+
+/// The errno with which the kernel would refuse to open `path` for execution; 0 if unsure.
+int exec_open_error(const std::string& path) {
+  struct stat file{};
+  if (::stat(path.c_str(), &file) != 0) {
+    const bool certain = errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ELOOP;
+    return certain ? errno : 0;
+  }
+  if (!S_ISREG(file.st_mode) || (file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0) return EACCES;
+  // Not faccessat(3): its emulation for kernels before 5.8 disregards capabilities.
+  const bool denied =
+      ::syscall(SYS_faccessat2, AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) != 0 && errno == EACCES;
+  return denied ? EACCES : 0;
+}
+
+/// The text after #!, without surrounding blanks. Empty if `path` is unreadable or not a script, or
+/// if kernels differ in how they read the line.
+std::string interpreter_line(const std::string& path) {
+  const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
+  std::array<char, kInterpreterLineSize> start{};
+  if (!file || ::read(file.get(), start.data(), start.size()) < 0) return {};
+  const std::string_view text(start.data(), start.size());
+  const std::size_t end = text.find_first_of(std::string_view("\n\0", 2));
+  if (!text.starts_with("#!") || end == std::string_view::npos) return {};
+  return std::string(trim_blanks(text.substr(2, end - 2)));
+}
+
+int execvp_error(const std::string& command, int depth);
+
+int execve_error(const std::string& path, int depth) {
+  if (const int error = exec_open_error(path); error != 0) return error;
+  const std::string line = depth < kMaxInterpreterDepth ? interpreter_line(path) : "";
+  if (line.empty()) return 0;
+  std::string_view rest = line;
+  return execve_error(std::string(take_field(rest, " \t")), depth + 1);
+}
+
+/// For a script whose exec succeeds: the errno with which `#!/usr/bin/env PROGRAM` then fails.
+int env_program_error(const std::string& path, int depth) {
+  const std::string line = depth < kMaxInterpreterDepth ? interpreter_line(path) : "";
+  std::string_view rest = line;
+  if (!in_comma_list(take_field(rest, " \t"), "/usr/bin/env,/bin/env")) return 0;
+  const std::string program(trim_blanks(rest));
+  // Options, assignments and the default PATH depend on the implementation of env.
+  const bool is_plain = !program.empty() && !program.starts_with('-') &&
+                        program.find_first_of("= \t") == std::string::npos;
+  return is_plain && std::getenv("PATH") != nullptr ? execvp_error(program, depth + 1) : 0;
+}
+
+/// Follows glibc: the search continues after a file that is missing or denied, even if the cause is
+/// its interpreter, and a denial takes precedence in the result.
+int execvp_error(const std::string& command, int depth) {
+  int error = 0;
+  bool denied = false;
+  for (const std::string& path : program_paths(command, std::getenv("PATH"))) {
+    error = execve_error(path, depth);
+    if (error == 0) return env_program_error(path, depth);
+    if (error == ELOOP) return error;
+    denied = denied || error == EACCES;
+  }
+  return denied ? EACCES : error;
+}
+
+}  // namespace
+
+int predict_exec_error(const std::string& command) {
+  const auto check = [&command] { return execvp_error(command, 0) == 0 ? "" : "failed"; };
+  if (os::call_in_child(check, kExecCheckTimeout, os::ChildDescriptors::closed)
+          .value_or("")
+          .empty())
+    return 0;
+  // The file system responds, so repeat the check here, where a path such as /dev/fd/3 exists.
+  return execvp_error(command, 0);
+}
+
+}  // namespace redlock::run

@@ -1,0 +1,63 @@
+#include "run/first_failure.h"
+
+#include <unistd.h>
+
+#include <cstddef>
+#include <vector>
+
+#include "os/clock.h"
+#include "os/entropy.h"
+#include "os/identity.h"
+#include "store/lease_scripts.h"
+#include "store/token.h"
+
+namespace redlock::run {
+namespace {
+
+/// Sends the parts of a release that do not access the lock key.
+class FailureUpdate : public client::Pipeline {
+ public:
+  FailureUpdate(const store::LeaseParameters& lease, int error, std::size_t /*index*/)
+      : Pipeline(Routing::follow) {
+    store::Request history;
+    history.kind = core::RequestKind::release;
+    history.attempt = core::Attempt(1);
+    history.end = {.verdict = {core::Ending::not_executable, error}, .took = {}};
+    store::Request start = history;
+    history.history_only = true;
+    send(store::script_command(lease, history), [](const redis::Reply&) {});
+    if (lease.occurrence.empty()) return;
+    start.start_only = true;
+    start.archives = false;
+    start.start = {
+        .run = lease.run_id, .attempt = start.attempt, .state = core::Start::State::cancelled};
+    send(store::script_command(lease, start), [](const redis::Reply&) {});
+  }
+};
+
+}  // namespace
+
+void record_first_failure(const config::Config& config, const inspect::Job& job, int error,
+                          client::BatchClient& client) {
+  const config::OccurrenceConfig& occurrence = config.lock.occurrence;
+  const std::int64_t now = os::wall_ms() / 1000;
+  const bool is_scheduled = !occurrence.details.schedule.empty();
+  const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
+  // A run that would have been skipped anyway is no failure of the job.
+  const bool is_late = Duration::seconds(now - occurrence.details.due) > occurrence.max_delay;
+  if (is_monitored || is_late || job.is_available != inspect::Answer::yes) return;
+
+  store::LeaseParameters lease;
+  lease.key = config.lock.key;
+  lease.slots = config.lock.slot_keys;
+  lease.run_id = os::random_id();
+  lease.occurrence = occurrence.id;
+  lease.details = occurrence.details;
+  lease.token = [&lease, now](core::Attempt attempt) {
+    return store::make_token(lease.run_id, attempt,
+                             {.host = os::host_name(), .pid = ::getppid(), .since = now});
+  };
+  client.query<FailureUpdate>(client::Scope::one, lease, error);
+}
+
+}  // namespace redlock::run

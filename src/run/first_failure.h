@@ -1,0 +1,18 @@
+// Makes a job known to the monitors although no host can execute its COMMAND. Such runs do not
+// acquire the lock, so a new job would otherwise leave no trace on the servers.
+#pragma once
+
+#include "client/batch_client.h"
+#include "config/config.h"
+#include "inspect/job.h"
+
+namespace redlock::run {
+
+/// Stores what a run stores if its exec fails with the errno `error`: a history entry, and a start
+/// that uses no attempt. Does nothing if `job` is already monitored, so that one faulty host cannot
+/// displace the runs of the others. Server errors are ignored, because the run fails anyway.
+/// Call it in a child process of the runner.
+void record_first_failure(const config::Config& config, const inspect::Job& job, int error,
+                          client::BatchClient& client);
+
+}  // namespace redlock::run
