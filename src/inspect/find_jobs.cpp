@@ -80,7 +80,7 @@ class JobScan : public KeyScan {
  private:
   void on_key(const std::string& key) override {
     if (!finds_all_) return on_possible_lock(key);
-    const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key);
+    const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key, config_.lock.prefix);
     if (!lock) return;
     const auto slot = store::split_slot(*lock);
     if (!matches(*lock) && !(slot && matches(slot->first))) return;
@@ -90,7 +90,8 @@ class JobScan : public KeyScan {
   }
 
   void on_possible_lock(const std::string& key) {
-    const LockKey lock = store::lock_of_auxiliary_key(key).value_or(LockKey(key));
+    const LockKey lock =
+        store::lock_of_auxiliary_key(key, config_.lock.prefix).value_or(LockKey(key));
     if (!matches(lock)) return;
     // Without a prefix every key matches, so one without an expiry counts only if it has a counter.
     const bool has_prefix = !config_.lock.prefix.empty();

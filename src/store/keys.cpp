@@ -36,14 +36,19 @@ std::string_view without_braces(std::string_view stem) {
   return has_hash_tag(inner) ? stem : inner;
 }
 
-/// The second condition covers lock keys that start with '}', whose added braces form no hash tag.
-bool looks_auxiliary(std::string_view key, std::string_view suffix) {
-  if (!key.ends_with(suffix)) return false;
-  const std::string_view stem = key.substr(0, key.size() - suffix.size());
-  return has_hash_tag(key) || (stem.starts_with('{') && stem.ends_with('}'));
+/// The suffix that gives `key` the form of an auxiliary key; empty if it has none.
+std::string_view auxiliary_suffix(std::string_view key) {
+  for (const std::string_view suffix : {kFenceSuffix, kWaitersSuffix}) {
+    if (!key.ends_with(suffix)) continue;
+    const std::string_view stem = key.substr(0, key.size() - suffix.size());
+    // The braces that are added to a lock key that starts with '}' form no hash tag.
+    if (has_hash_tag(key) || (stem.starts_with('{') && stem.ends_with('}'))) return suffix;
+  }
+  return {};
 }
 
-/// Shares the hash slot of `key` if fits_cluster(key).
+/// All auxiliary keys of `key` start with its stem: `key` itself if it has a hash tag, otherwise
+/// {KEY}. They therefore share the hash slot of `key` if fits_cluster(key).
 std::string auxiliary_key(const LockKey& key, std::string_view suffix) {
   const std::string stem = has_hash_tag(key.get()) ? key.get() : "{" + key.get() + "}";
   return stem + std::string(suffix);
@@ -62,18 +67,76 @@ std::string tagged_key(const LockKey& key, std::string_view open) {
       .append(kBracedSuffix);
 }
 
+/// As name_of(), but the name may be one that make_lock_key() refuses.
+std::optional<std::string> unchecked_name_of(std::string_view key, std::string_view prefix) {
+  std::string text(key);
+  const std::size_t close = text.rfind("}#");
+  if (text.starts_with("{" + std::string(prefix)) && close != std::string::npos) {
+    text = text.substr(1, close - 1) + text.substr(close + 1);
+    // A lock of that name has another key, so the braces are part of the name.
+    if (key_in_cluster(LockKey(text)).get() != key) text = key;
+  }
+  if (!text.starts_with(prefix) || text == prefix) return std::nullopt;
+  return text.substr(prefix.size());
+}
+
+/// The lock under `prefix` whose auxiliary keys start with `stem`.
+std::optional<LockKey> lock_of_stem(std::string_view stem, std::string_view prefix) {
+  for (const std::string_view text : {without_braces(stem), stem}) {
+    LockKey key{std::string(text)};
+    if (auxiliary_key(key, "") == stem && auxiliary_suffix(text).empty() &&
+        unchecked_name_of(text, prefix))
+      return key;
+  }
+  return std::nullopt;
+}
+
+/// Removes a final ":once{TAG}", ":pause{TAG}" or ":history{TAG}".
+std::string_view without_tagged_part(std::string_view text) {
+  const std::string_view head = text.substr(0, text.rfind('{') + 1);
+  for (const std::string_view open : {kOccurrenceOpen, kPauseOpen, kHistoryOpen}) {
+    if (head.ends_with(open) && text.ends_with('}'))
+      return head.substr(0, head.size() - open.size());
+  }
+  return text;
+}
+
+/// Removes a final ":archive/N", if N is the number of an archive.
+std::string_view without_archive_part(std::string_view text) {
+  const std::size_t mark = text.rfind(kArchiveMark);
+  if (mark == std::string_view::npos) return text;
+  const std::string_view digits = text.substr(mark + kArchiveMark.size());
+  const std::uint32_t number = parse_integer<std::uint32_t>(digits).value_or(kArchives);
+  return number < kArchives && digits == std::to_string(number) ? text.substr(0, mark) : text;
+}
+
+/// The lock under `prefix` whose stem, followed by one or both of those parts, is `text`.
+std::optional<LockKey> lock_of_extended_stem(std::string_view text, std::string_view prefix) {
+  const std::string_view untagged = without_tagged_part(text);
+  for (const std::string_view stem : {without_archive_part(untagged), untagged}) {
+    if (stem == text) continue;
+    if (std::optional<LockKey> lock = lock_of_stem(stem, prefix)) return lock;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name) {
-  std::string key = std::string(prefix) + name.get();
-  for (const std::string_view suffix : {kFenceSuffix, kWaitersSuffix}) {
-    if (!looks_auxiliary(key, suffix)) continue;
+  LockKey key(std::string(prefix) + name.get());
+  if (const std::string_view suffix = auxiliary_suffix(key.get()); !suffix.empty()) {
     return Error{
         fmt::format("the key '{}' could collide with an auxiliary key of another lock; a name with "
                     "{{...}} must not end in {}",
-                    printable(key), suffix)};
+                    printable(key.get()), suffix)};
   }
-  return LockKey(std::move(key));
+  if (const std::optional<LockKey> other = lock_of_extended_stem(auxiliary_key(key, ""), prefix)) {
+    return Error{
+        fmt::format("the auxiliary keys of '{}' could collide with those of the lock '{}'; "
+                    "change the end of NAME",
+                    printable(key.get()), printable(other->get()))};
+  }
+  return key;
 }
 
 bool fits_cluster(const LockKey& key) {
@@ -90,16 +153,8 @@ LockKey key_in_cluster(const LockKey& key) {
 }
 
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix) {
-  std::string text(key);
-  const std::size_t close = text.rfind("}#");
-  if (text.starts_with("{" + std::string(prefix)) && close != std::string::npos) {
-    text = text.substr(1, close - 1) + text.substr(close + 1);
-    // A lock of that name has another key, so the braces are part of the name.
-    if (key_in_cluster(LockKey(text)).get() != key) text = key;
-  }
-  if (!text.starts_with(prefix)) return std::nullopt;
-  std::string name = text.substr(prefix.size());
-  if (name.empty() || !make_lock_key(prefix, LockName(name)).ok()) return std::nullopt;
+  std::optional<std::string> name = unchecked_name_of(key, prefix);
+  if (name && !make_lock_key(prefix, LockName(*name)).ok()) name.reset();
   return name;
 }
 
@@ -115,7 +170,10 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   const std::string_view digits = text.substr(mark + 1);
   const auto slot = parse_integer<std::uint32_t>(digits);
   if (!slot || digits.starts_with('0') || *slot > kMaxSlots) return std::nullopt;
-  return std::pair(LockKey(std::string(without_braces(text.substr(0, mark)))), *slot);
+  // Only a cluster adds braces, so those around a key that does not fit one are part of the name.
+  const std::string_view stem = text.substr(0, mark);
+  const LockKey inner{std::string(without_braces(stem))};
+  return std::pair(fits_cluster(inner) ? inner : LockKey(std::string(stem)), *slot);
 }
 
 std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot) {
@@ -167,22 +225,11 @@ std::string pause_key(const LockKey& key) {
   return tagged_key(key, kPauseOpen);
 }
 
-std::optional<LockKey> lock_of_auxiliary_key(std::string_view key) {
+std::optional<LockKey> lock_of_auxiliary_key(std::string_view key, std::string_view prefix) {
   if (!key.ends_with(kFenceSuffix)) return std::nullopt;
-  LockKey lock{std::string(without_braces(key.substr(0, key.rfind(kHistoryOpen))))};
-  if (key == history_key(lock) || key == history_key(lock, HistoryKey::tagged)) return lock;
-  for (const std::string_view open : {kOccurrenceOpen, kPauseOpen}) {
-    lock = LockKey(std::string(without_braces(key.substr(0, key.rfind(open)))));
-    if (key != tagged_key(lock, open)) continue;
-    // An archive always comes with a record, which identifies the lock.
-    const std::size_t mark = lock.get().rfind(kArchiveMark);
-    const bool is_archive =
-        open == kOccurrenceOpen && mark != std::string::npos &&
-        parse_integer<std::uint32_t>(lock.get().substr(mark + kArchiveMark.size()));
-    return is_archive ? std::nullopt : std::optional(lock);
-  }
-  lock = LockKey(std::string(without_braces(key.substr(0, key.size() - kFenceSuffix.size()))));
-  return key == fence_key(lock) ? std::optional(lock) : std::nullopt;
+  key.remove_suffix(kFenceSuffix.size());
+  const std::optional<LockKey> lock = lock_of_extended_stem(key, prefix);
+  return lock ? lock : lock_of_stem(key, prefix);
 }
 
 std::string notification_channel(const LockKey& key) {

@@ -17,8 +17,10 @@ namespace redlock::store {
 /// locks start with it.
 inline constexpr std::string_view kScratchName = "redlock-run --check";
 
-/// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if the key could
-/// collide with an auxiliary key (such as the fencing counter) of another lock.
+/// The key of a lock: `prefix` + `name`, byte for byte. Fails with a usage error if that key or one
+/// of its auxiliary keys (such as the fencing counter) could be an auxiliary key of another lock.
+/// Two accepted names under one prefix share no key, with two exceptions: NAME#N is a slot of NAME,
+/// and KEY and {KEY} have the same auxiliary keys.
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 
 /// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
@@ -69,9 +71,9 @@ std::string archive_key(const LockKey& key, std::string_view id);
 std::uint64_t stable_hash(std::string_view text);
 /// The key of the pause, {KEY}:pause{KEY}:fence, with the same hash slot as the occurrence record.
 std::string pause_key(const LockKey& key);
-/// The inverse of fence_key(), history_key(), occurrence_key() and pause_key(); nullopt for any
-/// other key.
-std::optional<LockKey> lock_of_auxiliary_key(std::string_view key);
+/// The inverse of fence_key(), history_key(), occurrence_key(), archive_key() and pause_key();
+/// nullopt if `key` has another form, or its lock is not under `prefix`.
+std::optional<LockKey> lock_of_auxiliary_key(std::string_view key, std::string_view prefix = {});
 /// The prefix of the lock's notification channels. Each waiter appends its run ID.
 std::string notification_channel(const LockKey& key);
 
