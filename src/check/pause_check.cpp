@@ -35,7 +35,7 @@ class PauseScan : public inspect::KeyScan {
 
  private:
   void on_key(const std::string& key) override {
-    const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key);
+    const std::optional<LockKey> lock = store::lock_of_auxiliary_key(key, prefix_);
     if (!lock || key != store::pause_key(*lock)) return;
     if (const auto name = store::name_of(lock->get(), prefix_)) found[*name] = key;
   }
