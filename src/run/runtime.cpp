@@ -150,6 +150,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
   parameters_.run_id = run_.lease().config().id;
   parameters_.occurrence = config.lock.occurrence.id;
   parameters_.details = config.lock.occurrence.details;
+  parameters_.may_have_twin = store::allows_twin_keys(config.lock.prefix);
   parameters_.ttl = config.lock.timing.ttl;
   parameters_.token = [this](core::Attempt attempt) { return token(attempt); };
   parameters_.wall_ms = [this](core::Attempt attempt) { return attempt_start_ms(attempt); };

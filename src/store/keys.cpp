@@ -139,6 +139,10 @@ Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name) {
   return key;
 }
 
+bool allows_twin_keys(std::string_view prefix) {
+  return prefix.find_first_not_of('{') == std::string_view::npos;
+}
+
 bool fits_cluster(const LockKey& key) {
   return has_hash_tag(key.get()) || key.get().find('}') == std::string::npos;
 }

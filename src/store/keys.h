@@ -23,6 +23,10 @@ inline constexpr std::string_view kScratchName = "redlock-run --check";
 /// and KEY and {KEY} have the same auxiliary keys.
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 
+/// Whether both KEY and {KEY} can start with `prefix`. Their stored data cannot be separated, so
+/// only the first of the two may use the occurrence record; see lua/acquire_once.lua.
+bool allows_twin_keys(std::string_view prefix);
+
 /// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
 /// contains '}' but no hash tag.
 bool fits_cluster(const LockKey& key);

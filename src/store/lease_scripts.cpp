@@ -93,7 +93,9 @@ Command acquire_command(const LeaseParameters& lease, const Request& request) {
     Command command =
         with_occurrence(lease, scripts::kAcquireOnce, keys, arguments, request,
                         request.reads_only ? "-1" : std::to_string(request.max_starts));
-    if (!lease.details.schedule.empty()) command.push_back(format_schedule(lease.details));
+    if (!lease.details.schedule.empty() || lease.may_have_twin)
+      command.push_back(format_schedule(lease.details));
+    if (lease.may_have_twin) command.push_back(std::to_string(stable_hash(lease.key.get())));
     return command;
   }
   if (!lease.has_slots()) return redis::eval_command(scripts::kAcquire, keys, arguments);
@@ -276,6 +278,12 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
     return {make_outcome(ReplyCode::misconfigured,
                          "the fencing counter key ({KEY}:fence) does not contain a valid counter; "
                          "delete or rename it")};
+  }
+  if (code == Code::shared_record && has_types(reply, {kInteger})) {
+    return {make_outcome(ReplyCode::misconfigured,
+                         "the occurrence record belongs to a job whose name differs only by "
+                         "enclosing braces; choose another NAME, or use --forget if that job is "
+                         "retired")};
   }
   if (code == Code::below_min_uptime && has_types(reply, {kInteger, kInteger})) {
     const std::int64_t uptime = reply.elements[1].integer;

@@ -50,6 +50,8 @@ struct LeaseParameters {
   std::string occurrence;
   /// With a schedule, each acquire also requests the server's time.
   StartDetails details;
+  /// allows_twin_keys() for the prefix of `key`.
+  bool may_have_twin = false;
 
   bool has_slots() const { return slots.size() > 1; }
   /// Counted from 0.

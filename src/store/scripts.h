@@ -26,6 +26,7 @@ enum class Code : std::int64_t {
   finished = -6,
   invalid_record = -7,
   invalid_archive = -8,
+  shared_record = -9,
 };
 
 inline constexpr std::int64_t kPttlNoExpiry = -1;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "support/lock_run.h"
+#include "support/quorum.h"
 
 TEST_SUITE_BEGIN("name");
 
@@ -72,6 +73,36 @@ TEST_CASE("a name whose key could collide with an auxiliary key is a usage error
   }
   CHECK(server.keys().empty());
   CHECK_EXIT(redlock(server, {"x:fence", "true"}).run(), exit_with(0));  // no hash tag
+}
+
+TEST_CASE("a name whose record would be an archive of another job is a usage error") {
+  RedisServer server;
+  const ProcessResult result = redlock(server, {"--once-for", "1", "{t}:archive/57", "true"}).run();
+  CHECK_EXIT(result, exit_with(64));
+  CHECK(contains(result.err, "those of the lock 'lock:{t}'"));
+}
+
+TEST_CASE("a job is listed if its prefix starts with a brace and its name ends with one") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"--prefix", "{app}:", "{db}", "true"}).run(), exit_with(0));
+  CHECK(contains(redlock(server, {"--prefix", "{app}:", "--history"}).run().out, "\n{db} "));
+}
+
+TEST_CASE("without a prefix, only the first of NAME and {NAME} can have occurrences") {
+  for (const auto& [first, second] : {std::pair("q", "{q}"), {"{q}", "q"}}) {
+    const Quorum quorum(first[0] == 'q' ? 1 : 3);
+    const auto run = [&quorum](const std::string& name, const char* id) {
+      return redlock(quorum, {"--prefix=", "--once-for", id, name, "echo", "ran"}).run();
+    };
+    CHECK(run(first, "1").out == "ran\n");
+    const ProcessResult refused = run(second, "1");
+    CHECK_EXIT(refused, exit_with(78));
+    CHECK(contains(refused.err, "differs only by enclosing braces"));
+    CHECK(contains(run(first, "1").err, "already done"));
+    CHECK(run(first, "2").out == "ran\n");
+    CHECK_EXIT(redlock(quorum, {"--prefix=", "--yes", "--forget", second}).run(), exit_with(0));
+    CHECK(run(second, "1").out == "ran\n");
+  }
 }
 
 }  // namespace

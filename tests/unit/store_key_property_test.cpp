@@ -58,8 +58,7 @@ TEST_CASE("accepted names share no key, and each key leads back to its job") {
     const auto claim = [&](const std::string& key, const LockKey& lock) {
       const LockKey& owner = owners.try_emplace(key, lock).first->second;
       if (owner == lock) return;
-      const bool is_twin = prefix.find_first_not_of('{') == std::string::npos &&
-                           identity_of(owner) == identity_of(lock);
+      const bool is_twin = allows_twin_keys(prefix) && identity_of(owner) == identity_of(lock);
       if (!is_twin) FAIL(owner.get(), " and ", lock.get(), " share ", key);
     };
     for (const std::string& name : names) {

@@ -1,5 +1,6 @@
 -- Acquires a lock for an occurrence, and records START if that succeeds. Returns an error,
--- {INVALID_RECORD}, {INVALID_ARCHIVE}, or {FINISHED} or a reply of acquire() with four more values:
+-- {INVALID_RECORD}, {INVALID_ARCHIVE}, {SHARED_RECORD}, or {FINISHED} or a reply of acquire() with
+-- four more values:
 --   the starts of the occurrence
 --   previous_run(), or ''
 --   the server's time in seconds since the epoch, or ''
@@ -15,8 +16,11 @@
 -- '-1' the lock is never acquired.
 local LIMIT = ARGV[7]
 -- With --schedule: the part of this run's StartDetails that it determines. This also requests the
--- server's time.
-local SCHEDULE = ARGV[8]
+-- server's time. Otherwise absent or ''.
+local schedule = ARGV[8] ~= '' and ARGV[8]
+-- Present if the locks KEY and {KEY}, which have the same record, can both exist. It tells them
+-- apart.
+local OWNER = ARGV[9]
 
 local function is_finished(starts)
   local own_run, count = TOKEN:match('^%x+'), 0
@@ -31,9 +35,17 @@ end
 -- A run that does not acquire the lock records no start. It leaves a mark if the record would
 -- otherwise lack its schedule, or the pause that has prevented the occurrence.
 local function mark_refusal(starts, paused)
-  if not paused and starts:find(SCHEDULE, 1, true) then return end
+  if not paused and starts:find(schedule, 1, true) then return end
   local name = paused and 'paused' or 'schedule'
-  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), SCHEDULE)
+  local text = with_mark(redis.pcall('GET', RECORD_KEY), name, TOKEN:match('%d+$'), schedule)
+  if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
+end
+
+-- The first of the two locks marks the record as its own. The other is refused, because it would
+-- otherwise skip occurrences that it has never run.
+if OWNER then
+  local text, other = with_mark(redis.pcall('GET', RECORD_KEY), 'owner', '0', OWNER)
+  if other then return {SHARED_RECORD} end
   if text then redis.pcall('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS) end
 end
 
@@ -47,11 +59,11 @@ if reply[1] == OK and START ~= '' then
 else
   redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end
-  if SCHEDULE and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
+  if schedule and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
 -- TIME is optional. It comes last, because script replication permits no write after it.
-local time = SCHEDULE and redis.pcall('TIME')
+local time = schedule and redis.pcall('TIME')
 time = time and not is_error(time) and ('%.0f'):format(tonumber(time[1]))
 for _, value in ipairs({stored.starts, previous or '', time or '', evicted}) do
   reply[#reply + 1] = value

@@ -9,6 +9,7 @@ local BELOW_MIN_UPTIME = -5
 local FINISHED = -6
 local INVALID_RECORD = -7
 local INVALID_ARCHIVE = -8
+local SHARED_RECORD = -9
 
 -- The reply of PTTL for a key that does not exist.
 local PTTL_NO_KEY = -2
