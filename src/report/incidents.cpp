@@ -300,7 +300,7 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
   if (schedule.empty() || occurrence_.may_poll || !is_preempted(verdict)) return std::nullopt;
   // A run on a terminal was started by hand.
   if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
-  const std::string host = printable(os::host_name(), 255);
+  const std::string host = store::stored_host(os::host_name());
   const core::Starts starts = lease_.other_starts();
   const auto own = std::ranges::find_if(starts, [&host](const core::Start& start) {
     return store::parse_holder(start.token).value_or(store::Holder()).host == host;

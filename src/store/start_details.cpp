@@ -58,8 +58,10 @@ StartDetails parse_details(std::string_view text) {
 }
 
 StartDetails details_of(const core::Start& start) {
-  std::string_view text = start.token;
-  take_field(text, "[");
+  // Older versions do not escape brackets in the host name, which precedes the details.
+  const std::size_t open = start.token.rfind(" [");
+  if (open == std::string::npos) return {};
+  std::string_view text = std::string_view(start.token).substr(open + 2);
   return parse_details(take_field(text, "]"));
 }
 

@@ -14,6 +14,7 @@ namespace {
 constexpr std::size_t kRunIdDigits = 32;
 constexpr std::string_view kNoteOpen = " [";
 /// With these limits a token stays below the 512 bytes at which all versions truncate it.
+constexpr std::size_t kMaxHostBytes = 120;
 constexpr std::size_t kMaxUserBytes = 64;
 constexpr std::size_t kMaxNoteBytes = 256;
 
@@ -30,12 +31,24 @@ std::optional<std::int64_t> take_last_number(std::string_view& text) {
   return number && *number >= 0 ? number : std::nullopt;
 }
 
+/// Like printable(), and also escapes the characters in `reserved`.
+std::string escaped_field(std::string_view text, std::string_view reserved, std::size_t limit) {
+  std::string escaped;
+  for (const char c : text)
+    escaped += reserved.find(c) == std::string_view::npos ? std::string(1, c) : escaped_byte(c);
+  return printable(escaped, limit);
+}
+
 }  // namespace
 
+std::string stored_host(std::string_view host) {
+  return escaped_field(host, "[", kMaxHostBytes);
+}
+
 std::string format_origin(const Holder& holder) {
-  std::string text = holder.host;
+  std::string text = stored_host(holder.host);
   if (!holder.user.empty()) {
-    text += fmt::format("{}{}: {}]", kNoteOpen, printable(holder.user, kMaxUserBytes),
+    text += fmt::format("{}{}: {}]", kNoteOpen, escaped_field(holder.user, ":", kMaxUserBytes),
                         printable(holder.note, kMaxNoteBytes));
   }
   return fmt::format("{}:{}:{}", text, holder.pid, holder.since);

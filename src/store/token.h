@@ -14,7 +14,7 @@ namespace redlock::store {
 
 /// The process that acquired a lock, as recorded in its token.
 struct Holder {
-  /// When parsed, control characters and invalid UTF-8 are escaped.
+  /// Escaped and truncated when formatted or parsed.
   std::string host;
   std::int64_t pid = 0;
   /// Seconds since the epoch, by that host's clock.
@@ -27,8 +27,11 @@ struct Holder {
   std::string note = {};
 };
 
+/// A host name as it is stored. The kernel accepts any bytes, so it is made printable, and '[',
+/// which would start a note, is escaped in the same way.
+std::string stored_host(std::string_view host);
 /// `HOST:PID:SINCE`, or `HOST [USER: NOTE]:PID:SINCE`, in which older versions read the note as
-/// part of the host name. `holder.host` is not escaped.
+/// part of the host name.
 std::string format_origin(const Holder& holder);
 /// The token `RUNID.ATTEMPT@ORIGIN`.
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
