@@ -31,6 +31,8 @@ if not notices then return {INVALID_RECORD} end
 -- On a quorum, a run records its start only after it has acquired the lock. If CAUSE is such a run,
 -- it has not blocked the occurrence after all.
 local starts = split_record(text, OCCURRENCE) or ''
+-- Only the run IDs are searched, because a host name can contain any text.
+starts = starts:gsub('@[^\t]*', '')
 if starts:find(' ' .. CAUSE .. '.', 1, true) then return {OK, '-'} end
 
 local kept, reporter, quiet_until = {''}, RUN_ID, QUIET_UNTIL

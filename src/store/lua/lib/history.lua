@@ -36,7 +36,7 @@ local function evict(entries)
     local rest, last = head:match('^(.*\n)([^\n]+\n)$')
     if not rest then break end
     local slot = last:match('^%S+(#%d+ )%d+ %- running')
-    if not slot or rest:find(slot, 1, true) then return rest .. protected, last end
+    if not slot or ('\n' .. rest):find('\n%S+' .. slot) then return rest .. protected, last end
     head, protected = rest, last .. protected
   end
   local rest = entries:match('^(.*\n)[^\n]+\n$') or ''
