@@ -15,6 +15,9 @@ local SHARED_RECORD = -9
 local PTTL_NO_KEY = -2
 -- Other clients can store values of any size, so replies truncate them.
 local MAX_HOLDER_BYTES = 512
+-- A longer occurrence record or archive is invalid. Runs write at most 14 MB, and a client closes
+-- the connection on a reply of more than 16 MiB.
+local MAX_RECORD_BYTES = 15000000
 
 -- Returns the error text if `reply`, a result of redis.pcall(), is an error.
 local function is_error(reply)

@@ -25,7 +25,8 @@ local archived = '\tcancelled 0.0@archived'
 -- GET. Returns nil if it is anything other than a record.
 local function split_record(text, id)
   text = text or header
-  if is_error(text) or text:sub(1, #header) ~= header or text:sub(-1) ~= '\n' then return end
+  if is_error(text) or #text > MAX_RECORD_BYTES then return end
+  if text:sub(1, #header) ~= header or text:sub(-1) ~= '\n' then return end
   local before, tab = text:find('\n' .. id .. '\t', 1, true)
   if not before then return '', text:sub(#header + 1) end
   local after = text:find('\n', tab, true)
