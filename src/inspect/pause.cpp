@@ -57,11 +57,13 @@ class PauseUpdate : public Update {
   /// until the current run has failed. After an error, a failed job remains overdue.
   void acknowledge_failures(std::int64_t time) {
     const LockKey& key = config().lock.key;
-    send({"GET", key.get()}, [this, &key, time](const redis::Reply& lock) {
-      if (lock.kind == redis::Reply::Kind::error) return;
-      send(store::acknowledge_command(key, store::acknowledged_time(time, lock.text)),
-           [](const redis::Reply&) {});
-    });
+    send(store::single_key_status_command(key.get()),
+         [this, &key, time](const redis::Reply& reply) {
+           const std::optional<store::LockStatus> lock = store::parse_lock_status(reply);
+           if (!lock) return;
+           send(store::acknowledge_command(key, store::acknowledged_time(time, lock->holder)),
+                [](const redis::Reply&) {});
+         });
   }
 };
 
