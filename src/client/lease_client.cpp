@@ -577,9 +577,14 @@ ParsedReply LeaseClient::parse_script_reply(const Request& request, const Reply&
   ParsedReply parsed = request.reads_starts ? store::parse_once_reply(reply)
                                             : store::parse_reply(request.kind, reply);
   parsed.outcome.pause_hidden = request.checks_pause && request.pause == store::PauseCheck::skip;
-  if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
-    const bool in_archive =
-        store::scripts::Code{reply.elements[0].integer} == store::scripts::Code::invalid_archive;
+  const store::scripts::Code code{reply.elements.empty() ? 0 : reply.elements[0].integer};
+  if (parsed.outcome.reply_code == core::ReplyCode::misconfigured &&
+      code == store::scripts::Code::invalid_counter) {
+    parsed.outcome.reason =
+        fmt::format("the key '{}' does not contain a valid counter; delete or rename it",
+                    printable(store::fence_key(lease_.key_of(request.attempt))));
+  } else if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
+    const bool in_archive = code == store::scripts::Code::invalid_archive;
     parsed.outcome.reason =
         store::invalid_record_text(in_archive ? store::archive_key(lease_.key, lease_.occurrence)
                                               : store::occurrence_key(lease_.key));

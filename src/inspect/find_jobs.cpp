@@ -85,7 +85,7 @@ class JobScan : public KeyScan {
     const auto slot = store::split_slot(*lock);
     if (!matches(*lock) && !(slot && matches(slot->first))) return;
     if (key != store::fence_key(*lock)) return add(*lock);
-    send({"GET", key}, [this, lock](const redis::Reply& reply) { on_counter(*lock, reply); });
+    read_counter(*lock, key);
     add_if_exists(*lock, lock->get());
   }
 
@@ -100,9 +100,21 @@ class JobScan : public KeyScan {
     if (!has_prefix && key == store::fence_key(lock)) add_if_exists(lock, lock.get());
   }
 
+  /// GET would return a value of any size, and an oversized reply would end the scan. The
+  /// permission for GETRANGE is optional, so a script is the fallback.
+  void read_counter(const LockKey& lock, const std::string& key) {
+    send({"GETRANGE", key, "0", "31"}, [this, lock, key](const redis::Reply& range) {
+      if (range.kind != redis::Reply::Kind::error) return on_counter(lock, range.text);
+      send(redis::eval_command(store::scripts::kReadHistory, {key}),
+           [this, lock](const redis::Reply& reply) {
+             on_counter(lock, reply.elements.empty() ? "" : reply.elements[0].text);
+           });
+    });
+  }
+
   /// A counter is also the time of the last run, in ms since the epoch.
-  void on_counter(const LockKey& lock, const redis::Reply& reply) {
-    const auto counter = parse_integer<std::int64_t>(reply.text);
+  void on_counter(const LockKey& lock, std::string_view text) {
+    const auto counter = parse_integer<std::int64_t>(text);
     if (!counter) return add(lock);
     if (*counter < started_ms_ - store::kHistoryTtl.ms()) return;
     // The runs of a slot are in the history of its job.

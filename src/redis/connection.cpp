@@ -215,7 +215,9 @@ void Connection::read() {
       on_reply(to_reply(*static_cast<const redisReply*>(found)));
     }
     if (context_->reader->len > kMaxReplyBytes && !events_.error) {
-      events_.error = not_redis("reply larger than 16 MB");
+      events_.error = misconfigured(
+          "a reply is larger than 16 MB; check host and port, and look for a key with a very long "
+          "name");
     }
   } while (tls_ && !events_.error && tls_->has_pending_data());
 }

@@ -1,7 +1,6 @@
 #include "store/lock_status.h"
 
-#include <charconv>
-
+#include "base/text.h"
 #include "store/keys.h"
 #include "store/pause.h"
 #include "store/scripts.h"
@@ -43,10 +42,9 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
     status.exists = false;
   }
   status.holder = parts[1].text;
-  const std::string& counter = parts[2].text;
-  status.has_valid_counter =
-      std::from_chars(counter.data(), counter.data() + counter.size(), status.fence).ec ==
-      std::errc();
+  const std::optional<std::uint64_t> counter = parse_integer<std::uint64_t>(parts[2].text);
+  status.has_valid_counter = counter.has_value();
+  status.fence = counter.value_or(0);
   status.waiting = parts[3].integer;
   if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
   // The script returns an error as a string only if it has found the queue.
