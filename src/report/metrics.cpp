@@ -75,6 +75,28 @@ std::string escaped_label(const std::string& text) {
   return label;
 }
 
+/// printable() turns a control character into the text \xNN. If `text` already contains what
+/// printable() would write, its backslash is escaped too, so that two names never share a label.
+std::string with_distinct_escapes(std::string_view text) {
+  std::string result;
+  while (!text.empty()) {
+    std::string bytes;
+    for (std::string_view rest = text; rest.starts_with("\\x") && rest.size() >= 4;
+         rest.remove_prefix(4)) {
+      unsigned char byte = 0;
+      std::from_chars(rest.data() + 2, rest.data() + 4, byte, 16);
+      if (!rest.starts_with(escaped_byte(static_cast<char>(byte)))) break;
+      bytes += static_cast<char>(byte);
+    }
+    // The escapes of a printable character, as in the names of systemd units, are not ambiguous.
+    const bool is_ambiguous = !bytes.empty() && printable(bytes).starts_with('\\');
+    const std::size_t length = bytes.empty() || is_ambiguous ? 1 : 4 * first_character(bytes).bytes;
+    result += is_ambiguous ? escaped_byte('\\') : std::string(text.substr(0, length));
+    text.remove_prefix(length);
+  }
+  return result;
+}
+
 std::string seconds(Duration span) {
   return fmt::format("{:.3f}", static_cast<double>(span.ns()) / 1e9);
 }
@@ -91,7 +113,8 @@ std::string_view metric_name(std::string_view line) {
 std::string metric_label(std::string_view label, std::string_view value) {
   // The longest NAME, if every byte is escaped.
   constexpr std::size_t kMaxBytes = 4096;
-  return fmt::format(R"({}="{}")", label, escaped_label(printable(value, kMaxBytes)));
+  return fmt::format(R"({}="{}")", label,
+                     escaped_label(printable(with_distinct_escapes(value), kMaxBytes)));
 }
 
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
