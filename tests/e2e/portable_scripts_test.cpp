@@ -240,7 +240,11 @@ TEST_CASE("the Lua 5.4 host rejects what some server does not support") {
   for (const char* script :
        {"return math.max('1', 2)", "return math.floor('1')", "return ('%s %.0f'):format(1, '2')",
         "return string.format('%d', 1.5)", "return '1' + 1", "return redis.pcall('GET', 'other')",
-        "return os.time()", "x = 1"}) {
+        "return os.time()", "x = 1", "local a, b = 1, 2 if not a then a, b = b, a end",
+        "local t, a = {}, 1 a, t[a] = tonumber('2'), a return a",
+        "local t, a = {}, 1 a, t[1].x = tonumber('2') or 1, a return a",
+        "if not KEYS then return tonumber(ARGV[1]:match('(%d)')) end",
+        "local function f(s) return s:match('%d') end return tonumber(f('a'))"}) {
     const std::string text = script;
     CAPTURE(text);
     CHECK(server.execute({"EVAL", script, "0"}).kind == Reply::Kind::error);

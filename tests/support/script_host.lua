@@ -88,6 +88,10 @@ for name, member in pairs(math) do
 end
 for name, member in pairs(string) do strict_string[name] = member end
 strict_string.format = strict_format
+-- On gopher-lua a failed match returns no value instead of nil.
+function strict_string.match(...)
+  if string.find(...) then return string.match(...) end
+end
 -- This also removes the metamethods for arithmetic on strings.
 debug.setmetatable('', {__index = strict_string})
 
@@ -115,6 +119,26 @@ local function literal(value)
   return '{' .. table.concat(elements, ',') .. '}'
 end
 
-local ok, result = pcall(function() return assert(load(request[2], '=script', 't', globals))() end)
+-- Checks the text against the rules for gopher-lua in src/README.md, so that they also hold in the
+-- branches that no test executes.
+local function check_text(script)
+  local code = script:gsub("'[^']*'", "''"):gsub('%s*,%s*', ',')
+  local match = code:match('[%w_]*[:.]match%b()%s*%)')
+  if match then error('the result of a match is passed without a default: ' .. match, 0) end
+
+  -- Without constructors, indexes and declarations, ',NAME =' ends the targets of an assignment.
+  code = code:gsub('%b{}', '{}'):gsub('%b[]', '._ '):gsub(' %.', '.'):gsub('local [%w_,]+', '_')
+  for target, position in code:gmatch(',([%w_.]+)%s*=()[^=]') do
+    local next_word = code:match('^%s*[%w_.:]+%b()%s*(%a+)', position)
+    if not next_word or next_word == 'and' or next_word == 'or' then
+      error('several values are assigned in one statement, the last to ' .. target, 0)
+    end
+  end
+end
+
+local ok, result = pcall(function()
+  check_text(request[2])
+  return assert(load(request[2], '=script', 't', globals))()
+end)
 -- A table is the error reply of a command, which redis.call() has raised.
 io.stderr:write((ok or type(result) == 'table') and 'return ' .. literal(result) or '!' .. result)

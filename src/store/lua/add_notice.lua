@@ -42,7 +42,8 @@ for notice in notices:gmatch('\t[^\t]+') do
   if subject == SUBJECT and subject ~= '-' and same_job then return {OK, run} end
   if cause == CAUSE and RUN_ID ~= '-' and tonumber(TIME) < tonumber(quiet) then
     if run == '-' or SUBJECT == '-' then return {OK, run} end
-    reporter, quiet_until = run, quiet
+    reporter = run
+    quiet_until = quiet
   end
   if #kept < MAX_NOTICES and (cause ~= CAUSE or subject ~= '-') then kept[#kept + 1] = notice end
 end

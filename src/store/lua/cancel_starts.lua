@@ -36,7 +36,8 @@ local before, after = text:find('\n' .. OCCURRENCE .. stored .. '\n', 1, true)
 if stored == '' then
   local _, newlines = text:gsub('\n', '')
   if newlines > MAX_LINES then return {OK} end
-  before, after = #text, #text
+  before = #text
+  after = #text
 end
 text = text:sub(1, before) .. OCCURRENCE .. starts .. '\n' .. text:sub(after + 1)
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.

@@ -13,7 +13,8 @@ for i = FIRST_SLOT, #KEYS do
   if not holder or holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
   -- A negative TTL means that the key never expires.
   if not min_ttl or ttl >= 0 and (min_ttl < 0 or ttl < min_ttl) then
-    min_ttl, min_holder = ttl, holder
+    min_ttl = ttl
+    min_holder = holder
   end
 end
 return enqueue(min_ttl, min_holder)

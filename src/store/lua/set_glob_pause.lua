@@ -79,7 +79,10 @@ if PAUSE then
   code = OK
 else
   for i, pause in ipairs(pauses) do
-    if pause.glob ~= '' and pause.ends > now and i == (own or i) then pause.ends, code = 0, OK end
+    if pause.glob ~= '' and pause.ends > now and i == (own or i) then
+      pause.ends = 0
+      code = OK
+    end
   end
 end
 

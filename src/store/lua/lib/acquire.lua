@@ -22,13 +22,13 @@ local function server_info()
   if min_uptime == '' then return '' end
   local info = redis.pcall('INFO', 'server')
   if is_error(info) then return '-' end
-  return info:match('run_id:(%w+)') or '', tonumber(info:match('uptime_in_seconds:(-?%d+)'))
+  return info:match('run_id:(%w+)') or '', tonumber(info:match('uptime_in_seconds:(-?%d+)') or '')
 end
 
 -- Whether `holder`, a token of the same run, is from a later attempt or is marked as finished.
 local function is_superseded_by(holder)
-  local attempt = tonumber(holder:match('^%x+%.(%d+)'))
-  return holder:sub(-1) == '+' or attempt and attempt > tonumber(TOKEN:match('%.(%d+)'))
+  local attempt = tonumber(holder:match('^%x+%.(%d+)') or '')
+  return holder:sub(-1) == '+' or attempt and attempt > tonumber(TOKEN:match('%.(%d+)') or 0)
 end
 
 -- Returns 'CLOCK ENTRY' for the last other run of `slot` in the history `text`, or nil.

@@ -37,7 +37,8 @@ local function evict(entries)
     if not rest then break end
     local slot = last:match('^%S+(#%d+ )%d+ %- running')
     if not slot or ('\n' .. rest):find('\n%S+' .. slot) then return rest .. protected, last end
-    head, protected = rest, last .. protected
+    head = rest
+    protected = last .. protected
   end
   local rest = entries:match('^(.*\n)[^\n]+\n$') or ''
   return rest, entries:sub(#rest + 1)
@@ -47,7 +48,11 @@ end
 local function trim(entries, count)
   local failure = ''
   local last = entries:match('^.*\n()%x+%.0[ #][^\n]*\n$')
-  if last then entries, failure, count = entries:sub(1, last - 1), entries:sub(last), count - 1 end
+  if last then
+    failure = entries:sub(last)
+    entries = entries:sub(1, last - 1)
+    count = count - 1
+  end
   while entries ~= '' and (count > MAX_ENTRIES or #entries + #failure > MAX_ENTRIES_BYTES) do
     local removed
     entries, removed = evict(entries)
@@ -108,9 +113,11 @@ local function record_run(result, slot, fence)
     -- '!' marks a lost lock. A run that ends before its next renewal is unaware of a --break.
     local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
     if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
-      result, origin = result:match('[^!]*') .. '!', old_origin
+      result = result:match('[^!]*') .. '!'
+      origin = old_origin
     end
-    slot, count = slot or old_slot, count - 1
+    slot = slot or old_slot
+    count = count - 1
     -- Acquiring the key again in the same attempt keeps the start time.
     if fence and old_attempt == attempt then at = tonumber(old_at) end
     if found >= offset then entries = text:sub(offset, found) end

@@ -38,7 +38,8 @@ local function merge_start(starts, added)
     if run == new_run and rank >= new_rank then return starts end
     local kind = state == 'cancelled' and state or 'counted'
     if run ~= new_run and (room[kind] > 0 or state == 'success') then
-      merged[#merged + 1], room[kind] = start, room[kind] - 1
+      merged[#merged + 1] = start
+      room[kind] = room[kind] - 1
     end
   end
   return table.concat(merged, '\t')
