@@ -10,8 +10,8 @@ local PAUSE_KEY = KEYS[4]
 local TTL_MS = ARGV[2]
 -- These share one argument because of the limit in ../acquire.lua.
 --   min_uptime: in seconds. '0' only identifies the server; '' skips INFO.
---   pause_check: a PauseCheck (redis/commands.h), or 'granted' if the run holds the lease. Unless
---     it is 'read', PAUSE_KEY is a placeholder.
+--   pause_check: a PauseCheck (store/lease_scripts.h), or 'granted' if the run holds the lease.
+--     Unless it is 'read', PAUSE_KEY is a placeholder.
 local min_fence, min_uptime, pause_check = ARGV[3]:match('(.*):(.*):(.*)')
 
 -- 2^53 - 1: Lua numbers are doubles.

@@ -9,7 +9,7 @@
 --
 -- Version 1.0.0 shares the record, and keeps the first 64 lines. Every addition to the format
 -- therefore uses a place that it preserves and ignores: the note of a TOKEN (StartDetails in
--- store/occurrences.h), or a start that begins with 'cancelled 0.0@'.
+-- store/start_details.h), or a start that begins with 'cancelled 0.0@'.
 --#include lib/common.lua
 
 -- 400 days, to outlive a yearly schedule.
