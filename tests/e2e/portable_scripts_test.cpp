@@ -244,10 +244,11 @@ TEST_CASE("the Lua 5.4 host rejects what some server does not support") {
         "local t, a = {}, 1 a, t[a] = tonumber('2'), a return a",
         "local t, a = {}, 1 a, t[1].x = tonumber('2') or 1, a return a",
         "if not KEYS then return tonumber(ARGV[1]:match('(%d)')) end",
-        "local function f(s) return s:match('%d') end return tonumber(f('a'))"}) {
+        "local function f(s) return s:match('%d') end return tonumber(f('a'))",
+        "redis.call('TIME') redis.call('DEL', KEYS[1])"}) {
     const std::string text = script;
     CAPTURE(text);
-    CHECK(server.execute({"EVAL", script, "0"}).kind == Reply::Kind::error);
+    CHECK(server.execute({"EVAL", script, "1", "key"}).kind == Reply::Kind::error);
     CHECK(server.host.faults().size() == ++faults);
   }
   const Reply numbers = server.execute({"EVAL", "return {2, 4 / 2, 4 / 2 .. ''}", "0"});

@@ -44,6 +44,18 @@ local function convert_numbers(name, command, reply)
   return reply
 end
 
+-- Like Redis 6 with `lua-replicate-commands no`.
+local replicates_commands, has_varying_input = false, false
+local function replicate_commands() replicates_commands = true end
+local function check_replication(name)
+  if name == 'PTTL' or name == 'INFO' or name == 'TIME' then
+    has_varying_input = true
+  elseif has_varying_input and not replicates_commands
+    and (' SET DEL PEXPIRE ZADD ZREM '):find(' ' .. name .. ' ') then
+    error(name .. ' after a non-deterministic command', 0)
+  end
+end
+
 local function protected_call(...)
   local command = table.pack(...)
   local encoded = {format('*%d\r\n', command.n)}
@@ -54,6 +66,7 @@ local function protected_call(...)
   end
   local name = command[1]:upper()
   check_keys(name, command)
+  check_replication(name)
   assert(io.stdout:write(table.concat(encoded)):flush())
   return convert_numbers(name, command, read_value(io.stdin))
 end
@@ -96,7 +109,8 @@ end
 debug.setmetatable('', {__index = strict_string})
 
 local globals = {KEYS = keys, ARGV = arguments, math = strict_math, string = strict_string,
-  table = table, unpack = unpack, redis = {call = call, pcall = protected_call}}
+  table = table, unpack = unpack,
+  redis = {call = call, pcall = protected_call, replicate_commands = replicate_commands}}
 for name in ('assert error ipairs next pairs pcall select tonumber tostring type'):gmatch('%S+') do
   globals[name] = _G[name]
 end

@@ -62,7 +62,7 @@ else
   if schedule and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
--- TIME is optional. It comes last, because script replication permits no write after it.
+-- The permission for TIME is optional.
 local time = schedule and redis.pcall('TIME')
 time = time and not is_error(time) and ('%.0f'):format(tonumber(time[1]))
 for _, value in ipairs({stored.starts, previous or '', time or '', evicted}) do

@@ -7,5 +7,5 @@
 local holder = try('GET', LOCK_KEY)
 if is_wrong_type(holder) then holder = '' end
 if is_error(holder) then return holder end
-if not holder or holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
-return enqueue(try('PTTL', LOCK_KEY), holder)
+if holder == RUN_ID .. '.0' then return enqueue(PTTL_NO_KEY, '') end
+return enqueue(try('PTTL', LOCK_KEY), holder or '')

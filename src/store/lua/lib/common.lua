@@ -19,6 +19,11 @@ local MAX_HOLDER_BYTES = 512
 -- the connection on a reply of more than 16 MiB.
 local MAX_RECORD_BYTES = 15000000
 
+-- A server that replicates scripts as text, such as Redis 6 with `lua-replicate-commands no`,
+-- rejects a write after PTTL, INFO or TIME. This selects the replication of commands instead. Some
+-- servers do not have the function.
+pcall(redis.replicate_commands)
+
 -- Returns the error text if `reply`, a result of redis.pcall(), is an error.
 local function is_error(reply)
   return type(reply) == 'table' and reply.err

@@ -19,18 +19,18 @@ local try = redis.pcall
 --   {ttl, holder, '0', 0, error text}
 local function enqueue(ttl, holder)
   holder = holder:sub(1, MAX_HOLDER_BYTES)
-  local score = tonumber(SCORE)
-  if score == 0 then
+  local score = SCORE
+  if score == '0' then
     local last = try('ZRANGE', QUEUE_KEY, -1, -1, 'WITHSCORES')[2] or 0
     score = math.max(tonumber(try('GET', FENCE_KEY)) or 0, tonumber(last) + 1)
     if not (score >= 1 and score < 2^53) then score = 1 end
+    score = ('%.0f'):format(score)
   end
-  score = ('%.0f'):format(score)
   local err = is_error(try('ZADD', QUEUE_KEY, score, RUN_ID))
     or is_error(try('PEXPIRE', QUEUE_KEY, QUEUE_TTL_MS))
     -- This channel has no subscribers. The call tests whether a release is permitted to publish.
     or is_error(try('PUBLISH', QUEUE_KEY, ''))
-  local rank = err or try('ZRANK', QUEUE_KEY, RUN_ID)
+  local rank = try('ZRANK', QUEUE_KEY, RUN_ID)
   err = err or is_error(rank)
   if err then return {ttl, holder, '0', 0, err} end
   return {ttl, holder, score, rank, ''}
