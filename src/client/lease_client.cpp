@@ -583,7 +583,8 @@ ParsedReply LeaseClient::parse_script_reply(const Request& request, const Reply&
     parsed.outcome.reason =
         fmt::format("the key '{}' does not contain a valid counter; delete or rename it",
                     printable(store::fence_key(lease_.key_of(request.attempt))));
-  } else if (parsed.outcome.reply_code == core::ReplyCode::invalid_record) {
+  } else if (parsed.outcome.reply_code == core::ReplyCode::invalid_record &&
+             reply.elements.size() == 1) {  // a longer reply has the server's own error text
     const bool in_archive = code == store::scripts::Code::invalid_archive;
     parsed.outcome.reason =
         store::invalid_record_text(in_archive ? store::archive_key(lease_.key, lease_.occurrence)

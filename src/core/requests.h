@@ -75,7 +75,7 @@ enum class ReplyCode {
   gone,              ///< renew, release, queue: a master reports that the key does not exist
   below_min_uptime,  ///< acquire: started too recently to vote; nothing was stored
   finished,          ///< acquire: the occurrence may not be started again; nothing was stored
-  invalid_record,    ///< the occurrence record is unreadable; a release has still freed the key
+  invalid_record,    ///< the occurrence record is unusable; a release has still freed the key
   failed,            ///< retryable error reply
   refused,           ///< authentication or permission error; not retryable
   misconfigured,     ///< the server cannot hold a lock (no such database, not Redis)

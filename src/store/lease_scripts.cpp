@@ -407,6 +407,12 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   if (invalid && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::invalid_record, "invalid occurrence record")};
   }
+  if (code == Code::not_recorded && has_types(reply, {kInteger, kText})) {
+    Outcome outcome = to_outcome(redis::classify_error(reply.elements[1].text));
+    // A release has freed the key, so it is not repeated.
+    if (kind == RequestKind::release) outcome.reply_code = ReplyCode::invalid_record;
+    return {std::move(outcome)};
+  }
   switch (kind) {
     case RequestKind::acquire:
     case RequestKind::heal:

@@ -27,6 +27,7 @@ enum class Code : std::int64_t {
   invalid_record = -7,
   invalid_archive = -8,
   shared_record = -9,
+  not_recorded = -10,
 };
 
 inline constexpr std::int64_t kPttlNoExpiry = -1;
