@@ -56,6 +56,7 @@ if is_error(reply) then return reply end
 local evicted = ''
 if reply[1] == OK and START ~= '' then
   evicted = record_start(stored)
+  if is_error(evicted) then return evicted end
 else
   redis.pcall('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then redis.pcall('PEXPIRE', ARCHIVE_KEY, RECORD_TTL_MS) end

@@ -6,7 +6,7 @@
 -- The channel of all that wait for the occurrence, or '' if they are not to be notified.
 local OCCURRENCE_CHANNEL = ARGV[7]
 
-local invalid = add_start()
+local failure = add_start()
 if OCCURRENCE_CHANNEL ~= '' then redis.pcall('PUBLISH', OCCURRENCE_CHANNEL, '0') end
 local reply = release_and_notify()
-return not is_error(reply) and invalid or reply
+return not is_error(reply) and failure or reply

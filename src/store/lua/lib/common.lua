@@ -10,6 +10,7 @@ local FINISHED = -6
 local INVALID_RECORD = -7
 local INVALID_ARCHIVE = -8
 local SHARED_RECORD = -9
+local NOT_RECORDED = -10
 
 -- The reply of PTTL for a key that does not exist.
 local PTTL_NO_KEY = -2

@@ -80,7 +80,7 @@ local function make_room(lines, limit)
 end
 
 -- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the line of
--- an occurrence of which this has deleted the last copy, or ''. Raises an error if a write fails.
+-- an occurrence of which this has deleted the last copy, or ''. Returns the error of a failed SET.
 local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
   local recent, rest = make_room(stored.record, MAX_OCCURRENCES)
@@ -94,23 +94,27 @@ local function record_start(stored)
   end
 
   -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+  -- Dragonfly has no such exception.
   redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
   if stored.archive then
     recent, rest = make_room(stored.archive, MAX_ARCHIVED)
     if rest ~= '' then evicted = rest end
     -- The details would double the size.
     local line = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n'
-    redis.call('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
+    local reply = redis.pcall('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
+    if is_error(reply) then return reply end
   end
-  redis.call('SET', RECORD_KEY, table.concat(lines), 'PX', RECORD_TTL_MS)
-  return evicted
+  local reply = redis.pcall('SET', RECORD_KEY, table.concat(lines), 'PX', RECORD_TTL_MS)
+  return is_error(reply) and reply or evicted
 end
 
--- Adds START, unless that is empty. Returns the reply for an invalid key, or else nil and the
--- result of record_start().
+-- Adds START, unless that is empty. Returns nil and the result of record_start(), or one of these
+-- failures: {INVALID_RECORD}, {INVALID_ARCHIVE} or {NOT_RECORDED, error text}.
 local function add_start()
   if START == '' then return end
   local stored = read_occurrence()
   if stored.invalid then return stored.invalid end
-  return nil, record_start(stored)
+  local evicted = record_start(stored)
+  if is_error(evicted) then return {NOT_RECORDED, evicted.err} end
+  return nil, evicted
 end
