@@ -61,9 +61,9 @@ std::vector<std::pair<std::string, Reply>> failed_commands(const Reply& reply) {
   return errors;
 }
 
-/// A script that declares an auxiliary key together with its lock and does nothing.
+/// A script that declares an auxiliary key together with its lock and changes nothing.
 redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key) {
-  return redis::eval_command("return 1", {key.get(), auxiliary_key});
+  return redis::eval_command(store::scripts::kCheckKeys, {key.get(), auxiliary_key});
 }
 
 bool is_migrating(const Reply& reply) {
@@ -201,14 +201,15 @@ class MasterCheck : public client::Pipeline {
     });
   }
 
-  /// A script that declares the keys of an acquire and does nothing.
+  /// A script that declares the keys of an acquire and changes nothing.
   redis::Command declare_keys(store::HistoryKey history) const {
     const std::vector<LockKey> slots = store::slot_keys(
         key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), facts.in_cluster);
     std::vector keys{store::fence_key(slots.front())};
     for (const LockKey& slot : slots) keys.push_back(slot.get());
-    if (history != store::HistoryKey::none) keys.push_back(store::history_key(key, history));
-    return redis::eval_command("return 1", keys);
+    if (history != store::HistoryKey::none)
+      keys.insert(keys.begin() + 1, store::history_key(key, history));
+    return redis::eval_command(store::scripts::kCheckKeys, keys);
   }
 
   void on_role(const Reply& reply) {

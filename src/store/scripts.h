@@ -59,5 +59,6 @@ extern const char kStatus[];
 extern const char kFindKeys[];
 extern const char kReadHistory[];
 extern const char kCheckCommands[];
+extern const char kCheckKeys[];
 
 }  // namespace redlock::store::scripts
