@@ -152,19 +152,27 @@ class ServerChecks {
         "local address; other hosts must connect to this same server by its host name");
   }
 
-  /// The ACL SETUSER rule that fixes this error of `command`. It omits permissions that the user
-  /// has, because Redis rejects a pattern that a wider one covers.
-  std::string acl_rule_for(const std::string& command, const std::string& error_text) const {
+  /// Adds the ACL SETUSER rules that fix this error of `command`. They omit permissions that the
+  /// user is known to have, because Redis rejects a pattern that a wider one covers.
+  void add_rules(std::string& rules, const std::string& command, const std::string& error) const {
+    const auto add_rule = [&rules](const std::string& rule) {
+      if (rules.find(rule) == std::string::npos) rules += rule;
+    };
     const std::string locks = store::escape_pattern(config_.lock.prefix);
-    if (error_text.find("channel") != std::string::npos) return fmt::format(" &{{{}*", locks);
-    if (error_text.find(" key") != std::string::npos) return fmt::format(" ~{0}* ~{{{0}*", locks);
+    const std::string channels = fmt::format(" &{{{}*", locks);
+    const std::string keys = fmt::format(" ~{0}* ~{{{0}*", locks);
+    if (redis::is_unspecified_denial(error)) {
+      // A denied key or channel affects at least one of these commands.
+      if (command == "get" || command == "zadd") add_rule(keys);
+      if (command == "publish") add_rule(channels);
+    } else if (error.find("channel") != std::string::npos) {
+      return add_rule(channels);
+    } else if (error.find(" key") != std::string::npos) {
+      return add_rule(keys);
+    }
     // Without EVAL none of the others could be tried.
-    if (command == "eval") return " +eval +get +set +pttl +pexpire +del";
-    return " " + command_rule(command);
-  }
-
-  static void add_rule(std::string& rules, const std::string& rule) {
-    if (rules.find(rule) == std::string::npos) rules += rule;
+    add_rule(command == "eval" ? " +eval +get +set +pttl +pexpire +del"
+                               : " " + command_rule(command));
   }
 
   void check_permissions() {
@@ -179,7 +187,7 @@ class ServerChecks {
         return;
       }
       if (redis::is_denied_by_acl(failure->second)) {
-        add_rule(missing, acl_rule_for(failure->first, failure->second));
+        add_rules(missing, failure->first, failure->second);
       } else {
         add(Severity::bad, "locks",
             fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
@@ -263,7 +271,7 @@ class ServerChecks {
       if (error.empty()) continue;
       succeeded = false;
       if (redis::is_denied_by_acl(error)) {
-        add_rule(missing, acl_rule_for(command, error));
+        add_rules(missing, command, error);
       } else if (!is_request_failure(error)) {
         unsupported.push_back(ascii_upper(command));
       }
@@ -301,6 +309,7 @@ class ServerChecks {
 
   /// On a cache noeviction would make every write of its application fail when memory is full.
   std::string eviction_remedy() const {
+    if (!facts_.info.field("dragonfly_version").empty()) return "use a server without cache_mode";
     if (!facts_.has_other_keys) {
       return "use a server that is not a cache, and set its maxmemory-policy to noeviction";
     }
@@ -341,6 +350,11 @@ class ServerChecks {
     if (facts_.info.field("aof_enabled") == "1") {
       return add(Severity::good, "persistence", "AOF is enabled (appendonly)");
     }
+    if (facts_.info.field("aof_enabled").empty()) {
+      return add(Severity::warning, "persistence",
+                 "unknown: INFO has no aof_enabled; make sure that the server keeps its data in a "
+                 "crash, or a job can run again");
+    }
     const bool snapshots = facts_.snapshots && !facts_.snapshots->empty();
     const char* const setting = snapshots          ? "snapshots only"
                                 : facts_.snapshots ? "none"
@@ -363,6 +377,11 @@ class ServerChecks {
   void check_uptime() {
     const Duration up = Duration::seconds(facts_.info.number("uptime_in_seconds"));
     if (up >= config_.lock.min_uptime) return;
+    if (facts_.info.field("uptime_in_seconds").empty()) {
+      return add(Severity::warning, "uptime",
+                 "unknown: INFO has no uptime_in_seconds, so --min-uptime has no effect; make sure "
+                 "that the server keeps its data in a restart");
+    }
     add(Severity::warning, "uptime",
         fmt::format("started {} ago; excluded from the quorum for new locks until its uptime is {} "
                     "(--min-uptime)",
@@ -512,7 +531,8 @@ std::string summary_of(const ServerFacts& facts) {
   if (!redis.empty()) parts.push_back(valkey.empty() ? "redis " + redis : "valkey " + valkey);
   if (!facts.role.empty()) parts.push_back(facts.role == "slave" ? "replica" : facts.role);
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
-  if (!redis.empty()) parts.push_back("up for " + format_duration(up));
+  if (!facts.info.field("uptime_in_seconds").empty())
+    parts.push_back("up for " + format_duration(up));
   // One host name can lead to different servers on different hosts.
   const std::string id = facts.info.field("run_id");
   if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));

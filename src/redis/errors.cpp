@@ -137,8 +137,14 @@ bool matches(const ErrorRow& row, std::string_view error) {
   return false;
 }
 
+/// In a script, an error of Dragonfly keeps the '-' that precedes it in the protocol.
+std::string_view without_dash(std::string_view error) {
+  return error.substr(error.starts_with('-') ? 1 : 0);
+}
+
 /// Null if no row matches.
 const ErrorRow* find_row(std::string_view error) {
+  error = without_dash(error);
   const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
                                  [error](const ErrorRow& each) { return matches(each, error); });
   return row == kErrors.end() ? nullptr : row;
@@ -201,7 +207,7 @@ std::string server_error_text(std::string_view error) {
   for (const std::string_view tail : {", with args", " script: "}) {
     error = error.substr(0, error.find(tail));
   }
-  return printable(error);
+  return printable(without_dash(error));
 }
 
 Failure classify_error(std::string_view error) {
@@ -265,7 +271,12 @@ bool is_script_rejected(std::string_view error) {
   return cause_of(error) == Cause::script_rejected;
 }
 
+bool is_unspecified_denial(std::string_view error) {
+  return is_denied_by_acl(error) && error.find(" has no ACL permissions") != std::string_view::npos;
+}
+
 bool is_key_denied(std::string_view error) {
+  if (is_unspecified_denial(error)) return true;
   return error.starts_with("NOPERM") && error.find(" key") != std::string_view::npos;
 }
 

@@ -97,7 +97,10 @@ std::string_view rejected_password_hint(std::string_view password, bool withheld
 
 /// Whether the error is caused only by a missing ACL permission.
 bool is_denied_by_acl(std::string_view error);
-/// Whether the ACL denies access to one of the request's keys: nothing was executed.
+/// Whether it is Dragonfly's ACL error, which is the same for a command, a key and a channel.
+bool is_unspecified_denial(std::string_view error);
+/// Whether the ACL denies access to one of the request's keys, or may do so after an unspecified
+/// denial. Redis has then executed nothing, and Dragonfly the script up to the denied command.
 bool is_key_denied(std::string_view error);
 /// Whether the connection is not, or no longer, authenticated.
 bool requires_authentication(std::string_view error);

@@ -109,11 +109,33 @@ TEST_CASE("missing persistence is a warning even if --min-uptime covers the ttl"
   CHECK(faults(facts, with_min_uptime).size() == 2);
 }
 
+TEST_CASE("a setting that INFO does not show is unknown, and no change to it is advised") {
+  ServerFacts facts = good_server();
+  facts.info = info("redis_version:4.0.0\n");
+  config::Config config = default_config();
+  config.lock.min_uptime = config.lock.timing.ttl;
+  const std::vector<std::string> found = faults(facts, config);
+  REQUIRE(found.size() == 3);
+  CHECK(found[0].starts_with("eviction: unknown"));
+  CHECK(found[1].starts_with("persistence: unknown"));
+  CHECK(found[2].starts_with("uptime: unknown"));
+  for (const std::string& text : found) CHECK(text.find("CONFIG") == std::string::npos);
+  CHECK(summary_of(facts) == "redis 4.0.0, master");
+}
+
+TEST_CASE("the remedy for eviction on Dragonfly names its own setting") {
+  ServerFacts facts = good_server();
+  facts.has_other_keys = false;
+  facts.info = info("dragonfly_version:df-v1.30.0\nmaxmemory:9\nmaxmemory_policy:eviction\n");
+  CHECK(faults(facts).at(0).ends_with("without cache_mode"));
+}
+
 TEST_CASE("CONFIG REWRITE is advised only if the server has a configuration file") {
   for (const std::string file : {"", "/etc/redis.conf"}) {
     ServerFacts facts = good_server();
     facts.has_other_keys = false;
-    facts.info = info("maxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
+    facts.info =
+        info("aof_enabled:0\nmaxmemory:9\nmaxmemory_policy:volatile-lru\nconfig_file:" + file);
     const std::vector<std::string> found = faults(facts);
     REQUIRE(found.size() == 2);
     for (const std::string& text : found) {
