@@ -56,6 +56,8 @@ JobLog job_log_of(const std::string& lines) {
   return read_log(dir.write("log", lines));
 }
 
+TEST_CASE("checks nothing") {}
+
 TEST_CASE("fails on an idle machine") {
   depends_on_timing();
   log_run("calm");

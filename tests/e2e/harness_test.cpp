@@ -186,6 +186,12 @@ TEST_CASE("a skipped test is named with the reason, and fails if RR_NO_SKIP is s
   CHECK_EXIT(skipped.env("RR_NO_SKIP", "1").run(), exit_with(1));
 }
 
+TEST_CASE("a test that evaluates no assertion fails") {
+  const ProcessResult result = Launch({RR_FLAKY, "--test-case=checks nothing"}).run();
+  CHECK_EXIT(result, exit_with(1));
+  CHECK(contains(result.out, "this test has checked nothing"));
+}
+
 TEST_CASE("a test that crashes while its failure is printed does not hang") {
   CHECK_EXIT(Launch({RR_FLAKY, "--test-case=crashes*"}).run(), killed_by(SIGABRT));
 }

@@ -7,8 +7,8 @@
 namespace redlock::model {
 namespace {
 
-/// Some counterexamples need half a million states or more.
-const bool kFullSearch = test::full_or_quick(true, false);
+/// Skips a test in the quick version. Its counterexample needs half a million states or more.
+const doctest::skip kOnlyInFull(test::full_or_quick(false, true));
 
 Rules with(Rules rules, Mutant mutant, Property property) {
   rules.mutant = mutant;
@@ -21,8 +21,7 @@ TEST_CASE("counters that are not raised produce duplicate fencing tokens") {
                with(without_clocks(), Mutant::raise_ignored, fence_unique));
 }
 
-TEST_CASE("counters that are not raised produce non-increasing fencing tokens") {
-  if (!kFullSearch) return;
+TEST_CASE("counters that are not raised produce non-increasing fencing tokens" * kOnlyInFull) {
   Rules rules = without_clocks();
   rules.runs = 2;
   rules.time_advance = TimeAdvance::stragglers;
@@ -42,8 +41,7 @@ TEST_CASE("a release that does not compare the token deletes another holder's ke
                with(with_clocks(), Mutant::release_any, foreign_key));
 }
 
-TEST_CASE("a release that does not compare the token violates mutual exclusion") {
-  if (!kFullSearch) return;
+TEST_CASE("a release that does not compare the token violates mutual exclusion" * kOnlyInFull) {
   Rules rules = with_clocks();
   rules.runs = 2;
   rules.total_runs = 3;
@@ -63,8 +61,7 @@ TEST_CASE("keys that expire earlier than the drift allows are detected") {
   check_caught("Mutant: keys expire early", with(rules, Mutant::early_expiry, lease_backed));
 }
 
-TEST_CASE("keys that expire earlier than the drift allows violate mutual exclusion") {
-  if (!kFullSearch) return;
+TEST_CASE("keys that expire earlier than the drift allows violate mutual exclusion" * kOnlyInFull) {
   Rules rules = with_clocks();
   rules.rounds = 2;
   rules.delays = 2;

@@ -3,6 +3,9 @@
 // If a test case depends on timing, its failure under CPU starvation is inconclusive. The case is
 // then retried up to twice, with the same seed and with no other tests running. Every other failure
 // is final, and so is one that follows an overlap or a repeat: see support/retry.h.
+//
+// A test case that ends without having evaluated an assertion fails, because it cannot detect a
+// bug.
 #define DOCTEST_CONFIG_IMPLEMENT
 // Only one thread asserts. With doctest's mutex, a crash while printing a failure would deadlock.
 #define DOCTEST_CONFIG_NO_MULTITHREADING
@@ -62,6 +65,10 @@ struct FailureClassifier : Listener {
   void test_case_end(const doctest::CurrentTestCaseStats& result) override {
     const std::chrono::milliseconds waited =
         std::max(monitor_.take_max_delay(), take_child_delays());
+    if (result.testCaseSuccess && result.numAssertsCurrentTest == 0) {
+      std::cout << "ERROR: this test has checked nothing: " << test_->m_name << std::endl;
+      has_final_failure = true;
+    }
     if (result.testCaseSuccess) return;
     if (waited < kMaxIdleDelay || !retry_conditions.depends_on_timing ||
         retry_conditions.forbidden) {
@@ -121,8 +128,9 @@ int run(int argc, char** argv) {
   std::optional<ExclusiveMachineLock> exclusive;
   if (retries > 0) exclusive.emplace();
   const int status = doctest::Context(argc, argv).run();
+  if (has_final_failure) return EXIT_FAILURE;
   if (status == 0 && all_skipped()) return kSkippedStatus;
-  if (status == 0 || has_final_failure || starved_failures.empty()) return status;
+  if (status == 0 || starved_failures.empty()) return status;
   if (retries == kMaxRetries) {
     std::cout << "All attempts failed, each under CPU contention." << std::endl;
     return status;

@@ -39,10 +39,9 @@ REGISTER_LISTENER("running_test_tracker", 1, RunningTestTracker);
 }  // namespace
 
 void report_skip(const Requirement& requirement) {
-  if (std::getenv("RR_NO_SKIP") != nullptr) {
-    FAIL_CHECK("RR_NO_SKIP is set, but this test requires " << requirement.description);
-    return;
-  }
+  const bool may_skip = std::getenv("RR_NO_SKIP") == nullptr;
+  CHECK_MESSAGE(may_skip, "RR_NO_SKIP is set, but this test requires " << requirement.description);
+  if (!may_skip) return;
   ++skipped;
   std::string name;
   for (const std::string& part : running_test) name += (name.empty() ? "" : ": ") + part;

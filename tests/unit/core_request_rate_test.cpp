@@ -84,11 +84,10 @@ TEST_CASE("the request rate is bounded for every combination of fixed replies") 
                 const bool takes = kind == RequestKind::acquire || kind == RequestKind::heal;
                 return takes ? acquire : kind == RequestKind::release ? release : other;
               });
-              if (sent <= kMaxRequestRate * kSpan.ms() / 1000) continue;
-              FAIL_CHECK(sent << " requests; nodes " << servers << ", slots " << slots << ", waits "
-                              << (wait > Duration()) << ", replies " << static_cast<int>(acquire)
-                              << " " << static_cast<int>(release) << " "
-                              << static_cast<int>(other));
+              CHECK_MESSAGE(sent <= kMaxRequestRate * kSpan.ms() / 1000, "nodes ", servers,
+                            ", slots ", slots, ", waits ", wait > Duration(), ", replies ",
+                            static_cast<int>(acquire), " ", static_cast<int>(release), " ",
+                            static_cast<int>(other));
             }
           }
         }

@@ -195,9 +195,13 @@ TEST_CASE("watches added or replaced by a callback take effect in the next itera
 
 TEST_CASE("removing an unknown watch does nothing") {
   EventLoop loop;
+  const Event event;
+  int calls = 0;
+  loop.watch(event.fd(), kRead, [&calls](Readiness) { ++calls; });
   loop.unwatch(0);
   loop.unwatch(12345);
   loop.wait_until(TimePoint::past());
+  CHECK(calls == 1);
 }
 
 TEST_CASE("an expired deadline returns immediately but still runs ready callbacks") {
