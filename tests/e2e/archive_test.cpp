@@ -172,7 +172,8 @@ TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when tha
   for (int i = 0; i < 128; ++i)
     CHECK(job.launch({"-q", "--once-for", std::to_string(i)}).run().err == "");
   CHECK(contains(job.run("0").err, "already done"));
-  CHECK(contains(job.launch({"-q", "--once-for", "new"}).run().err, "'0' was deleted"));
+  CHECK(
+      contains(job.launch({"-q", "--once-for", "new"}).run().err, "'0' was deleted to make room"));
   CHECK(contains(job.manage({"--history"}).out, "new"));
   CHECK_EXIT(job.manage({"--yes", "--forget"}), exit_with(0));
 }

@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/markdown.h"
@@ -25,6 +26,7 @@ namespace {
 using Names = std::set<std::string>;
 
 const std::string kReferencePage = "man/redlock-run.1.md";
+const std::string kLimitsPage = "man/redlock-run-limits.7.md";
 
 /// The README and the pages of the manual, relative to the source tree.
 std::vector<std::string> user_documents() {
@@ -35,13 +37,29 @@ std::vector<std::string> user_documents() {
   return paths;
 }
 
-/// The section of redlock-run(1) with this heading.
-MarkdownSection reference_section(const std::string& heading) {
-  for (const MarkdownSection& section : markdown_sections(source_text(kReferencePage))) {
+MarkdownSection section_of(const std::string& page, const std::string& heading) {
+  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
     if (section.heading == heading) return section;
   }
   FAIL("no section " << heading);
   return {};
+}
+
+/// The string literals in the statements of the end-to-end tests, one on each line. Names of tests
+/// and checks that a text is absent are left out.
+std::string expected_texts() {
+  std::string texts;
+  for (const auto& file : std::filesystem::directory_iterator(RR_SOURCE_DIR "/tests/e2e")) {
+    for (const std::string& line : lines_of(read_file(file.path()))) {
+      const auto has = [&line](const char* word) { return contains(line, word); };
+      if (has("TEST_CASE") || has("SUBCASE") || has("!contains") || has("_FALSE")) continue;
+      for (std::string_view rest = line; !rest.empty();) {
+        if (take_field(rest, "\"").find("//") != std::string_view::npos) break;
+        texts.append(take_field(rest, "\"")).append("\n");
+      }
+    }
+  }
+  return texts;
 }
 
 std::string program_release() {
@@ -243,7 +261,7 @@ TEST_CASE("redlock-run(1) lists the exit statuses that --help lists") {
   const ProcessResult result = redlock({"--help"}).run();
   const std::size_t begin = result.out.find("Exit status: ");
   REQUIRE(begin != std::string::npos);
-  const std::string table = reference_section("Exit status").prose;
+  const std::string table = section_of(kReferencePage, "Exit status").prose;
   int seen = 0;
   for (const std::string& word : words_of(result.out.substr(begin))) {
     if (word.find_first_not_of("0123456789") != std::string::npos) continue;
@@ -253,24 +271,24 @@ TEST_CASE("redlock-run(1) lists the exit statuses that --help lists") {
   CHECK(seen >= 11);
 }
 
-TEST_CASE("the messages that the manual explains occur in the executable") {
-  const std::string program = read_file(binary());
-  std::string entries = reference_section("Diagnostics").prose;
-  for (const auto& section : markdown_sections(source_text("man/redlock-run-limits.7.md"))) {
-    if (section.heading == "Skipped occurrences" || section.heading == "Other problems") {
-      entries += section.prose;
+/// The tests compare a message with the real output, so this links the manual to the program: a
+/// message cannot be reworded or removed without a change to both.
+TEST_CASE("every message that the manual explains is expected by a test") {
+  const std::string expected = expected_texts();
+  for (const MarkdownSection& section :
+       {section_of(kReferencePage, "Diagnostics"), section_of(kLimitsPage, "Skipped occurrences"),
+        section_of(kLimitsPage, "Other problems")}) {
+    CAPTURE(section.heading);
+    CHECK(contains(section.prose, "\n- "));
+    for (const std::string& line : lines_of(section.prose)) {
+      if (!line.starts_with("- ")) continue;
+      const MarkdownSection term{.prose = line.substr(0, line.find("**:"))};
+      CHECK_MESSAGE(!term.code_spans().empty(), "no message in: " << line);
+      for (const std::string& message : term.code_spans()) {
+        CHECK_MESSAGE(contains(expected, message), "no test expects: " << message);
+      }
     }
   }
-  int seen = 0;
-  for (const std::string& line : lines_of(entries)) {
-    const std::size_t end = line.find("**:");  // the end of a list item's term
-    if (end == std::string::npos) continue;
-    for (const std::string& phrase : MarkdownSection{.prose = line.substr(0, end)}.code_spans()) {
-      ++seen;
-      CHECK_MESSAGE(contains(program, phrase), phrase);
-    }
-  }
-  CHECK(seen >= 35);
 }
 
 }  // namespace

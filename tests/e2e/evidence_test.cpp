@@ -78,6 +78,7 @@ TEST_CASE("a pause left on one of three servers neither stops a job nor skips on
 
   const ProcessResult blocked = job.launch({"-q", "-E", "0"}).run();
   CHECK_EXIT(blocked, exit_with(69));
+  CHECK(contains(blocked.err, "no quorum: a minority of the servers has a holder or a pause"));
   CHECK(contains(blocked.err, quorum[2].name() + ": paused"));
   CHECK(contains(blocked.err, quorum[0].name()));
 }

@@ -56,6 +56,7 @@ TEST_CASE("if the server hangs, the job is killed before the lease expires and t
   CHECK(job.alive() == 0);
   CHECK(run.err().find("redlock-run: ") == 0);
   CHECK(contains(run.err(), "127.0.0.1:" + std::to_string(job.server.port())));
+  CHECK(contains(run.err(), "it could not be renewed in time"));
   job.server.resume();
 }
 

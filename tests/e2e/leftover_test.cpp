@@ -43,7 +43,7 @@ TEST_CASE("wait (default): the lock stays held, and the leftovers are listed aft
     JobWithLeftovers job;
     Run run = job.start(options, {"orphan", "deaf"});
     CHECK(wait_until([&run] { return !run.err().empty(); }));
-    CHECK(contains(run.err(), "still run: pid "));
+    CHECK(contains(run.err(), "processes of its session still run: pid "));
     CHECK(contains(run.err(), "holding the lock until they exit"));
     for (const pid_t pid : job.pids()) CHECK(contains(run.err(), std::to_string(pid)));
     CHECK(holds_for(milliseconds(1'200), [&] { return job.server.exists(kJobKey); }));

@@ -177,7 +177,8 @@ TEST_CASE("a wait for other work ends with --max-delay, and later runs repeat no
     Run other = job.hold({});
     const ProcessResult waiter = cron(job, limit(ending_in(2), {"-w", "inf"})).run();
     CHECK_EXIT(waiter, exit_with(75));
-    CHECK(contains(waiter.err, "taken by other work (use a longer --max-delay or --max-run"));
+    CHECK(contains(waiter.err,
+                   "the lock is taken by other work (use a longer --max-delay or --max-run"));
     job.finish();
     CHECK_EXIT(other.wait(), exit_with(0));
     check_silent(cron(job, limit("1h")), 75);

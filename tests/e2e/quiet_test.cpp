@@ -130,7 +130,7 @@ TEST_CASE("a dropped occurrence keeps its outcome, and the result file gives the
   const ProcessResult dropped =
       job.launch({"-q", "-w", "0.1", "--result-file", dir.file("r"), "--once-for", "x"}).run();
   CHECK_EXIT(dropped, exit_with(75));
-  CHECK(contains(dropped.err, "'x' was skipped: the lock is retained"));
+  CHECK(contains(dropped.err, "'x' was skipped: the lock is retained after an earlier start"));
   const Json result = Json::parse(read_file(dir.file("r")));
   CHECK(result["outcome"] == "held");
   CHECK(result["skip_reason"] == "held");

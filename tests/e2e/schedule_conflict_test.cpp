@@ -90,6 +90,7 @@ TEST_CASE("a host whose clock is a day ahead runs the job, and says so once") {
   const ProcessResult wrong = ahead(cron(job, daily()), kDay).run();
   CHECK_EXIT(wrong, exit_with(0));
   CHECK(contains(wrong.err, "ahead of that of the server"));
+  CHECK(contains(wrong.err, "synchronize the clocks"));
   CHECK(job.starts().size() == 2 * std::string("2026-12-25T02:00;").size());
   CHECK(ahead(cron(job, daily()), kDay).run().err == "");
   CHECK(cron(job, daily()).run().err == "");
@@ -129,7 +130,9 @@ TEST_CASE("a start for which only one day field matches is reported, unless the 
   const std::string report = "use '30 2 1-31/2 * 1'";
   CHECK(output_on(0) == "");
   CHECK(output_on(1) == "");
-  CHECK(contains(output_on(2), report));
+  const std::string skipped = output_on(2);
+  CHECK(contains(skipped, "was skipped, because it is not a time of"));
+  CHECK(contains(skipped, report));
   CHECK(output_on(4, {"--max-delay", "inf"}) == "");
   CHECK(contains(output_on(6, {"--attempts", "2", "-w", "2h"}), report));
   const Json history = time.history("job");

@@ -101,6 +101,7 @@ TEST_CASE("a wrong password exits 77 and is not printed") {
   RedisServer server({{}, "s3cret", 0});
   const Refused refused(redlock({"-r", server.url(":wr0ng")}), 77);
   CHECK(contains(refused.result.err, address(server.port())));
+  CHECK(contains(refused.result.err, "access refused"));
   CHECK(!contains(refused.result.err, "wr0ng"));
 }
 

@@ -56,6 +56,7 @@ struct StuckJob {
     CHECK_EXIT(result, exit_with(123));
     CHECK(process_stat(command)->state == 'D');
     CHECK(contains(result.err, "pid " + std::to_string(command) + " (probe, uninterruptible)"));
+    CHECK(contains(result.err, "could not kill"));
     CHECK(contains(result.err, "not released"));
     const ProcessResult history = redlock(server, {"--history", "job"}).run();
     CHECK_MESSAGE(contains(history.out, "some processes could not be killed"), history.out);

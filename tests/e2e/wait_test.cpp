@@ -6,6 +6,7 @@
 #include <array>
 #include <regex>
 
+#include "e2e/virtual_time.h"
 #include "support/lock_run.h"
 
 TEST_SUITE_BEGIN("wait");
@@ -205,6 +206,16 @@ TEST_CASE("a waiter survives a server restart and acquires the lock") {
   server.kill9();
   server.restart();
   CHECK_EXIT(waiter.wait(), exit_with(7));
+}
+
+TEST_CASE("a scheduled run waits only until the next occurrence is due") {
+  Held held;
+  VirtualTime time(held.server);
+  // A run that starts within 5 s of a scheduled time already belongs to that time.
+  time.advance_to(50);
+  const ProcessResult result = time.run({"--schedule", "* * * * *", "-w", "inf", "job", "true"});
+  CHECK_EXIT(result, exit_with(75));
+  CHECK_MESSAGE(contains(result.err, "the next occurrence is due"), result.err);
 }
 
 }  // namespace
