@@ -132,6 +132,7 @@ function(rr_add_layer name)
   add_library(rr_${name} STATIC ${sources})
   target_link_libraries(rr_${name} PUBLIC rr_options ${ARGN} PRIVATE rr_hardening)
   set_target_properties(rr_${name} PROPERTIES CXX_VISIBILITY_PRESET hidden)
+  set(layers ${layers} rr_${name} PARENT_SCOPE)
   # A precompiled header hides missing includes, so use it only in a unity build, which does that too.
   if(CMAKE_UNITY_BUILD AND name STREQUAL "base")
     target_precompile_headers(rr_base PRIVATE <fmt/format.h> <algorithm> <array> <charconv> <chrono> <deque>

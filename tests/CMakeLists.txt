@@ -5,7 +5,7 @@
 #   chaos         fault injection, contenders and invariant checks
 #   clients       other lock clients and a reference cron matcher, run by tests and scripts/bench
 #   preload       LD_PRELOAD replacements for C library functions
-#   fuzz          fuzz target for the parsers; see scripts/fuzz
+#   fuzz          fuzz targets and their seeds; see scripts/fuzz
 #   bench         programs for scripts/bench, built by target `bench`
 
 find_package(doctest REQUIRED)
@@ -65,7 +65,17 @@ function(rr_add_tests tier)
   endforeach()
 endfunction()
 
-rr_add_tests(unit rr_test_support rr_cli rr_run rr_check)
+# rr_link_first(EXECUTABLE LIBRARIES...): links these libraries before the executable's own objects.
+# The linker keeps the first copy of an inline function. That would otherwise be the copy in the test code, which is
+# neither optimized nor sanitized, and the libraries would call it too.
+function(rr_link_first executable)
+  list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE archives)
+  target_link_options(${executable} PRIVATE -Wl,--whole-archive ${archives} -Wl,--no-whole-archive)
+  target_link_libraries(${executable} PRIVATE ${ARGN})
+endfunction()
+
+rr_add_tests(unit rr_test_support)
+rr_link_first(unit ${layers})
 # The simulator links the core alone, which proves that the core needs nothing else.
 file(GLOB simulator CONFIGURE_DEPENDS sim/*.cpp sim/*.h)
 list(FILTER simulator EXCLUDE REGEX "_test\\.cpp$")
@@ -74,7 +84,8 @@ target_include_directories(rr_sim PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_sim PUBLIC rr_core)
 # Optimised, because the tests execute thousands of simulation runs.
 target_compile_options(rr_sim PRIVATE -O2)
-rr_add_tests(sim rr_sim rr_schedule)
+rr_add_tests(sim)
+rr_link_first(sim rr_sim rr_core rr_schedule)
 # The model checker also links only the core, and is optimised because it visits millions of states.
 file(GLOB searcher CONFIGURE_DEPENDS model/*.cpp model/*.h)
 list(FILTER searcher EXCLUDE REGEX "_test\\.cpp$")
@@ -82,7 +93,8 @@ add_library(rr_model STATIC ${searcher})
 target_include_directories(rr_model PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(rr_model PUBLIC rr_core)
 target_compile_options(rr_model PRIVATE -O2)
-rr_add_tests(model rr_model)
+rr_add_tests(model)
+rr_link_first(model rr_model rr_core)
 # The chaos run, started by tests/e2e/chaos_test.cpp.
 file(GLOB chaos CONFIGURE_DEPENDS chaos/*.cpp chaos/*.h)
 add_library(rr_chaos STATIC ${chaos})
@@ -110,18 +122,13 @@ add_dependencies(e2e probe flaky redlock-run)
 set_target_properties(flaky PROPERTIES RUNTIME_OUTPUT_DIRECTORY flaky)
 target_compile_definitions(e2e PRIVATE RR_FLAKY="$<TARGET_FILE:flaky>" RR_GENERATOR="${CMAKE_GENERATOR}")
 
-# For scripts/fuzz: the parsers of external input, recompiled with instrumentation.
-set(readers base/duration redis/cluster_routing redis/endpoint redis/errors store/keys store/token base/printable
-  store/lease_scripts redis/server_info store/lock_status redis/url store/pause store/occurrences
-  schedule/calendar schedule/canonical_text schedule/cron schedule/day_fields schedule/expression
-  schedule/occurrence schedule/syntax schedule/time_zone base/files
-  store/history store/marks store/notices store/start_details core/verdict os/clock)
-list(TRANSFORM readers REPLACE "(.+)" "${PROJECT_SOURCE_DIR}/src/\\1.cpp")
-add_executable(fuzz EXCLUDE_FROM_ALL fuzz/fuzz.cpp ${readers})
-target_include_directories(fuzz PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(fuzz PRIVATE fmt::fmt rr_lua)
-target_compile_options(fuzz PRIVATE -O1 -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all)
-target_link_options(fuzz PRIVATE -fsanitize=fuzzer,address,undefined)
+# For scripts/fuzz. It requires the asan preset, which instruments the program's libraries for libFuzzer.
+file(GLOB fuzz CONFIGURE_DEPENDS fuzz/*.cpp fuzz/*.h)
+add_executable(fuzz EXCLUDE_FROM_ALL ${fuzz})
+target_include_directories(fuzz PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
+target_link_libraries(fuzz PRIVATE nlohmann_json::nlohmann_json)
+target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
+rr_link_first(fuzz ${layers})
 
 # Server-dependent tests also run with each version from scripts/servers except the installed one, e.g. redis-8.cluster.
 execute_process(COMMAND redis-server --version OUTPUT_VARIABLE installed ERROR_QUIET)
@@ -151,8 +158,17 @@ set_tests_properties(e2e.escape e2e.limits unit.os_process_storm PROPERTIES RUN_
 # Start the longest tests first so that the others run in parallel with them.
 get_property(tests DIRECTORY PROPERTY TESTS)
 list(FILTER tests INCLUDE REGEX
-  "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck|inspect_fault|portable_scripts|quiet|liveness|random)$")
+  "\\.(cluster|sentinel|quorum_fault|interop|chaos|stuck|inspect_fault|portable_scripts|quiet|liveness|released.*)$")
 set_tests_properties(${tests} PROPERTIES COST 100)
+# These tests only compute. One on each core uses the time that the others spend waiting. If more ran at once, they
+# would occupy all of ctest's slots at first, and the cores would be idle later.
+cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
+set(core 0)
+foreach(test model.lease model.fault sim.random model.occurrence sim.liveness model.mutant model.fencing
+    unit.inspect_merge_property unit.inspect_year)
+  math(EXPR core "(${core} + 1) % ${cores}")
+  set_tests_properties(${test} PROPERTIES COST 200 RESOURCE_LOCK core${core})
+endforeach()
 set_tests_properties(layers layers.self_test PROPERTIES LABELS layers)
 
 get_property(targets DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
