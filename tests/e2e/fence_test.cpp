@@ -152,7 +152,6 @@ TEST_CASE("COMMAND does not run if its exec would complete after the lease expir
     Run run = Launch({binary(), "-r", server.url(), "--ttl", "500ms", "job", probe(), "touch",
                       dir.file("ran")})
                   .env("LD_PRELOAD", RR_SLOW_EXEC)
-                  .env("ASAN_OPTIONS", "verify_asan_link_order=0")
                   .start();
     REQUIRE(wait_until([&server] { return server.exists(kJobKey); }));
     run.guard();

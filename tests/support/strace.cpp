@@ -56,7 +56,8 @@ Launch under_strace(Launch launch, const std::string& log,
                                 log};
   args.insert(args.end(), options.begin(), options.end());
   args.insert(args.end(), {"env", "--default-signal=ALRM"});
-  return launch.under(args);
+  // LeakSanitizer attaches to the process at its exit, which fails if it already has a tracer.
+  return launch.under(args).env("LSAN_OPTIONS", "detect_leaks=0");
 }
 
 std::vector<TracedCall> read_strace(const std::string& log) {
