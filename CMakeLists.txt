@@ -98,32 +98,6 @@ if(static_libc)
 endif()
 target_link_libraries(PkgConfig::HIREDIS INTERFACE ${openssl_libraries})
 
-# Debian has no static fmt library, and the header-only mode would compile fmt again in every source file. So build
-# the library from the headers. The instantiations are those that <fmt/format.h> declares but leaves to the library.
-if(RR_STATIC)
-  file(CONFIGURE OUTPUT fmt.cpp @ONLY CONTENT [[
-#include <fmt/format-inl.h>
-FMT_BEGIN_NAMESPACE
-namespace detail {
-template char decimal_point_impl<char>(locale_ref);
-template thousands_sep_result<char> thousands_sep_impl<char>(locale_ref);
-template dragonbox::decimal_fp<float> dragonbox::to_decimal<float>(float) noexcept;
-template dragonbox::decimal_fp<double> dragonbox::to_decimal<double>(double) noexcept;
-#if FMT_VERSION >= 100000 && FMT_VERSION < 110100
-template void vformat_to<char>(buffer<char>&, string_view, format_args, locale_ref);
-#endif
-}
-FMT_END_NAMESPACE
-]])
-  add_library(rr_fmt STATIC "${PROJECT_BINARY_DIR}/fmt.cpp")
-  target_include_directories(rr_fmt SYSTEM PUBLIC $<TARGET_PROPERTY:fmt::fmt,INTERFACE_INCLUDE_DIRECTORIES>)
-  target_compile_options(rr_fmt PRIVATE -ffunction-sections -fdata-sections)  # lets the linker drop what is unused
-  target_link_libraries(rr_fmt PRIVATE rr_options rr_hardening)
-  set_target_properties(rr_fmt PROPERTIES CXX_VISIBILITY_PRESET hidden UNITY_BUILD OFF)
-else()
-  add_library(rr_fmt ALIAS fmt::fmt)
-endif()
-
 # ---- The program. scripts/check-layers applies the same dependency rules to the includes.
 
 # rr_add_layer(NAME LIBRARIES...): builds src/NAME as the static library rr_NAME.
@@ -142,7 +116,8 @@ function(rr_add_layer name)
   endif()
 endfunction()
 
-rr_add_layer(base rr_fmt)
+# Debian has no static fmt library.
+rr_add_layer(base $<IF:$<BOOL:${RR_STATIC}>,fmt::fmt-header-only,fmt::fmt>)
 rr_add_layer(core rr_base)
 rr_add_layer(os rr_base)
 rr_add_layer(schedule rr_base)
