@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "e2e/once_job.h"
+#include "e2e/released_programs.h"
 #include "e2e/virtual_time.h"
 #include "support/gateway.h"
 #include "support/job_log.h"
@@ -23,30 +24,12 @@ namespace {
 
 using ReleasedArgs = std::vector<std::string>;
 
-const std::string kReleasedDirectory = std::string(RR_SOURCE_DIR) + "/build/deps/released/";
-
-enum class Version { format1, format2, format3, format4, current };
 /// Each released version with the current one, in both orders.
 constexpr std::pair<Version, Version> kPairs[] = {
     {Version::format1, Version::current}, {Version::current, Version::format1},
     {Version::format2, Version::current}, {Version::current, Version::format2},
     {Version::format3, Version::current}, {Version::current, Version::format3},
     {Version::format4, Version::current}, {Version::current, Version::format4}};
-
-std::string released_directory(Version version) {
-  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/", "02096af/"};
-  return kReleasedDirectory + kCommits[static_cast<int>(version)];
-}
-
-std::string program_of(Version version) {
-  return version == Version::current ? binary() : released_directory(version) + "redlock-run";
-}
-
-Requirement has_released() {
-  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
-              exists(program_of(Version::format3)) && exists(program_of(Version::format4)),
-          "the released versions (scripts/test -R e2e.released builds them in a full clone)"};
-}
 
 /// Runs the probe under the lock "job" with the given version of redlock-run.
 Launch job(Version version, const Quorum& quorum, const ReleasedArgs& options,

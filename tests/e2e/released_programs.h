@@ -1,0 +1,30 @@
+// The programs that scripts/released builds.
+#pragma once
+
+#include <string>
+
+#include "support/lock_run.h"
+#include "support/skip.h"
+#include "support/temp_dir.h"
+
+namespace redlock::test {
+
+/// The two builds of 0.1.0, then 1.0.0, 1.1.0 and the program under test.
+enum class Version { format1, format2, format3, format4, current };
+
+inline std::string released_directory(Version version) {
+  constexpr const char* kCommits[] = {"2669b63/", "e4b2983/", "3d989a3/", "02096af/"};
+  return std::string(RR_SOURCE_DIR "/build/deps/released/") + kCommits[static_cast<int>(version)];
+}
+
+inline std::string program_of(Version version) {
+  return version == Version::current ? binary() : released_directory(version) + "redlock-run";
+}
+
+inline Requirement has_released() {
+  return {exists(program_of(Version::format1)) && exists(program_of(Version::format2)) &&
+              exists(program_of(Version::format3)) && exists(program_of(Version::format4)),
+          "the released versions (scripts/test -R e2e.released builds them in a full clone)"};
+}
+
+}  // namespace redlock::test
