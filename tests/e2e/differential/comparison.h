@@ -1,0 +1,84 @@
+// Compares one step of a release with the same step of this version.
+#pragma once
+
+#include <algorithm>
+#include <string>
+
+#include "e2e/differential/observation.h"
+
+namespace redlock::test::differential {
+
+struct Comparison {
+  const Scenario& scenario;
+  const Step& step;
+  Observation old;
+  Observation now;
+  /// The previous step, and its result in this version; nullptr for the first step.
+  const Step* previous = nullptr;
+  const Observation* previous_result = nullptr;
+  /// The servers have been left in different states, so later steps cannot be compared.
+  bool diverged = false;
+
+  bool reports(const std::string& phrase) const { return any_contains(now.errors, phrase); }
+  bool follows_exec_error() const {
+    return previous != nullptr && previous_result->could_not_execute();
+  }
+
+  /// False if the step certainly finds its lock free.
+  bool may_be_blocked() const {
+    const Job* job = scenario.job(step.name);
+    return scenario.holder || previous != nullptr || (job != nullptr && job->may_block());
+  }
+
+  void allow_anything() {
+    old = now;
+    diverged = true;
+  }
+  void allow_members(const std::string& prefix) {
+    std::erase_if(old.members,
+                  [&](const auto& member) { return member.first.starts_with(prefix); });
+  }
+  void allow_new_lines(const std::string& phrase) {
+    if (!any_contains(old.output, phrase)) erase_lines(now.output, phrase);
+  }
+  void allow_new_ending(const std::string& phrase) {
+    for (std::string& line : now.output) line = line.substr(0, line.find(phrase));
+  }
+  void allow_new_error(const std::string& phrase) {
+    if (old.errors.empty()) erase_lines(now.errors, phrase);
+  }
+  void allow_removed_error(const std::string& phrase) {
+    if (now.errors.empty()) erase_lines(old.errors, phrase);
+  }
+
+  /// Describes how `now` breaks what `old` has offered; empty if it does not. Members may be added.
+  std::string differences() const {
+    std::string found;
+    const auto compare = [&found](const std::string& what, const std::string& before,
+                                  const std::string& after) {
+      if (before != after) found += what + "\n  before: " + before + "\n  now:    " + after + "\n";
+    };
+    compare("status", old.status, now.status);
+    compare("COMMAND ran", old.ran ? "yes" : "no", now.ran ? "yes" : "no");
+    compare("output", joined(old.output), joined(now.output));
+    const bool mail_differs = step.has("--quiet") && old.errors.empty() != now.errors.empty();
+    if (!found.empty() || mail_differs) {
+      compare("standard error", joined(old.errors), joined(now.errors));
+      return found;
+    }
+    for (const auto& [path, value] : old.members) compare(path, value, now.value(path));
+    return found;
+  }
+
+ private:
+  static void erase_lines(Words& lines, const std::string& phrase) {
+    std::erase_if(lines, [&](const std::string& line) { return contains(line, phrase); });
+  }
+  static std::string joined(const Words& lines) {
+    std::string text;
+    for (const std::string& line : lines) text += "\n    " + line;
+    return text;
+  }
+};
+
+}  // namespace redlock::test::differential

@@ -1,0 +1,487 @@
+// Every intended difference from a released version. Add one only if CHANGELOG.md announces it, or
+// if it corrects a wrong result.
+//
+// Elapsed time is not compared, and no server returns during a step. The longer waits for
+// unavailable servers since 1.1.0 therefore have no entry; outage_test.cpp covers them.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "e2e/differential/comparison.h"
+
+namespace redlock::test::differential {
+
+struct Intended {
+  /// The first and the last release that differ from this version.
+  Version first;
+  Version last;
+  const char* reason;
+  /// Removes this difference from a comparison that has it.
+  void (*allow)(Comparison&);
+  /// Is compared with every release from Scenario::oldest on. Without this entry it must differ
+  /// from those in the range, so an obsolete entry is noticed.
+  Scenario example;
+};
+
+/// The differences that Unreleased announces.
+inline std::vector<Intended> intended_since_110() {
+  const Step daily{{{"--quiet"}, {"--schedule", daily_schedule()}}, "job", {"./job"}};
+  const Step hourly{{{"--quiet"}, {"--schedule", hourly_schedule()}}, "job", {"./job"}};
+  const Step deployment{{}, "job", {"-c", "echo; cat"}};
+  const auto allow_waiting = [](Comparison& c) {
+    if (c.step.has("--wait") && c.old.could_not_execute() && c.may_be_blocked()) c.allow_anything();
+  };
+  return {
+      {k010,
+       k110,
+       "the version and the help text describe this version",
+       [](Comparison& c) {
+         if (c.step.has_any({"--version", "--help"})) c.old.output = c.now.output;
+       },
+       {.oldest = k100, .steps = {{{{"--help"}}}}}},
+
+      {k100,
+       k110,
+       "--schedule accepts calendar expressions",
+       [](Comparison& c) {
+         const auto is_calendar = [](const Setting& s) { return contains(*s.value, ":"); };
+         if (c.step.has({"--schedule"}, is_calendar) && c.old.status == exit_with(64))
+           c.allow_anything();
+       },
+       {.oldest = k100, .steps = {{{{"--schedule", daily_calendar()}}, "job", {"./job"}}}}},
+
+      {k100,
+       k110,
+       "a repeated start is reported",
+       [](Comparison& c) {
+         if (c.previous != nullptr && c.previous->has("--schedule"))
+           c.allow_new_error("repeated start skipped");
+       },
+       {.oldest = k100, .steps = {daily, daily, hourly, hourly}}},
+
+      {k010,
+       k110,
+       "if a majority denies access while another server is down, the status is 77",
+       [](Comparison& c) {
+         if (c.scenario.servers == Servers::one_of_three_down && c.step.has("--user") &&
+             c.old.status == exit_with(69) && c.now.status == exit_with(77))
+           c.allow_anything();
+       },
+       {.servers = Servers::one_of_three_down,
+        .steps =
+            {{{{"--user", "app"}, {"--password", "wrong", Form::variable}}, "job", {"./job"}}}}},
+
+      {k010,
+       k110,
+       "an empty variable that would weaken the lock is reported",
+       [](Comparison& c) {
+         if (c.step.has({"--min-hold", "--once-per", "--kill-margin", "--wait-replicas"},
+                        [](const Setting& s) { return s.form == Form::variable && s.value == ""; }))
+           c.allow_new_error("is empty, so the default applies");
+       },
+       {.steps = {{{{"--quiet"}, {"--once-per", "", Form::variable}}, "job", {"./job"}}}}},
+
+      {k110,
+       k110,
+       "as in 1.0.0, a run with -w waits for a deployment that installs its interpreter",
+       allow_waiting,
+       {.holder = deployment, .steps = {{{{"--wait", "15"}}, "job", {"./venv-job"}}}}},
+
+      {k010,
+       k100,
+       "a run with -w also waits if its program is a path that cannot be executed yet",
+       allow_waiting,
+       {.holder = deployment, .steps = {{{{"--wait", "15"}}, "job", {"venv/job"}}}}},
+
+      {k110,
+       k110,
+       "as in 1.0.0, the monitors know a new job whose program is missing",
+       [](Comparison& c) {
+         if (c.follows_exec_error() && !c.step.is_run()) c.allow_anything();
+       },
+       {.oldest = k100,
+        .jobs = {{"other", Past::succeeded, k100}},
+        .steps = {{{{"--schedule", daily_schedule()}}, "job", {"missing"}},
+                  {{{"--history"}, {"--within", "1h"}}}}}},
+
+      {k110,
+       k110,
+       "as in 1.0.0, --pause and --resume take a name literally if only its history is missing",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (c.step.takes_pattern() && job != nullptr &&
+             (job->days_ago > 90 || job->writer == k010))
+           c.allow_anything();
+       },
+       {.oldest = k100,
+        .jobs = {{"report?", Past::succeeded, k100, 100}, {"reports", Past::succeeded, k100}},
+        .steps = {{{{"--pause", "1h"}}, "report?"}}}},
+
+      {k110,
+       k110,
+       "as in 1.0.0, SIGPIPE is not reported for a run without an occurrence",
+       [](Comparison& c) {
+         if (!c.step.has_occurrence()) c.allow_removed_error("terminated by SIGPIPE");
+       },
+       {.steps = {{{{"--quiet"}}, "job", {"./job", "kill -PIPE $$"}}}}},
+
+      {k110,
+       k110,
+       "as in 1.0.0, variables for --max-delay and --overdue are ignored",
+       [](Comparison& c) {
+         if (c.step.has_variable({"--max-delay", "--overdue"}) && c.old.status == exit_with(64) &&
+             any_contains(c.old.errors, "not supported as a variable"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--max-delay", "300", Form::variable}}, "job", {"./job"}}}}},
+  };
+}
+
+/// The differences that 1.1.0 has introduced.
+inline std::vector<Intended> intended_since_100() {
+  return {
+      {k010,
+       k100,
+       "COMMAND is checked before the lock is requested, unless the run would wait",
+       [](Comparison& c) {
+         // A program that appears during -w has run in the release, and is therefore not covered.
+         if (c.old.ran || c.now.ran || !c.step.may_lack_program()) return;
+         if (c.old.status != c.now.status && c.now.could_not_execute()) return c.allow_anything();
+         for (const char* member :
+              {"result/servers", "result/slot", "result/fencing_token", "result/other_attempts"})
+           c.allow_members(member);
+       },
+       {.jobs = {{"job", Past::held}}, .steps = {{{}, "job", {"missing"}}}}},
+
+      {k010b,
+       k100,
+       "a run that cannot execute COMMAND is recorded only for a new job with a free lock",
+       [](Comparison& c) {
+         if (!c.follows_exec_error() || !c.step.has_any({"--history", "--status", "--forget"}))
+           return;
+         std::erase_if(c.old.members, [](const auto& m) { return m.first.ends_with("/slot"); });
+         const Job* job = c.scenario.job(c.previous->name);
+         const bool is_monitored = c.previous->has("--schedule")
+                                       ? job != nullptr && job->may_block()
+                                       : job != nullptr || c.scenario.holder;
+         // With -w, these releases did not record such a run even for a new job.
+         if (is_monitored || c.previous->has("--wait")) c.allow_anything();
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::succeeded, k010b}},
+        .steps = {{{}, "job", {"missing"}}, {{{"--history"}}, "job"}}}},
+
+      {k010,
+       k100,
+       "without a quorum, the data of a minority is not presented as the result",
+       [](Comparison& c) {
+         if (c.scenario.servers == Servers::two_of_three_down && !c.step.is_run() &&
+             c.now.status == exit_with(69))
+           c.allow_anything();
+       },
+       {.servers = Servers::two_of_three_down,
+        .jobs = {{"job", Past::paused, k100}},
+        .steps = {{{{"--status"}, {"--json"}}, "job"}}}},
+
+      {k100,
+       k100,
+       "--pause and --resume take a pattern, unless a job has run under it",
+       [](Comparison& c) {
+         // A pause alone is no proof of a job: 1.0.0 stores one under a pattern, too.
+         const Job* job = c.scenario.job(c.step.name);
+         const bool has_run = job != nullptr && job->past != Past::paused &&
+                              job->past != Past::foreign_key && !c.step.has("--prefix");
+         if (c.step.takes_pattern() && !has_run) c.allow_anything();
+       },
+       {.oldest = k100,
+        .jobs = {{"reports", Past::succeeded, k100}},
+        .steps = {{{{"--pause", "1h"}}, "report?"}}}},
+
+      {k010b,
+       k100,
+       "--history with --metrics-file writes that file instead of a table",
+       [](Comparison& c) {
+         const auto is_argument = [](const Setting& s) { return !s.is_preset(); };
+         if (c.step.has("--history") && c.step.has({"--metrics-file"}, is_argument) &&
+             c.now.output.empty())
+           c.old.output.clear();
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::succeeded, k010b}},
+        .steps = {{{{"--history"}, {"--metrics-file", "metrics.prom"}}}}}},
+
+      {k010,
+       k100,
+       "-q no longer hides a signal, except SIGPIPE without an occurrence",
+       [](Comparison& c) {
+         c.allow_new_error("terminated by SIGTERM");
+         if (c.step.has_occurrence()) c.allow_new_error("terminated by SIGPIPE");
+       },
+       {.steps = {{{{"--quiet"}}, "job", {"./job", "kill $$"}}}}},
+
+      {k010,
+       k100,
+       "-q no longer hides that --max-run has stopped COMMAND",
+       [](Comparison& c) {
+         if (c.now.status == exit_with(124)) c.allow_new_error("(--max-run): stopping");
+       },
+       {.steps = {{{{"--quiet"}, {"--max-run", "0.1"}}, "job", {"sleep", "15"}}}}},
+
+      {k010,
+       k100,
+       "-q no longer hides an unknown variable",
+       [](Comparison& c) {
+         if (c.step.has_variable({"--tll", "--timeout", "--max-delay", "--overdue"}))
+           c.allow_new_error("unknown variable");
+       },
+       {.steps = {{{{"--quiet"}, {"--tll", "1m", Form::variable}}, "job", {"./job"}}}}},
+
+      {k100,
+       k100,
+       "-q no longer hides that --resume has not reached a server",
+       [](Comparison& c) {
+         if (c.scenario.servers == Servers::one_of_three_down) c.allow_new_error("repeat --resume");
+       },
+       {.oldest = k100,
+        .servers = Servers::one_of_three_down,
+        .steps = {{{{"--quiet"}, {"--resume"}}, "job"}}}},
+
+      {k010b,
+       k100,
+       "a run reports that the previous one has died",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (job != nullptr && job->has_died()) c.allow_new_error("recorded no result");
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::held, k100, 3}},
+        .steps = {{{{"--quiet"}}, "job", {"./job"}}}}},
+
+      {k100,
+       k100,
+       "a skipped occurrence is reported once, and listed in the history",
+       [](Comparison& c) {
+         if (c.step.has_occurrence() && !c.now.ran) c.allow_new_error("was skipped: ");
+         if (c.previous == nullptr || !c.previous->has_occurrence()) return;
+         if (c.step.has_occurrence()) c.allow_removed_error("has no TTL");
+         // The new row can also add a heading or a column.
+         if (any_contains(c.now.output, "  skipped: ")) c.old.output = c.now.output;
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::held, k100}},
+        .steps = {{{{"--quiet"}, {"--once-for", "v1"}}, "job", {"./job"}}}}},
+
+      {k100,
+       k100,
+       "--status and --history show the schedule, and overdue and missed times",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->has("--schedule")) return;
+         for (const char* phrase : {"schedule '", "; due now", "missed ", "due time unknown: "})
+           c.allow_new_lines(phrase);
+         for (const char* phrase : {"; overdue by ", "; due time unknown"})
+           c.allow_new_ending(phrase);
+       },
+       {.oldest = k100,
+        .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}},
+                  {{{"--status"}}, "job"}}}},
+
+      {k100,
+       k100,
+       "the runs of a scheduled job are known for 400 days instead of 90",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->has("--schedule")) return;
+         const Job* job = c.scenario.job(c.previous->name);
+         if (job != nullptr && job->days_ago > 90 && job->has_record() &&
+             c.step.has_any({"--history", "--status"}))
+           c.allow_anything();
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::scheduled_done, k100, 100}},
+        .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job", "exit 1"}},
+                  {{{"--history"}, {"--json"}}, "job"}}}},
+
+      {k100,
+       k100,
+       "--history lists a scheduled job even if each of its runs was refused",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->has("--schedule")) return;
+         const Job* job = c.scenario.job(c.previous->name);
+         if (job != nullptr && job->past == Past::foreign_key && c.step.has("--history"))
+           c.allow_anything();
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::foreign_key}},
+        .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}, {{{"--history"}}}}}},
+
+      {k010b,
+       k100,
+       "--status shows the last failure",
+       [](Comparison& c) {
+         if (c.step.has("--status")) c.allow_new_lines(": last failure ");
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::recovered, k010b}},
+        .steps = {{{{"--status"}}, "job"}}}},
+
+      {k100,
+       k100,
+       "the history shows who has broken a lock",
+       [](Comparison& c) {
+         for (std::string& line : c.now.output) {
+           const std::size_t at = line.find("--break by ");
+           if (at != std::string::npos) line.replace(at, line.find(';', at) - at, "--break");
+         }
+       },
+       {.oldest = k100,
+        .jobs = {{"job", Past::held, k100}},
+        .steps = {{{{"--break"}, {"--yes"}}, "job"}, {{{"--history"}}, "job"}}}},
+  };
+}
+
+/// The differences that 1.0.0 and the second build of 0.1.0 have introduced. CHANGELOG.md omits
+/// some of them, but undoing those would break the later releases.
+inline std::vector<Intended> intended_since_010() {
+  return {
+      {k010,
+       k010b,
+       "--status and --break notice held slots without --slots",
+       [](Comparison& c) {
+         const Job* job = c.scenario.job(c.step.name);
+         if (job != nullptr && job->past == Past::slot_held && !job->has_died() &&
+             c.step.has_any({"--status", "--break"}) && !c.step.has("--slots") &&
+             c.old.status == exit_with(0))
+           c.allow_anything();
+       },
+       {.jobs = {{"job", Past::slot_held, k010b}}, .steps = {{{{"--status"}}, "job"}}}},
+
+      {k010b,
+       k010b,
+       "the history shows that a lock was broken",
+       [](Comparison& c) {
+         if (c.previous == nullptr || !c.previous->has("--break")) return;
+         for (auto& [path, value] : c.old.members) {
+           const std::string run = path.substr(0, path.rfind('/'));
+           const bool is_result = path == run + "/outcome" || path == run + "/lost_lock";
+           if (is_result && c.now.value(run + "/outcome") == "\"broken\"")
+             value = c.now.value(path);
+         }
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::held, k010b}},
+        .steps = {{{{"--break"}, {"--yes"}}, "job"}, {{{"--history"}, {"--json"}}, "job"}}}},
+
+      {k010b,
+       k010b,
+       "the runs in a slot belong to its job; this release also listed it as a job",
+       [](Comparison& c) {
+         const auto is_slot = [](const auto& member) {
+           return member.first.ends_with("/name") && contains(member.second, "#<slot>");
+         };
+         if (c.step.has("--history") &&
+             (any_contains(c.old.output, "#<slot>") || std::ranges::any_of(c.old.members, is_slot)))
+           c.allow_anything();
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::slot_held, k010b}},
+        .steps = {{{}, "job", {"./job"}}, {{{"--history"}}}}}},
+
+      {k010b,
+       k010b,
+       "a run that is missing from the history is also noticed in a slot",
+       [](Comparison& c) {
+         const auto is_unrecorded = [](const Job& job) {
+           return job.past == Past::slot_held && job.writer == k010;
+         };
+         if (c.step.has_any({"--status", "--history"}) &&
+             std::ranges::any_of(c.scenario.jobs, is_unrecorded))
+           c.allow_anything();
+       },
+       {.oldest = k010b,
+        .jobs = {{"job", Past::slot_held, k010, 3}},
+        .steps = {{{{"--status"}}, "job"}}}},
+
+      {k010,
+       k010b,
+       "a variable for --once-for or --attempts is refused, because it would repeat a job",
+       [](Comparison& c) {
+         if (c.step.has_variable({"--once-for", "--attempts"}) && c.now.status == exit_with(64) &&
+             c.reports("not supported as a variable"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--once-for", "v1", Form::variable}}, "job", {"./job"}}}}},
+
+      {k010,
+       k010b,
+       "several mistakes in the settings are found in another order",
+       [](Comparison& c) {
+         const auto is_rejected = [](const Observation& seen) {
+           return !seen.ran && (seen.status == exit_with(64) || seen.status == exit_with(78));
+         };
+         if (c.step.settings.size() > 1 && is_rejected(c.old) && is_rejected(c.now))
+           c.old.status = c.now.status;
+       },
+       {.steps = {{{{"--kill-after", "1h"}, {"--leftover", "x"}}, "job", {"./job"}}}}},
+
+      {k010,
+       k010,
+       "-q hides that a minority of the servers is unavailable",
+       [](Comparison& c) {
+         if (c.scenario.servers == Servers::one_of_three_down)
+           c.allow_removed_error("connection refused");
+       },
+       {.servers = Servers::one_of_three_down, .steps = {{{{"--quiet"}, {"--list"}}}}}},
+
+      {k010,
+       k010,
+       "--within was added, and has a variable",
+       [](Comparison& c) {
+         if (c.step.has_variable({"--within"}) && c.reports("requires --history"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--within", "1h", Form::variable}}, "job", {"./job"}}}}},
+
+      {k010,
+       k010,
+       "--status shows the last run and the last failure",
+       [](Comparison& c) {
+         if (!c.step.has("--status")) return;
+         c.allow_new_lines(": last run ");
+         c.allow_new_lines(": last failure ");
+       },
+       {.steps = {{{}, "job", {"./job"}}, {{{"--status"}}, "job"}}}},
+
+      {k010,
+       k010,
+       "-q no longer hides a key without a TTL, which blocks the job for ever",
+       [](Comparison& c) { c.allow_new_error("has no TTL"); },
+       {.jobs = {{"job", Past::foreign_key}}, .steps = {{{{"--quiet"}}, "job", {"./job"}}}}},
+
+      // This entry is the last, because it applies to the lines that the others have left.
+      {k010,
+       k010b,
+       "messages are reworded; each line still begins with the same word",
+       [](Comparison& c) {
+         const auto first_word = [](const std::string& line) {
+           return line.substr(0, line.find(' ', line.find_first_not_of(' ')));
+         };
+         if (!c.step.is_run() &&
+             std::ranges::equal(c.old.output, c.now.output, {}, first_word, first_word))
+           c.old.output = c.now.output;
+         for (auto& [path, value] : c.old.members) {
+           if (path.ends_with("/reason") || path.ends_with("/problem")) value = c.now.value(path);
+         }
+       },
+       {.jobs = {{"job", Past::held}}, .steps = {{{{"--break"}, {"--yes"}}, "job"}}}},
+  };
+}
+
+inline std::vector<Intended> intended_differences() {
+  std::vector<Intended> all;
+  for (const auto& part : {intended_since_110(), intended_since_100(), intended_since_010()})
+    all.insert(all.end(), part.begin(), part.end());
+  return all;
+}
+
+}  // namespace redlock::test::differential
