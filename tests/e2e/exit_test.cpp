@@ -44,6 +44,15 @@ TEST_CASE("COMMAND's exit status is propagated, including values that redlock-ru
   check_scripts(expectations);
 }
 
+TEST_CASE("the guard stops a job without allocating memory") {
+  RedisServer server;
+  CHECK_EXIT(redlock(server, {"--max-run", "500ms", "-k", "200ms", "job", "sh", "-c",
+                              "trap '' TERM; sleep 60 & sleep 60"})
+                 .env("LD_PRELOAD", RR_GUARD_WITHOUT_MALLOC)
+                 .run(),
+             exit_with(124));
+}
+
 TEST_CASE("every signal that terminates COMMAND is re-raised without a core dump") {
   std::vector<std::pair<std::string, std::string>> expectations;
   for (int number = 1; number <= SIGRTMAX; ++number) {
