@@ -3,6 +3,14 @@
 //
 // Elapsed time is not compared, and no server returns during a step. The longer waits for
 // unavailable servers since 1.1.0 therefore have no entry; outage_test.cpp covers them.
+//
+// These corrections are intended too, but the generator does not produce their inputs:
+//   - An empty `redis` line or --config is refused. It selected the local server.
+//   - Errors about the configuration file omit its text, which could be a password.
+//   - A stray comma, plus sign or no-break space no longer changes the day rule of a schedule.
+//   - An occurrence runs despite the REDLOCK_TOKEN of a run that has ended, as a plain run does.
+//   - With an empty prefix, only one of `q` and `{q}` has occurrences. They shared their record.
+//   - `[` in a host name and `:` in a user name are escaped, because they delimit stored fields.
 #pragma once
 
 #include <algorithm>
@@ -82,6 +90,15 @@ inline std::vector<Intended> intended_since_110() {
            c.allow_new_error("is empty, so the default applies");
        },
        {.steps = {{{{"--quiet"}, {"--once-per", "", Form::variable}}, "job", {"./job"}}}}},
+
+      {k010,
+       k110,
+       "a name whose keys are those of another job is refused",
+       [](Comparison& c) {
+         if (contains(c.step.name, "}:archive/") && c.now.status == exit_with(64))
+           c.allow_anything();
+       },
+       {.steps = {{{}, "{t}:archive/57", {"./job"}}}}},
 
       {k110,
        k110,
