@@ -4,7 +4,7 @@ enable_language(C)
 add_executable(bench EXCLUDE_FROM_ALL
   bench.cpp cost.cpp execution.cpp holding.cpp monitor.cpp peers.cpp phases.cpp contention.cpp
   once.cpp waiting.cpp)
-target_link_libraries(bench PRIVATE rr_options PkgConfig::HIREDIS rr_fmt)
+target_link_libraries(bench PRIVATE rr_options PkgConfig::HIREDIS fmt::fmt-header-only)
 
 # Baselines, and stand-ins for COMMAND.
 foreach(name floor floor_tls pubsub section stamp)
