@@ -332,6 +332,18 @@ inline std::vector<Intended> intended_since_100() {
         .jobs = {{"job", Past::foreign_key}},
         .steps = {{{{"--schedule", daily_schedule()}}, "job", {"./job"}}, {{{"--history"}}}}}},
 
+      {k100,
+       k100,
+       "--status shows a pause that only some servers store",
+       [](Comparison& c) {
+         if (c.scenario.servers == Servers::one_of_three_empty)
+           c.allow_new_lines("a pause is stored on");
+       },
+       {.oldest = k100,
+        .servers = Servers::one_of_three_empty,
+        .jobs = {{"job", Past::paused, k100}},
+        .steps = {{{{"--status"}}, "job"}}}},
+
       {k010b,
        k100,
        "--status shows the last failure",
