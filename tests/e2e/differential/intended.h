@@ -464,6 +464,16 @@ inline std::vector<Intended> intended_since_010() {
 
       {k010,
        k010,
+       "--node-timeout 0 is a usage error instead of a timeout of every request",
+       [](Comparison& c) {
+         if (c.step.has({"--node-timeout"}, [](const Setting& s) { return s.value == "0"; }) &&
+             c.reports("greater than 0"))
+           c.allow_anything();
+       },
+       {.steps = {{{{"--node-timeout", "0"}}, "job", {"./job"}}}}},
+
+      {k010,
+       k010,
        "--within was added, and has a variable",
        [](Comparison& c) {
          if (c.step.has_variable({"--within"}) && c.reports("requires --history"))
