@@ -332,7 +332,9 @@ TEST_CASE("an oversized or deeply nested reply is rejected for every request kin
     }
     const Outcome outcome = driver.outcome(driver.acquire(2));
     CHECK(outcome.reply_code == ReplyCode::misconfigured);
-    CHECK(outcome.reason.find("does not speak the Redis protocol") != std::string::npos);
+    const char* const cause =
+        reply == &large ? "larger than 16 MB" : "does not speak the Redis protocol";
+    CHECK(outcome.reason.find(cause) != std::string::npos);
   }
 }
 
