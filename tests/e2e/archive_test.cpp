@@ -160,7 +160,7 @@ TEST_CASE("the stored size is within the bound in redlock-run-limits(7)") {
   const std::size_t id_bytes = ids.back().size() + 1 + 3 * start_bytes;
   CHECK(size_of(archive) <= header + 140 * id_bytes);
   // The record repeats 64 IDs, with their schedules.
-  CHECK(size_of(kJobRecord) <= 64 * 2 * id_bytes);
+  CHECK(size_of(kJobRecord) <= id_bytes * 64 * 2);
 }
 
 TEST_CASE("an ACL that lists individual keys keeps 128 IDs, and reports when that is too few") {

@@ -36,7 +36,7 @@ TEST_CASE("a job is monitored and its repeated starts are reported, whatever the
     const Args run{"-q", "--note", "x]", "--schedule", "30 2 * * *", "job", "true"};
     std::string errors;
     for (int half_day = 0; half_day < 4; ++half_day) {
-      time.advance_to(half_day * 12 * VirtualTime::kHour);
+      time.advance_to(VirtualTime::kHour * 12 * half_day);
       errors += time.run(run).err;
     }
     CHECK(contains(errors, "repeated start skipped"));
