@@ -148,10 +148,10 @@ struct GaveUp {
 };
 /// Completes a Release.
 struct Released {
-  bool everywhere = true;         ///< no server can still have our key
-  bool free = true;               ///< a quorum is available to the next run (after `keep_until`)
-  bool untouched = true;          ///< no server had lost our key before the release
-  std::optional<Loss> loss = {};  ///< set if the release revealed that the lease was already lost
+  bool everywhere = true;          ///< no server can still have our key
+  bool free = true;                ///< a quorum is available to the next run (after `keep_until`)
+  bool found_key_missing = false;  ///< a server had lost our key before the release
+  std::optional<Loss> loss = {};   ///< set if the release revealed that the lease was already lost
   bool recorded = true;  ///< a quorum has stored the result of the occurrence, if there is one
 };
 

@@ -83,6 +83,20 @@ enum class ReplyCode {
   unknown,           ///< no reply: connection error, name resolution failure or timeout
 };
 
+/// Whether the reply shows that the key is missing, or has another token than ours.
+constexpr bool lacks_our_key(ReplyCode code) {
+  return code == ReplyCode::held || code == ReplyCode::foreign || code == ReplyCode::gone;
+}
+/// Whether the reply to a release shows that it was executed.
+constexpr bool is_release_executed(ReplyCode code) {
+  return code == ReplyCode::granted || lacks_our_key(code);
+}
+/// Whether the reply is an error that no retry can change.
+constexpr bool is_permanent_error(ReplyCode code) {
+  return code == ReplyCode::refused || code == ReplyCode::misconfigured ||
+         code == ReplyCode::invalid_record;
+}
+
 /// Our entry in a server's wait queue.
 struct QueueEntry {
   /// Sort key of the queue; the smallest is served first.

@@ -44,6 +44,10 @@ Duration required_ttl(const Timing& timing) {
          timing.drift();
 }
 
+Duration Timing::max_linger() const {
+  return std::min(Duration::milliseconds(200), node_timeout);
+}
+
 TimingError check(const Timing& timing) {
   if (timing.ttl < kMinTtl || timing.ttl > kMaxTtl) return TimingError::ttl_out_of_range;
   if (timing.node_timeout >= timing.renew_interval) return TimingError::node_timeout_too_long;

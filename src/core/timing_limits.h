@@ -40,6 +40,8 @@ struct Timing {
   Duration connect_limit() const;
   /// The same before there is a lease. It leaves time to reconnect twice within connect_timeout.
   Duration initial_connect_limit() const;
+  /// How long the remaining servers are awaited once a quorum has decided the result.
+  Duration max_linger() const;
 };
 
 inline constexpr Duration kMinTtl = Duration::milliseconds(500);

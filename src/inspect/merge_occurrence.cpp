@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "core/deadlines.h"
-#include "core/exhaustion.h"
+#include "core/occurrence.h"
 #include "inspect/merge.h"
 #include "report/occurrence_text.h"
 

@@ -546,7 +546,7 @@ void RunLogger::log_released(const core::Released& released, TimePoint now) {
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
                            lost_key_text(*released.loss, key_),
                            retention_ > Duration() ? "; the lock is not retained" : ""));
-  } else if (!released.untouched) {
+  } else if (released.found_key_missing) {
     log_.warning(fmt::format(
         "the key '{}' was missing or held by another client{} at release and was left unchanged",
         key_.get(), servers_.size() > 1 ? " on some servers" : ""));

@@ -60,43 +60,54 @@ bool votes_count(LeaseState state) {
   return state == LeaseState::acquiring || state == LeaseState::rolling_back;
 }
 
-}  // namespace
-
-void LeaseText::write(std::string& text, const PendingRequest& request, TimePoint now) {
+void write(std::string& text, const core::PendingRequest& request, TimePoint now) {
   const auto& [id, kind, attempt, fence, sent, written_at, hand_over, records] = request;
   (void)id;         // implied by the server and the request kind
   (void)hand_over;  // affects only wait queues, which are not modelled
   write_enum(text, kind);
-  model::write(text, attempt.get());
-  model::write(text, fence.get());
-  model::write(text, sent, now);
-  model::write(text, written_at, now);
+  write(text, attempt.get());
+  write(text, fence.get());
+  write(text, sent, now);
+  write(text, written_at, now);
   if (records) write_enum(text += "S ", *records);
 }
+
+/// `values`, one for each server, in another order.
+template <class T>
+void permute(std::vector<T>& values, const Permutation& order) {
+  const std::vector<T> old = values;
+  for (std::size_t i = 0; i < order.size(); ++i) values[i] = old[order[i]];
+}
+
+}  // namespace
 
 // The structured bindings list every member in declaration order, so adding a member to the core
 // breaks compilation until it is handled here.
 
 std::string LeaseText::common(const core::Lease& lease) {
-  const auto& [config, random, state, now, servers, next_request, phase_end, effects, attempt,
-               fence, attempt_began, stragglers, vote_duration, result, records_until,
-               ignores_server_counts, late_at, began_at, has_seen_outage, waits, backoff, give_up,
-               retry_by, failing_since, last_held, confirmed_holder, first_held_at, last_held_at,
-               last_refusal, rapid_attempts, ties, skips_backoff, suspending, backoff_began,
-               poll_interval, queued_poll_interval, jitter, throttled_until, notified_attempt_at,
-               standby_until, notified_slot, ticket, round, round_began, next_round, retake_until,
-               hold_until, keep_until, end, linger_until, handing_over, untouched] = lease;
+  const auto& [state, context, current, retry, evidence, occurrence, ticket, suspending,
+               found_key_missing] = lease;
+  const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
+  const auto& [waits, backoff, began_at, outage_deadline, give_up, retry_by, failing_since,
+               last_refusal, vote_duration, rapid_attempts, ties, skips_backoff, has_seen_outage] =
+      retry;
+  const auto& [last_held, confirmed_holder, confirmed_at, first_held_at] = evidence;
+  const auto& [result, has_result, is_exhausted, ignores_server_counts] = occurrence;
+  const auto& [tally, vote, keys, renewal, release, wait] = current;
+  const auto& [attempt_began, ballots] = tally;
+  const auto& [raise_targets, records_until, stragglers] = vote;
+  const auto& [fence, held_keys] = keys;
+  const auto& [progress, round, round_began, next_round, retake_until, hold_until] = renewal;
+  const auto& [errors, deadline, linger_until, hands_over, is_final, end, keep_until] = release;
   std::string text;
   write_enum(text, state);
   if (state == LeaseState::ended) return text;
   RR_ASSERT(effects.empty());
   const bool seen_held = !first_held_at.is_never();
-  (void)std::tie(last_held_at, confirmed_holder);  // select only the reason for giving up
-  // Without wait queues the end of a backoff is computed only once.
-  RR_ASSERT(ticket == 0 && notified_attempt_at.is_never() && standby_until.is_never() &&
-            !notified_slot);
-  (void)std::tie(backoff_began, poll_interval, queued_poll_interval, jitter, vote_duration,
-                 handing_over);
+  (void)std::tie(confirmed_at, confirmed_holder);  // select only the reason for giving up
+  // These affect only wait queues, without which the end of a backoff is computed only once.
+  (void)std::tie(vote_duration, hands_over, is_exhausted);
+  RR_ASSERT(ticket == 0 && (!wait || !wait->notified_slot()));
   RR_ASSERT(keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());              // kept locks are not modelled
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
@@ -104,10 +115,10 @@ std::string LeaseText::common(const core::Lease& lease) {
   RR_ASSERT(late_at.is_never());  // the simulator covers --max-delay
   // It also covers the outage limit. Without one, these members have no effect.
   RR_ASSERT(config.outage_limit == Duration());
-  (void)std::tie(began_at, has_seen_outage, waits);
+  (void)std::tie(began_at, outage_deadline, has_seen_outage, waits);
   if (config.once) {
     // Only these runs have an ID, and therefore break ties.
-    if (state != LeaseState::releasing) model::write(text, static_cast<std::uint64_t>(ties));
+    if (state != LeaseState::releasing) write(text, static_cast<std::uint64_t>(ties));
     write_flags(text, {end.has_value(), seen_held && state != LeaseState::releasing,
                        ignores_server_counts && state != LeaseState::releasing});
     if (result) write_start(text, *result);
@@ -119,40 +130,39 @@ std::string LeaseText::common(const core::Lease& lease) {
   if (config.wait.is_infinite()) {
     RR_ASSERT(give_up.is_never());
   } else {
-    model::write(text, give_up, now);
-    model::write(text, retry_by, now);
-    model::write(text, failing_since, now);
+    write(text, give_up, now);
+    write(text, retry_by, now);
+    write(text, failing_since, now);
     write_flags(text, {seen_held});
-    if (config.once) model::write(text, first_held_at, now);
+    if (config.once) write(text, first_held_at, now);
   }
-  model::write(text, attempt.get());
-  model::write(text, fence.get());
-  model::write(text, static_cast<std::uint64_t>(rapid_attempts));
-  if (state == LeaseState::backing_off) write_until(text, throttled_until, now);
+  write(text, attempt.get());
+  write(text, fence.get());
+  write(text, static_cast<std::uint64_t>(rapid_attempts));
   if (state == LeaseState::acquiring) {
-    model::write(text, attempt_began, now);
+    write(text, attempt_began, now);
     write_until(text, stragglers, now);
   } else if (state != LeaseState::releasing) {
     // A release lingers for a tenth of the elapsed time, but at most node_timeout.
     const TimePoint long_ago = now - config.timing.node_timeout * 10;
-    model::write(text, std::max(attempt_began, long_ago), now);
+    write(text, std::max(attempt_began, long_ago), now);
   }
   core::Backoff next_backoff = backoff;
-  model::write(text, static_cast<std::uint64_t>(next_backoff.next([] { return 0U; }).ns()));
-  model::write(text, round);
+  write(text, static_cast<std::uint64_t>(next_backoff.next([] { return 0U; }).ns()));
+  write(text, round);
   if (state == LeaseState::held) {
-    model::write(text, round_began, now);
+    write(text, round_began, now);
     write_until(text, next_round, now);
   }
   if (sends_releases(state)) {
-    model::write(text, phase_end, now);
+    write(text, state == LeaseState::backing_off ? wait->end() : deadline, now);
     write_until(text, linger_until, now);
   }
   if (state == LeaseState::rolling_back) {
     write_enum(text, last_refusal);
     write_flags(text, {skips_backoff});
   }
-  write_flags(text, {untouched});
+  write_flags(text, {found_key_missing});
   return text;
 }
 
@@ -160,32 +170,38 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   const LeaseState state = lease.state_;
   std::string text;
   if (state == LeaseState::ended) return text;
-  const TimePoint now = lease.now_;
-  const auto& [report, id, pending, pending_release, retry_at, up, suspect, holds, may_have_key,
-               in_history, key_attempt, end, counter, raise_target, replied, previous_run, was_free,
-               starts, has_start, may_have_start, has_result, in_queue, queue_requested, notified,
-               queue_entry, confirmed, missing, renewed_in, healed_in, errors, lost_key, foreign,
-               release_refused, release_failed] = lease.servers_[node];
+  const TimePoint now = lease.now();
+  const core::Lease::CurrentAttempt& current = lease.attempt_;
+  const auto& [report, id, up, suspect, pending, pending_release, retry_at, may_have_key,
+               key_attempt, may_have_start, in_history, in_queue] = lease.context_.servers[node];
+  const auto& [replied, was_free, previous_run, starts] = current.tally.ballots_[node];
+  const auto& [holds, lost_key, foreign, has_start, counter, end, confirmed, missing] =
+      current.keys[node];
+  const auto& [renewed_in, healed_in, errors] = current.renewal.progress_[node];
+  const auto& [release_refused, release_failed] = current.release.errors_[node];
+  const FencingToken raise_target = current.vote.raise_targets_[node];
+  const bool has_result = lease.occurrence_.has_result_[node];
+  const TimePoint round_began = current.renewal.round_began_;
   RR_ASSERT(!previous_run);  // the history is not modelled
   (void)was_free;            // matters only together with it
-  RR_ASSERT(!in_queue && !queue_requested && !notified && !queue_entry.subscribed);
-  write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < lease.round_,
-                     healed_in < lease.round_});
+  RR_ASSERT(!in_queue);
+  write_flags(text, {up, suspect, holds, may_have_key, lost_key, foreign, renewed_in < round(lease),
+                     healed_in < round(lease)});
   if (sends_releases(state)) write_flags(text, {release_refused, release_failed});
   // A release that only writes the record also names this attempt.
-  if (may_have_key || lease.config_.once) model::write(text, key_attempt.get());
+  if (may_have_key || lease.config().once) write(text, key_attempt.get());
   write_until(text, end, now);
-  write_since(text, confirmed, lease.round_began_, now);
+  write_since(text, confirmed, round_began, now);
   // A key loss stays relevant, but its time only if that is within the current round.
   const bool found = missing != TimePoint::past();
-  model::write(text, found ? std::max(missing, lease.round_began_) : missing, now);
-  model::write(text, static_cast<std::uint64_t>(std::min(errors, 8)));
+  write(text, found ? std::max(missing, round_began) : missing, now);
+  write(text, static_cast<std::uint64_t>(std::min(errors, 8)));
   write_until(text, retry_at, now);
   if (pending) write(text += "Q ", *pending, now);
   if (pending_release) write(text += "R ", *pending_release, now);
   if (state == LeaseState::acquiring) {
-    model::write(text, counter.get());
-    model::write(text, raise_target.get());
+    write(text, counter.get());
+    write(text, raise_target.get());
     write_flags(text, {starts.has_value(), has_start});
     for (const core::Start& start : starts.value_or(core::Starts())) write_start(text, start);
   }
@@ -196,17 +212,16 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
                is_retained, is_pause] = holder;
   (void)std::tie(token, slot, slot_remaining, notifies_next, is_running, previous_reason);
   RR_ASSERT(!is_retained && !is_pause && !transient && previous_holder.empty());
-  if (const core::Timing& timing = lease.config_.timing; !timing.strict_node_timeout) {
+  if (const core::Timing& timing = lease.config().timing; !timing.strict_node_timeout) {
     for (const Duration observed : {round_trip, latency}) {
       const Duration timeout = std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
-      model::write(text, static_cast<std::uint64_t>(timeout.ns()));
+      write(text, static_cast<std::uint64_t>(timeout.ns()));
     }
   }
-  if (lease.config_.once) {
+  if (lease.config().once) {
     write_flags(text, {in_history, may_have_start, has_result});
     // The backoff after a lost tie depends on it.
-    if (state != LeaseState::releasing)
-      model::write(text, static_cast<std::uint64_t>(round_trip.ns()));
+    if (state != LeaseState::releasing) write(text, static_cast<std::uint64_t>(round_trip.ns()));
   }
   RR_ASSERT(id.empty() && !duplicate_of && !uptime_hidden && slots.empty());  // not modelled
   if (votes_count(state)) {
@@ -214,7 +229,7 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
     if (replied) write_enum(text, reply_code);
     if (replied && reply_code == core::ReplyCode::held) {
       text += holder_id + ' ';
-      model::write(text, received_at + remaining, now);
+      write(text, received_at + remaining, now);
     }
   }
   return text;
@@ -222,32 +237,38 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
 
 std::string LeaseText::serialize(const core::Lease& lease) {
   std::string text = common(lease);
-  for (std::size_t i = 0; i < lease.servers_.size(); ++i) text += '|' + server(lease, i);
+  for (std::size_t i = 0; i < lease.context_.servers.size(); ++i) text += '|' + server(lease, i);
   return text;
 }
 
 core::Lease LeaseText::permuted(const core::Lease& lease, const Permutation& order) {
   core::Lease other = lease;
-  for (std::size_t i = 0; i < order.size(); ++i) other.servers_[i] = lease.servers_[order[i]];
+  permute(other.context_.servers, order);
+  permute(other.occurrence_.has_result_, order);
+  permute(other.attempt_.tally.ballots_, order);
+  permute(other.attempt_.vote.raise_targets_, order);
+  permute(other.attempt_.keys.keys_, order);
+  permute(other.attempt_.renewal.progress_, order);
+  permute(other.attempt_.release.errors_, order);
   return other;
 }
 
 core::RequestId LeaseText::request(const core::Lease& lease, std::size_t node, bool release) {
   const auto& request =
-      release ? lease.servers_[node].pending_release : lease.servers_[node].pending;
+      release ? lease.context_.servers[node].pending_release : lease.context_.servers[node].pending;
   RR_ASSERT(request);
   return request->id;
 }
 
 Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool release) {
   const auto& request =
-      release ? lease.servers_[node].pending_release : lease.servers_[node].pending;
-  return request ? lease.now_ - request->sent : Duration();
+      release ? lease.context_.servers[node].pending_release : lease.context_.servers[node].pending;
+  return request ? lease.now() - request->sent : Duration();
 }
 
 bool LeaseText::agrees(const core::Lease& lease, std::size_t node) {
-  const core::Lease::ServerState& server = lease.servers_[node];
-  return server.holds && server.counter >= lease.fence_;
+  const core::HeldKeys& keys = lease.attempt_.keys;
+  return keys[node].is_held && keys[node].counter >= keys.fence();
 }
 
 }  // namespace redlock::model

@@ -33,14 +33,10 @@ class LeaseText {
   static Duration sent_before(const core::Lease& lease, std::size_t node, bool release);
   /// Whether the server counts towards the quorum for the fencing token.
   static bool agrees(const core::Lease& lease, std::size_t node);
-  static unsigned attempt(const core::Lease& lease) { return lease.attempt_.get(); }
-  static std::uint64_t round(const core::Lease& lease) { return lease.round_; }
-  static core::Refusal refusal(const core::Lease& lease) { return lease.last_refusal_; }
-  static TimePoint now(const core::Lease& lease) { return lease.now_; }
-
- private:
-  using PendingRequest = core::Lease::PendingRequest;
-  static void write(std::string& text, const PendingRequest& request, TimePoint now);
+  static unsigned attempt(const core::Lease& lease) { return lease.context_.attempt.get(); }
+  static std::uint64_t round(const core::Lease& lease) { return lease.attempt_.renewal.round_; }
+  static core::Refusal refusal(const core::Lease& lease) { return lease.retry_.refusal(); }
+  static TimePoint now(const core::Lease& lease) { return lease.now(); }
 };
 
 }  // namespace redlock::model

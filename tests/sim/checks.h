@@ -29,7 +29,7 @@ enum class Check {
   outlived,     ///< no job outlives its lease, or a detected loss by more than the kill margin
   foreign_key,  ///< only the owning run deletes, extends or overwrites a key
   leaked_key,   ///< after a clean exit, no reachable server retains the run's key
-  heal,         ///< a key is restored only as allowed by lease.h, invariant (6)
+  heal,         ///< a key is restored only as allowed by core/renewal.h
   fencing,      ///< fencing tokens increase from job to job; see plan.h for conditions
   pending_requests,  ///< per run and server, at most one release and one other request
   request_rate,      ///< bounded; see checks_rate.cpp

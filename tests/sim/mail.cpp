@@ -26,7 +26,7 @@ void Mailbox::on_effect(const Host& host, const core::RunEffect& effect) {
     if (first && host.run()->lease().unfinished_run())
       print({Mail::Kind::unfinished, host.index, id});
   } else if (const auto* released = std::get_if<core::Released>(&effect)) {
-    if (!released->recorded || released->loss || (!released->free && released->untouched))
+    if (!released->recorded || released->loss || (!released->free && !released->found_key_missing))
       print({Mail::Kind::failure, host.index, id});
   }
 }

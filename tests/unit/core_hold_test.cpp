@@ -214,7 +214,7 @@ TEST_CASE("a release is sent once to every server and completes when all have re
   const auto released = only<Released>(d.reply(2, ReplyCode::granted));
   REQUIRE(released);
   CHECK(released->everywhere);
-  CHECK(released->untouched);
+  CHECK_FALSE(released->found_key_missing);
 }
 
 TEST_CASE("a key found missing or foreign on release is reported, not restored") {
@@ -223,7 +223,7 @@ TEST_CASE("a key found missing or foreign on release is reported, not restored")
     d.step(core::Release{ms(2000)});
     const auto released = only<Released>(d.reply(0, reply_code));
     REQUIRE(released);
-    CHECK_FALSE(released->untouched);
+    CHECK(released->found_key_missing);
     CHECK(released->everywhere);
     CHECK(released->loss == (reply_code == ReplyCode::gone ? Loss::gone : Loss::foreign));
   }

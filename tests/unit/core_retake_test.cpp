@@ -79,6 +79,16 @@ TEST_CASE("the lease is lost if another run acquired the key first") {
   CHECK(lost->why == Loss::foreign);
 }
 
+TEST_CASE("a failed retake does not continue in the next attempt") {
+  LeaseDriver d(retaking(1));
+  lose_key(d, 1);
+  REQUIRE(only<Lost>(d.held(0, ms(2000))));
+  d.step(core::TryAgain{});
+  while (!d.pending(0)) d.wake();
+  REQUIRE(only<core::Granted>(d.grant(0, 9)));
+  CHECK_FALSE(only<Retaken>(d.tick()));
+}
+
 TEST_CASE("a key that the renewal finds foreign is not retaken") {
   LeaseDriver d(retaking(1));
   d.begin();

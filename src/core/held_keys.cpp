@@ -1,0 +1,75 @@
+#include "core/held_keys.h"
+
+namespace redlock::core {
+
+void HeldKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& reply) {
+  Key& key = keys_[reply.server];
+  // The server does not have our key, and its restart may have erased that of a contender.
+  if (reply.code() == ReplyCode::below_min_uptime) key.missing_at = reply.request.sent;
+  if (reply.code() != ReplyCode::granted) return;
+  ServerState& server = context.servers[reply.server];
+  // A pending release would delete the key that was just granted.
+  RR_ASSERT(!server.pending_release);
+  server.in_history = true;
+  key.counter = reply.outcome.fence;
+  extend(context, reply);
+}
+
+void HeldKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& reply) {
+  Key& key = keys_[reply.server];
+  if (reply.code() == ReplyCode::granted) {
+    extend(context, reply);
+    key.confirmed_at = reply.request.sent;
+    // The counter has reached the number in the request, which may be less than `fence_` by now.
+    if (reply.outcome.raised) key.counter = std::max(key.counter, reply.request.fence);
+  } else if (lacks_our_key(reply.code())) {
+    mark_lost(reply);
+    key.missing_at = reply.request.sent;
+    context.servers[reply.server].may_have_key = false;
+  }
+}
+
+void HeldKeys::extend(const LeaseContext& context, const CompletedRequest& reply) {
+  Key& key = keys_[reply.server];
+  key.is_held = true;
+  key.is_lost = false;
+  key.is_foreign = false;
+  key.lease_end = std::max(key.lease_end, lease_end(reply.request.sent, context.config.timing));
+  if (reply.request.records == Start::State::running) key.has_start = true;
+}
+
+void HeldKeys::mark_lost(const CompletedRequest& reply) {
+  Key& key = keys_[reply.server];
+  key.is_held = false;
+  key.is_lost = true;
+  key.is_foreign = reply.code() != ReplyCode::gone;
+  key.lease_end = TimePoint::past();
+}
+
+void HeldKeys::backdate(Duration missed) {
+  for (Key& key : keys_) key.lease_end = key.lease_end - missed;
+}
+
+void HeldKeys::adopt_highest_counter() {
+  for (const Key& key : keys_) {
+    if (key.is_held) fence_ = std::max(fence_, key.counter);
+  }
+}
+
+std::size_t HeldKeys::count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(keys_, &Key::is_held));
+}
+
+TimePoint HeldKeys::valid_until() const {
+  std::vector<TimePoint> ends;
+  ends.reserve(keys_.size());
+  for (const Key& key : keys_) ends.push_back(key.lease_end);
+  return core::valid_until(std::move(ends));
+}
+
+Loss HeldKeys::cause_of_loss() const {
+  const auto is_replaced = [](const Key& key) { return key.is_lost && key.is_foreign; };
+  return std::ranges::any_of(keys_, is_replaced) ? Loss::foreign : Loss::gone;
+}
+
+}  // namespace redlock::core

@@ -1,0 +1,73 @@
+// Decides which servers get a release, and how long the run waits for their replies. That is needed
+// both to roll back a failed attempt and at the end of the run.
+//
+// Invariants
+// - Each server that may have our key gets a release, also after a timeout or an error. It is sent
+//   after every request that could set the key.
+// - A release that hands over (Request::hand_over) makes the server notify the next waiter if the
+//   lock is then free. A run hands over when it has had a quorum, or leaves the wait queues.
+#pragma once
+
+#include "core/held_keys.h"
+#include "core/occurrence_progress.h"
+
+namespace redlock::core {
+
+class KeyRelease {
+  friend class model::LeaseText;
+
+ public:
+  explicit KeyRelease(std::size_t servers) : errors_(servers) {}
+
+  /// Makes the releases final: they record `end`, if COMMAND was run, and leave the lock taken
+  /// until `keep_until` (see Release).
+  void end_run(const std::optional<RunEnd>& end, TimePoint keep_until);
+  void set_hand_over(bool hands_over) { hands_over_ = hands_over; }
+  /// Sends the releases, which are awaited until `deadline`. Once the lock is free on a quorum,
+  /// lagging servers are awaited only until `linger` has passed.
+  void begin(LeaseContext& context, const OccurrenceProgress& occurrence, TimePoint deadline,
+             Duration linger);
+  /// Sends, or repeats, the release on each server on which it is needed and due.
+  void send_due(LeaseContext& context, const OccurrenceProgress& occurrence);
+  /// Repeats the releases that have failed during an outage. The next acquires wait for them.
+  void repeat_failed(LeaseContext& context, const OccurrenceProgress& occurrence);
+  /// Sends the release to `server`, which must not have one pending.
+  void send(LeaseContext& context, const OccurrenceProgress& occurrence, std::size_t server) const;
+  /// Handles the reply to a release. After a retryable error it is repeated shortly or, if
+  /// `is_outage`, by repeat_failed(). Returns whether our key was missing, although the server
+  /// should have had it.
+  bool on_reply(LeaseContext& context, HeldKeys& keys, OccurrenceProgress& occurrence,
+                const CompletedRequest& reply, bool is_outage);
+
+  bool hands_over() const { return hands_over_; }
+  TimePoint deadline() const { return deadline_; }
+  /// Whether all releases are done, or a quorum is free and only lagging servers remain.
+  bool is_settled(const LeaseContext& context, const HeldKeys& keys,
+                  const OccurrenceProgress& occurrence) const;
+  /// Whether a quorum has stored the result of our start; true if there is none.
+  bool is_result_recorded(const LeaseContext& context, const OccurrenceProgress& occurrence) const;
+  /// When send_due() has something to do, or is_settled() may change.
+  TimePoint wakeup(const LeaseContext& context, const OccurrenceProgress& occurrence) const;
+
+ private:
+  /// The errors with which one server has replied to a release.
+  struct Errors {
+    bool permanent = false;
+    bool retryable = false;  ///< since begin()
+  };
+
+  bool is_needed(const LeaseContext& context, const OccurrenceProgress& occurrence,
+                 std::size_t server) const;
+  bool is_lagging(const LeaseContext& context, std::size_t server) const;
+  Duration kept_for(TimePoint now) const;
+
+  std::vector<Errors> errors_;
+  TimePoint deadline_ = TimePoint::never();
+  TimePoint linger_until_ = TimePoint::past();
+  bool hands_over_ = false;
+  bool is_final_ = false;
+  std::optional<RunEnd> end_;
+  TimePoint keep_until_ = TimePoint::past();
+};
+
+}  // namespace redlock::core

@@ -1,0 +1,80 @@
+#include "core/occurrence_progress.h"
+
+namespace redlock::core {
+
+void OccurrenceProgress::add_to_vote(const LeaseContext& context, Request& request) const {
+  if (!context.config.once) return;
+  const bool is_acquire = request.kind == RequestKind::acquire;
+  request.reads_starts = is_acquire;
+  request.reads_only = is_acquire && context.is_late();
+  // The server refuses the lock if no start is left. Taking it even briefly would block other runs.
+  if (!ignores_server_counts_) request.max_starts = context.config.max_starts;
+  const bool records_start = !is_acquire || (context.servers.size() == 1 && !request.reads_only);
+  if (records_start) request.start = {.run = context.config.id, .attempt = request.attempt};
+}
+
+void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t server,
+                                        Request& request) const {
+  if (!context.config.once) return;
+  // Notify all waiters of the occurrence if none of them can start it any more. A run that finds it
+  // exhausted does so too, because the last start may have died without notifying them.
+  const bool has_succeeded = result_ && result_->state == Start::State::succeeded;
+  request.notifies_all = has_succeeded ? !has_result_[server] : is_exhausted_;
+  const std::optional<PendingRequest>& pending = context.servers[server].pending;
+  const bool follows_start = pending && pending->records;
+  if (!needs_record(context, server) && !follows_start) return;
+  request.start = result_.value_or(Start{
+      .run = context.config.id, .attempt = context.attempt, .state = Start::State::cancelled});
+}
+
+void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
+                                     const Starts& starts) {
+  context.servers[server].may_have_start = std::ranges::any_of(starts, [&](const Start& start) {
+    return start.run == context.config.id && start.state == Start::State::running;
+  });
+  // A success stays true, so one copy is enough, even in the reply to an earlier attempt.
+  if (const Start* const success = find_success(starts)) {
+    has_result_[server] = true;
+    if (!result_) result_ = *success;
+  }
+}
+
+void OccurrenceProgress::confirm_release(LeaseContext& context, const CompletedRequest& reply) {
+  if (reply.request.records == Start::State::cancelled) {
+    context.servers[reply.server].may_have_start = false;
+  } else if (reply.request.records) {
+    has_result_[reply.server] = true;
+  }
+}
+
+void OccurrenceProgress::finish_start(const LeaseContext& context, const Tally& tally,
+                                      const Verdict& verdict) {
+  if (!context.config.once) return;
+  // Another host may be able to execute COMMAND, so the release cancels this start instead.
+  if (verdict.ending == Ending::not_executable || verdict.ending == Ending::not_started) return;
+  result_ = {.run = context.config.id,
+             .attempt = context.attempt,
+             .state = verdict.is_success() ? Start::State::succeeded : Start::State::failed,
+             .result = result_name(verdict),
+             .value = verdict.value};
+  is_exhausted_ = other_starts(context, tally).size() + 1 == context.config.max_starts;
+}
+
+Starts OccurrenceProgress::other_starts(const LeaseContext& context, const Tally& tally) const {
+  Starts all = tally.starts(result_ ? Starts{*result_} : Starts());
+  std::erase_if(
+      all, [&](const Start& start) { return !start.counts() || start.run == context.config.id; });
+  return all;
+}
+
+/// A result goes to all servers, which also repairs those that have lost or missed a success.
+bool OccurrenceProgress::needs_record(const LeaseContext& context, std::size_t server) const {
+  return result_ ? !has_result_[server] : context.servers[server].may_have_start;
+}
+
+bool OccurrenceProgress::is_result_recorded(const LeaseContext& context) const {
+  const std::size_t copies = context.count([this](std::size_t i) { return has_result_[i]; });
+  return !result_ || copies >= context.quorum();
+}
+
+}  // namespace redlock::core

@@ -1,0 +1,150 @@
+#include "core/queue_wait.h"
+
+#include <utility>
+
+#include "core/holder_evidence.h"
+
+namespace redlock::core {
+namespace {
+
+/// A dead holder's key has expired at most this long after its TTL.
+constexpr Duration kExpiryMargin = Duration::milliseconds(1);
+constexpr Duration kMaxExpiryJitter = Duration::milliseconds(20);
+/// To avoid giving up on stale data, a final attempt begins shortly before --wait expires. The lead
+/// time is twice the duration of the previous attempt, within these bounds.
+constexpr Duration kMinFinalAttemptLead = Duration::milliseconds(20);
+constexpr Duration kMaxFinalAttemptLead = Duration::milliseconds(500);
+/// Poll interval of a waiter that can be notified. To limit server load, it is multiplied by the
+/// queue position, up to kMaxPollFactor.
+constexpr Duration kMinQueuedPoll = Duration::seconds(5);
+constexpr Duration kMaxQueuedPoll = Duration::seconds(10);
+constexpr std::int64_t kMaxPollFactor = 6;
+/// How long a notified waiter has to acquire the lock before the next one tries.
+constexpr Duration kTurnDuration = Duration::milliseconds(200);
+/// Servers do not notify simultaneously. After the first notification, wait for the others for the
+/// duration of the previous attempt, within these bounds.
+constexpr Duration kMinNotificationWait = Duration::milliseconds(2);
+constexpr Duration kMaxNotificationWait = Duration::milliseconds(50);
+/// Caps the number of waiters ahead of us, which is untrusted server input.
+constexpr std::uint64_t kMaxAhead = 1000;
+
+/// After a lease expires, a waiter delays its attempt by this much for each waiter ahead of it.
+Duration turn_after_expiry(Duration ttl) {
+  return std::clamp(ttl / 10, Duration::milliseconds(100), Duration::seconds(1));
+}
+
+/// The smallest value that a quorum of `values`, one for each server, does not exceed.
+template <class T>
+T quorum_bound(std::vector<T> values) {
+  std::ranges::sort(values);
+  return values[quorum_of(values.size()) - 1];
+}
+
+/// When enough of the blocking keys will have expired for a quorum to be free.
+TimePoint quorum_free_at(const LeaseContext& context, const Tally& tally) {
+  std::vector<TimePoint> free_at;
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    const ServerReport& report = context.servers[i].report;
+    const bool is_blocking = tally.has_replied(context, i, ReplyCode::held);
+    free_at.push_back(is_blocking ? report.received_at + report.holder.remaining + kExpiryMargin
+                                  : report.received_at);
+  }
+  return quorum_bound(std::move(free_at));
+}
+
+}  // namespace
+
+QueueWait::QueueWait(const LeaseContext& context, Duration poll_interval, bool is_throttled)
+    : queues_(context.servers.size()),
+      began_(context.now),
+      poll_interval_(poll_interval),
+      throttled_until_(is_throttled ? began_ + context.error_backoff() : began_),
+      queued_poll_interval_(random_between(context.random, kMinQueuedPoll, kMaxQueuedPoll)),
+      jitter_(random_between(context.random, Duration(), kMaxExpiryJitter)) {}
+
+void QueueWait::join(LeaseContext& context, const Tally& tally, std::size_t server,
+                     std::uint64_t ticket) {
+  ServerState& state = context.servers[server];
+  if (!tally.has_replied(context, server, ReplyCode::held)) return;
+  if (queues_[server].is_requested || !state.up || !state.is_idle()) return;
+  queues_[server].is_requested = true;
+  state.in_queue = true;
+  context.send(server, {.kind = RequestKind::queue,
+                        .attempt = context.attempt,
+                        .ticket = ticket,
+                        .checks_pause = state.report.holder.is_pause});
+}
+
+bool QueueWait::drop_entry(const LeaseContext& context, std::size_t server) {
+  if (!std::exchange(queues_[server].entry, {}).subscribed) return false;
+  // All waiters on this server see the disconnect at once; a random delay spreads their retries.
+  began_ = context.now;
+  poll_interval_ = std::min(poll_interval_, context.error_backoff());
+  return true;
+}
+
+void QueueWait::on_notified(const LeaseContext& context, const Notified& notification,
+                            Duration vote_duration) {
+  notified_slot_ = notification.slot;
+  if (notification.turns > 0) {
+    standby_until_ = context.now + kTurnDuration * notification.turns;
+    return;
+  }
+  queues_.at(notification.server.get()).has_notified = true;
+  const std::size_t count =
+      context.count([this](std::size_t i) { return queues_[i].has_notified; });
+  const Duration delay = count >= context.quorum() ? Duration()
+                                                   : std::clamp(vote_duration, kMinNotificationWait,
+                                                                kMaxNotificationWait);
+  notified_attempt_at_ = std::min(notified_attempt_at_, context.now + delay);
+}
+
+void QueueWait::plan(const LeaseContext& context, const Tally& tally, const RetryPolicy& retry) {
+  const bool is_held = retry.refusal() == Refusal::held;
+  const std::size_t notifiers = context.count([&](std::size_t i) {
+    return queues_[i].entry.subscribed && context.servers[i].report.holder.notifies_next;
+  });
+  const bool expects_notification = is_held && notifiers >= context.quorum();
+  const std::int64_t ahead = waiters_ahead();
+  const Duration interval = expects_notification ? queued_poll_interval_ : poll_interval_;
+  TimePoint next = began_ + interval * std::min(ahead + 1, kMaxPollFactor);
+  if (is_held) {
+    const TimePoint expiry = std::max(quorum_free_at(context, tally), began_);
+    const Duration turns = turn_after_expiry(context.config.timing.ttl) * ahead;
+    next = std::min(next, expiry + turns + (expects_notification ? Duration() : jitter_));
+  }
+  next = std::min({next, notified_attempt_at_, standby_until_});
+
+  // Wait for the queue replies of a quorum: they report whether the lock is now free, and our
+  // place.
+  const std::size_t settled = context.count([&](std::size_t i) {
+    const ServerState& server = context.servers[i];
+    return !(server.up && server.pending && server.pending->kind == RequestKind::queue);
+  });
+  if (settled < context.quorum())
+    next = std::max(next, began_ + context.config.timing.node_timeout);
+  // When --max-delay ends, one more attempt finds out whether the occurrence is dropped.
+  if (!tally.began_late(context)) next = std::min(next, context.late_at);
+  next = std::max(next, throttled_until_);
+
+  if (const TimePoint give_up_at = retry.give_up_at(); !give_up_at.is_never()) {
+    const TimePoint final_attempt =
+        give_up_at -
+        std::clamp(retry.vote_duration() * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
+    if (began_ < final_attempt) next = std::min(next, final_attempt);
+    // The final attempt may be aborted, so an earlier one has to confirm the holder.
+    const Duration max_age = max_evidence_age(context);
+    const TimePoint confirmation = give_up_at - max_age / 2;
+    if (is_held && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);
+  }
+  end_ = std::min(next, retry.backoff_limit());
+}
+
+std::int64_t QueueWait::waiters_ahead() const {
+  std::vector<std::uint64_t> counts;
+  counts.reserve(queues_.size());
+  for (const Queue& queue : queues_) counts.push_back(queue.entry.ahead);
+  return static_cast<std::int64_t>(std::min(quorum_bound(std::move(counts)), kMaxAhead));
+}
+
+}  // namespace redlock::core

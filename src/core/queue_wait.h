@@ -1,0 +1,61 @@
+// Decides when the backoff after a failed attempt ends, and so how the lock is handed over.
+//
+// A waiter joins the wait queue of each server that has another holder, and sleeps until a release
+// notifies it. A notification is only a hint, and may be lost. The waiter therefore also retries
+// when the holder's lease expires, and polls periodically. A run without --wait only polls.
+#pragma once
+
+#include "core/retry_policy.h"
+
+namespace redlock::core {
+
+class QueueWait {
+ public:
+  /// Begins the backoff. `poll_interval` applies if no notification is expected.
+  QueueWait(const LeaseContext& context, Duration poll_interval, bool is_throttled);
+
+  /// Joins the queue of `server` with `ticket` (see Request::ticket), unless that was done before.
+  /// A server that is free or has not replied is skipped, because it would send no notification.
+  void join(LeaseContext& context, const Tally& tally, std::size_t server, std::uint64_t ticket);
+  /// Records our place in a queue.
+  void set_entry(std::size_t server, const QueueEntry& entry) { queues_[server].entry = entry; }
+  /// Forgets our place after a disconnect. Returns whether a notification was expected from there.
+  bool drop_entry(const LeaseContext& context, std::size_t server);
+  /// Makes the next attempt due soon, or after the turns of the waiters ahead of us.
+  void on_notified(const LeaseContext& context, const Notified& notification,
+                   Duration vote_duration);
+  /// Makes the next attempt due now.
+  void expedite(TimePoint now) { notified_attempt_at_ = now; }
+  /// Updates end() after the calls above: the next poll, the holder's expiry, or our turn after a
+  /// notification, whichever comes first.
+  void plan(const LeaseContext& context, const Tally& tally, const RetryPolicy& retry);
+
+  /// When the next attempt begins, or the run gives up.
+  TimePoint end() const { return end_; }
+  /// The slot that the last notification has announced as free.
+  std::optional<std::uint32_t> notified_slot() const { return notified_slot_; }
+
+ private:
+  /// Our state in the queue of one server.
+  struct Queue {
+    bool is_requested = false;
+    bool has_notified = false;
+    QueueEntry entry;
+  };
+
+  std::int64_t waiters_ahead() const;
+
+  std::vector<Queue> queues_;
+  TimePoint began_;  ///< the poll intervals count from here
+  Duration poll_interval_;
+  TimePoint throttled_until_;      ///< no attempt begins before this, even after a notification
+  Duration queued_poll_interval_;  ///< applies if a notification is expected
+  Duration jitter_;                ///< spreads the contenders that wait for the same expiry
+  TimePoint notified_attempt_at_ = TimePoint::never();  ///< after a notification that we are next
+  /// When the waiters that were notified ahead of us have had their turns.
+  TimePoint standby_until_ = TimePoint::never();
+  std::optional<std::uint32_t> notified_slot_;
+  TimePoint end_ = TimePoint::never();
+};
+
+}  // namespace redlock::core

@@ -1,0 +1,205 @@
+#include "core/renewal.h"
+
+namespace redlock::core {
+namespace {
+
+/// A contender that has lost the vote releases its keys almost immediately. Those servers get
+/// another acquire after this delay.
+constexpr Duration kMinContendedRetry = Duration::milliseconds(5);
+constexpr Duration kMaxContendedRetry = Duration::milliseconds(25);
+
+/// The rate limit for rounds that begin early, for example to collect confirmations for a heal.
+Duration min_round_interval(const LeaseContext& context) {
+  return std::min(Duration::milliseconds(100), context.config.timing.ttl / 50);
+}
+
+bool accepts_request(const ServerState& server) {
+  return server.is_idle() && !server.report.duplicate_of;
+}
+
+}  // namespace
+
+void Renewal::start(LeaseContext& context, const HeldKeys& keys, const Tally& tally) {
+  const LeaseConfig& config = context.config;
+  round_began_ = tally.began();
+  next_round_at_ = round_began_ + config.timing.renew_interval;
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    TimePoint& retry_at = context.servers[i].retry_at;
+    retry_at = TimePoint::never();
+    if (keys[i].is_held) continue;
+    if (!tally.has_replied(i)) {
+      // A request of an earlier attempt, or the release of another slot, may still be pending. Send
+      // the acquire as soon as that completes.
+      retry_at = context.now;
+    } else if (tally.has_replied(context, i, ReplyCode::below_min_uptime)) {
+      // Only a heal can set the key there, so begin the round that confirms the lease early.
+      next_round_at_ = round_began_ + min_round_interval(context);
+    } else if (tally.has_replied(context, i, ReplyCode::held)) {
+      retry_at =
+          context.now + random_between(context.random, kMinContendedRetry, kMaxContendedRetry);
+    } else {
+      retry_at = context.now + context.error_backoff();
+    }
+  }
+  if (config.min_hold <= config.timing.ttl) return;
+  hold_until_ = context.now + config.min_hold;
+  // A vote on several servers sets the keys only for the TTL. Extend them to --min-hold before
+  // COMMAND starts, because it may shut down this host.
+  if (context.servers.size() > 1) {
+    renew_now(context.now);
+    send_due(context, keys);
+  }
+}
+
+void Renewal::send_due(LeaseContext& context, const HeldKeys& keys) {
+  const TimePoint now = context.now;
+  if (next_round_at_ <= now) {
+    ++round_;
+    round_began_ = now;
+    next_round_at_ = now + context.config.timing.renew_interval;
+  }
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    ServerState& server = context.servers[i];
+    if (!accepts_request(server)) continue;
+    const HeldKeys::Key& key = keys[i];
+    std::uint64_t& last_round = key.is_held ? progress_[i].renewed_in : progress_[i].restored_in;
+    const bool awaits_confirmations = !key.is_held && key.missing_at > TimePoint::past() &&
+                                      !is_retaking() && !is_confirmed(context, keys, i);
+    const bool is_due = server.retry_at <= now || (last_round < round_ && !awaits_confirmations);
+    if (!is_due) continue;
+    last_round = round_;
+    server.retry_at = TimePoint::never();
+    context.send(i, {.kind = key.is_held ? RequestKind::renew : restore_kind(context, keys, i),
+                     .attempt = context.attempt,
+                     .fence = keys.fence(),
+                     .keep = std::max(hold_until_, now) - now});
+  }
+}
+
+/// Selects the request for a server without our key. A heal is sent only over an established
+/// connection, because the server could restart again before the next one. Until a heal is allowed,
+/// a server that has lost the key gets a renewal, which cannot create one.
+RequestKind Renewal::restore_kind(const LeaseContext& context, const HeldKeys& keys,
+                                  std::size_t server) const {
+  const HeldKeys::Key& key = keys[server];
+  const bool may_heal = key.missing_at > TimePoint::past() && is_confirmed(context, keys, server);
+  const bool may_retake = is_retaking() && key.is_lost;
+  if ((may_heal || may_retake) && context.servers[server].up) return RequestKind::heal;
+  return key.is_lost ? RequestKind::renew : RequestKind::acquire;
+}
+
+/// Whether a quorum has renewed the key in this round, through requests sent no earlier than the
+/// one that found it missing on `server`, if any.
+bool Renewal::is_confirmed(const LeaseContext& context, const HeldKeys& keys,
+                           std::size_t server) const {
+  const TimePoint since = std::max(round_began_, keys[server].missing_at);
+  const auto confirms = [&](std::size_t i) {
+    return keys[i].is_held && keys[i].confirmed_at >= since;
+  };
+  return context.count(confirms) >= context.quorum();
+}
+
+void Renewal::renew_soon(const LeaseContext& context) {
+  const TimePoint earliest = std::max(context.now, round_began_ + min_round_interval(context));
+  next_round_at_ = std::min(next_round_at_, earliest);
+}
+
+/// Begins the next round early, unless the renewals of this one are recent enough to confirm a
+/// heal.
+void Renewal::request_confirmations(const LeaseContext& context,
+                                    const PendingRequest& found_missing) {
+  if (round_ == 0 || round_began_ < found_missing.sent) renew_soon(context);
+}
+
+void Renewal::on_renew_reply(LeaseContext& context, HeldKeys& keys, const CompletedRequest& reply) {
+  keys.on_renew_reply(context, reply);
+  if (reply.code() == ReplyCode::granted) {
+    progress_[reply.server].errors = 0;
+  } else if (lacks_our_key(reply.code())) {
+    context.servers[reply.server].retry_at = TimePoint::never();
+    if (is_retaking()) progress_[reply.server].restored_in = 0;
+  } else {
+    schedule_retry(context, keys, reply.server);
+  }
+  if (keys[reply.server].missing_at == reply.request.sent)
+    request_confirmations(context, reply.request);
+}
+
+void Renewal::on_restore_reply(LeaseContext& context, HeldKeys& keys,
+                               const CompletedRequest& reply) {
+  const std::size_t index = reply.server;
+  ServerState& server = context.servers[index];
+  if (reply.code() != ReplyCode::granted) {
+    keys.on_acquire_reply(context, reply);
+    // Another key is not final, because it may belong to a contender that is about to release it.
+    if (lacks_our_key(reply.code())) keys.mark_foreign(index);
+    if (reply.code() == ReplyCode::below_min_uptime) request_confirmations(context, reply.request);
+    schedule_retry(context, keys, index);
+  } else if (context.detect_duplicate(index)) {
+    // Both entries are the same server, with one vote and one key; the other entry releases it.
+    server.may_have_key = false;
+  } else if (is_retaking() && reply.outcome.fence > keys.fence()) {
+    // The counter proves that another run has held the lock since our key was lost.
+    keys.mark_foreign(index);
+  } else {
+    keys.on_acquire_reply(context, reply);
+    progress_[index].errors = 0;
+    // A key that was requested before this round began still has to be renewed in this round.
+    progress_[index].renewed_in = reply.request.sent >= round_began_ ? round_ : 0;
+    server.retry_at = TimePoint::never();
+  }
+}
+
+void Renewal::on_disconnect(LeaseContext& context, const HeldKeys& keys, std::size_t server) {
+  const ServerState& state = context.servers[server];
+  if (keys[server].is_held && !state.pending && state.retry_at.is_never())
+    schedule_retry(context, keys, server);
+}
+
+/// Retries quickly while the server may be needed for a quorum. Otherwise the delay doubles with
+/// each error, until the next round comes first. It doubles only twice if the server has the key of
+/// a contender, which may be released soon.
+void Renewal::schedule_retry(LeaseContext& context, const HeldKeys& keys, std::size_t server) {
+  ServerState& state = context.servers[server];
+  const int max_doublings = state.report.reply_code == ReplyCode::held ? 2 : 8;
+  const int doublings = std::min(progress_[server].errors++, max_doublings);
+  Duration delay = context.error_backoff();
+  if (is_confirmed(context, keys, server)) delay = delay * (std::int64_t{1} << doublings);
+  state.retry_at = context.now + delay < next_round_at_ ? context.now + delay : TimePoint::never();
+}
+
+std::optional<Loss> Renewal::check_validity(LeaseContext& context, HeldKeys& keys,
+                                            TimePoint before) {
+  if (const TimePoint until = keys.valid_until(); until > context.now) {
+    if (is_retaking()) {
+      retake_until_ = TimePoint::past();
+      keys.adopt_highest_counter();
+      context.effects.emplace_back(Retaken{keys.fence()});
+    }
+    if (until != before) context.effects.emplace_back(Extended{until});
+    return std::nullopt;
+  }
+  // If the lease was still valid before this input, it has ended through a lost key instead.
+  if (before <= context.now && !is_retaking()) return Loss::expired;
+  const Loss loss = keys.cause_of_loss();
+  if (loss == Loss::foreign || !context.config.retakes) return loss;
+  if (!is_retaking()) {
+    // COMMAND keeps running within the previous validity. Setting the key again increments the
+    // fencing counter by one, so a larger increase means that another run held the lock in between.
+    retake_until_ = before;
+    keys.increment_fence();
+    renew_now(context.now);
+  }
+  if (context.now < retake_until_) return std::nullopt;
+  return loss;
+}
+
+TimePoint Renewal::wakeup(const LeaseContext& context, const HeldKeys& keys) const {
+  TimePoint when = is_retaking() ? retake_until_ : keys.valid_until();
+  for (const ServerState& server : context.servers) {
+    if (accepts_request(server)) when = std::min({when, next_round_at_, server.retry_at});
+  }
+  return when;
+}
+
+}  // namespace redlock::core

@@ -1,0 +1,317 @@
+#include "core/vote.h"
+
+#include <utility>
+
+namespace redlock::core {
+namespace {
+
+/// Once a quorum has granted, the other servers get 1/kStragglerFraction of the elapsed time. Most
+/// reply within that, which exposes errors in the server list.
+constexpr std::int64_t kStragglerFraction = 8;
+constexpr Duration kMinStragglerWait = Duration::microseconds(500);
+constexpr Duration kMaxStragglerWait = Duration::milliseconds(20);
+/// How long an attempt waits at least for a connection. Meanwhile it keeps its keys on the servers
+/// that have replied, which blocks other runs.
+constexpr Duration kConnectWait = Duration::seconds(1);
+
+/// The attempt has proved nothing, and the next one may succeed.
+constexpr FailedAttempt kInconclusive{Refusal::unavailable, Retry::until_timeout};
+
+void send_for_vote(const Vote::Inputs& in, std::size_t server, RequestKind kind) {
+  Request request{.kind = kind, .attempt = in.context.attempt, .fence = in.keys.fence()};
+  // Several servers get --min-hold only after the grant, because a key that a failed attempt leaves
+  // behind would block other hosts for that long.
+  if (in.context.servers.size() == 1) request.keep = in.context.config.min_hold;
+  request.checks_pause = kind == RequestKind::acquire;
+  in.occurrence.add_to_vote(in.context, request);
+  in.context.send(server, std::move(request));
+}
+
+/// When the server's reply becomes overdue; never() if none is expected. Unless --node-timeout is
+/// given, the timeout adapts to the observed latency, up to the renewal interval.
+TimePoint overdue_at(const LeaseContext& context, const Tally& tally, const ServerState& server) {
+  const std::optional<PendingRequest>& awaited =
+      server.pending ? server.pending : server.pending_release;
+  if (!awaited || server.report.overdue) return TimePoint::never();
+  const Timing& timing = context.config.timing;
+  if (!timing.strict_node_timeout && tally.reply_count() == 0) {
+    // No server has replied, so a new attempt would be no faster. Give up just before the
+    // connection is replaced, so that the release is sent on the same connection and executes after
+    // the acquire.
+    return awaited->written_at + timing.initial_connect_limit() * 19 / 20;
+  }
+  const auto timeout = [&timing](Duration observed) {
+    if (timing.strict_node_timeout) return timing.node_timeout;
+    return std::clamp(observed * 2, timing.node_timeout, timing.renew_interval);
+  };
+  if (!awaited->written_at.is_never())
+    return awaited->written_at + timeout(server.report.round_trip);
+  // The server is still connecting. Do not wait long if a contender may need the keys that we have.
+  if (tally.max_holder_count(context) > 0) return awaited->sent + timeout(server.report.latency);
+  if (timing.strict_node_timeout) return TimePoint::never();
+  return awaited->sent + std::max(timeout(server.report.latency), kConnectWait);
+}
+
+/// How many servers have reported a holder whose report satisfies `predicate`.
+template <class Predicate>
+std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
+  return in.context.count([&](std::size_t i) {
+    return in.tally.has_replied(in.context, i, ReplyCode::held) &&
+           predicate(in.context.servers[i].report);
+  });
+}
+
+/// Whether the list names a server twice, which would vote twice, or a Sentinel, which cannot vote.
+bool detect_invalid_list(const Vote::Inputs& in) {
+  const auto is_invalid = [&in](std::size_t i) {
+    return in.tally.has_replied(i) && (in.context.detect_duplicate(i) ||
+                                       in.tally.has_replied(in.context, i, ReplyCode::is_sentinel));
+  };
+  return in.context.count(is_invalid) > 0;
+}
+
+/// Whether a running holder's key lives longer than our TTL. A restarted server may have lost that
+/// holder's key and yet satisfy the minimum uptime, which is derived from our TTL.
+bool holder_outlasts_ttl(const Vote::Inputs& in) {
+  const auto outlasts = [&in](const ServerReport& report) {
+    const Duration remaining = report.holder.slot_remaining.value_or(report.holder.remaining);
+    return report.holder.is_running && !remaining.is_infinite() &&
+           remaining > in.context.config.timing.ttl;
+  };
+  return count_held(in, outlasts) > 0;
+}
+
+/// Whether a late attempt has had the replies with which a timely one would have won.
+bool is_free_too_late(const Vote::Inputs& in) {
+  return in.tally.began_late(in.context) && in.tally.free_count() >= in.context.quorum() &&
+         !holder_outlasts_ttl(in);
+}
+
+/// Why the occurrence cannot start, if the replies prove that.
+std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
+  const LeaseContext& context = in.context;
+  if (in.occurrence.result()) return {{Refusal::already_done, Retry::never}};
+  // A start without an end may still succeed while its run holds the lock, and a pause hides who
+  // that is.
+  const bool is_free = in.keys.count() >= context.quorum() || is_free_too_late(in);
+  const bool knows_holders =
+      is_free || (in.tally.record_count() >= context.quorum() && paused_count(context) == 0);
+  std::vector<std::string> holders;
+  for (std::size_t i = 0; i < context.servers.size() && !is_free; ++i) {
+    if (in.tally.has_replied(i)) holders.push_back(context.servers[i].report.holder.id);
+  }
+  const Starts starts = in.occurrence.other_starts(context, in.tally);
+  if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
+    // After an outage, a run whose reply was lost may still cancel its start, or complete it.
+    const bool has_unfinished =
+        std::ranges::count(starts, Start::State::running, &Start::state) > 0;
+    if (has_unfinished && in.retry.is_after_outage(context.now)) return kInconclusive;
+    return {{Refusal::exhausted, Retry::never}};
+  }
+  if (is_free_too_late(in)) return {{Refusal::late, Retry::never}};
+  return std::nullopt;
+}
+
+/// Whether the outstanding replies can still complete a quorum that decides the result.
+bool may_reach_quorum(const Vote::Inputs& in) {
+  const LeaseContext& context = in.context;
+  const std::size_t quorum = context.quorum();
+  const std::size_t outstanding = in.tally.outstanding_count(context);
+  const auto is_within_reach = [&](std::size_t count) {
+    return count < quorum && count + outstanding >= quorum;
+  };
+  const bool may_be_exhausted = in.tally.reply_count(context, ReplyCode::finished) > 0 &&
+                                is_within_reach(in.tally.record_count());
+  // After one permanent error, wait for the others. Otherwise a wrong password would be taken for
+  // an outage whenever one server is down.
+  const std::size_t usable = in.tally.usable_count(context);
+  const bool may_be_denied =
+      usable < context.servers.size() && usable >= quorum && usable < quorum + outstanding;
+  return is_within_reach(in.keys.count()) || is_within_reach(in.tally.max_holder_count(context)) ||
+         may_be_exhausted || may_be_denied;
+}
+
+/// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
+/// stays the same between our attempts, whereas that of a contender changes.
+bool may_be_held_on_unreachable(const Vote::Inputs& in) {
+  const auto has_changed = [](const ServerReport& report) {
+    return report.holder.token.empty() || report.holder.token != report.previous_holder;
+  };
+  if (count_held(in, has_changed) > 0) return false;
+  const std::size_t unknown = in.context.count([&in](std::size_t i) {
+    return !in.keys[i].is_held && !in.tally.has_replied(in.context, i, ReplyCode::held);
+  });
+  return in.tally.max_holder_count(in.context) + unknown >= in.context.quorum();
+}
+
+/// How long to retry if too few servers have voted, judged by the errors of the others.
+Retry retry_for_errors(const Vote::Inputs& in) {
+  const LeaseContext& context = in.context;
+  std::size_t expected = 0;  // servers that will probably vote in the next attempt
+  std::size_t failing = 0;   // servers that may be restarting
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    const ServerState& server = context.servers[i];
+    const ReplyCode code = server.report.reply_code;
+    if (!in.tally.has_replied(i)) {
+      const bool timed_out =
+          context.config.timing.strict_node_timeout && server.report.overdue && server.up;
+      if (!timed_out) ++expected;
+    } else if (code == ReplyCode::granted || code == ReplyCode::held ||
+               code == ReplyCode::finished) {
+      ++expected;
+    } else if (code == ReplyCode::failed || code == ReplyCode::unknown) {
+      // After a lost reply the server may have our key, which makes other hosts skip the job.
+      const bool may_block_others = code == ReplyCode::unknown && server.may_have_key;
+      ++(server.report.transient || may_block_others ? expected : failing);
+    }
+  }
+  if (expected >= context.quorum()) return Retry::until_timeout;
+  if (expected + failing >= context.quorum()) return Retry::briefly;
+  const bool may_recover = in.tally.usable_count(context) >= context.quorum();
+  return may_recover ? Retry::until_outage_limit : Retry::never;
+}
+
+/// Why fewer than a quorum have granted the key.
+FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
+  const LeaseContext& context = in.context;
+  const auto replies = [&](ReplyCode code) { return in.tally.reply_count(context, code); };
+  if (in.tally.max_holder_count(context) >= context.quorum())
+    return {in.tally.is_held(context) ? Refusal::held : Refusal::contended, Retry::until_timeout};
+  const std::size_t blocking = context.servers.size() - context.quorum() + 1;
+  if (replies(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
+  if (replies(ReplyCode::refused) >= blocking) return {Refusal::denied, Retry::never};
+  const std::size_t finished = replies(ReplyCode::finished);
+  if (in.keys.count() + replies(ReplyCode::held) + finished < context.quorum())
+    return {Refusal::unavailable, retry_for_errors(in)};
+  if (finished > 0 && !context.is_late()) {
+    // Some servers have counted too many starts, although the merged records permit one.
+    in.occurrence.ignore_server_counts();
+    return {Refusal::split, Retry::until_timeout};
+  }
+  // Unlike the key of a contender, even one pause or retained lock is a reason not to run.
+  const auto may_be_contender = [](const ServerReport& report) {
+    return !report.holder.is_retained && !report.holder.is_pause;
+  };
+  if (count_held(in, may_be_contender) == 0 || may_be_held_on_unreachable(in))
+    return {Refusal::unconfirmed, Retry::briefly};
+  return {Refusal::split, Retry::until_timeout};
+}
+
+}  // namespace
+
+void Vote::send_acquire(const Inputs& in, std::size_t server) {
+  ServerReport& report = in.context.servers[server].report;
+  ServerReport previous = std::exchange(report, {});
+  report.uptime_hidden = previous.uptime_hidden;
+  report.round_trip = previous.round_trip;
+  report.latency = previous.latency;
+  report.previous_reason = std::move(previous.reason);
+  report.previous_holder = std::move(previous.holder.token);
+  send_for_vote(in, server, RequestKind::acquire);
+}
+
+void Vote::mark_overdue(const Inputs& in) {
+  for (ServerState& server : in.context.servers) {
+    if (overdue_at(in.context, in.tally, server) <= in.context.now) server.report.overdue = true;
+  }
+}
+
+VoteResult Vote::evaluate(const Inputs& in) {
+  if (detect_invalid_list(in)) return FailedAttempt{Refusal::misconfigured, Retry::never};
+  if (waits_for_records(in)) return VoteUndecided{};
+  if (const std::optional<FailedAttempt> failure = check_occurrence(in)) return *failure;
+  const Duration elapsed = in.context.now - in.tally.began();
+  if (in.keys.count() >= in.context.quorum()) {
+    if (holder_outlasts_ttl(in)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
+    // The run has become late during the vote. The replies may be old, so the next attempt decides
+    // whether the occurrence is dropped.
+    if (in.context.is_late()) return kInconclusive;
+    if (waits_for_stragglers(in, elapsed / kStragglerFraction)) return VoteUndecided{};
+    return agree_on_fence(in);
+  }
+  if (may_reach_quorum(in)) return VoteUndecided{};
+  // The vote is lost. A waiter joins only the queues of servers that have replied, so it waits for
+  // the slow ones for as long again as the attempt has taken.
+  const bool joins_queues = in.context.config.use_queue && in.retry.waits();
+  if (joins_queues && waits_for_stragglers(in, elapsed)) return VoteUndecided{};
+  return explain_lost_vote(in);
+}
+
+/// COMMAND may start once a quorum of the servers that have our key have a counter of at least the
+/// maximum seen on them. The next holder's quorum intersects that quorum, so its token is larger.
+/// Taking the maximum without raising the other counters, or counting servers that do not have our
+/// key, would produce duplicate tokens.
+VoteResult Vote::agree_on_fence(const Inputs& in) {
+  const LeaseContext& context = in.context;
+  in.keys.adopt_highest_counter();
+  const FencingToken fence = in.keys.fence();
+  std::size_t agreeing = 0;
+  std::size_t outstanding = 0;
+  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+    const ServerState& server = context.servers[i];
+    const HeldKeys::Key& key = in.keys[i];
+    if (key.is_held && key.counter >= fence && (key.has_start || !context.config.once)) {
+      ++agreeing;
+      continue;
+    }
+    if (key.is_held && !server.pending && raise_targets_[i] < fence) {
+      raise_targets_[i] = fence;
+      send_for_vote(in, i, RequestKind::renew);
+    }
+    if ((server.pending || !in.tally.has_replied(i)) && !server.report.overdue) ++outstanding;
+  }
+  if (agreeing + outstanding < context.quorum()) return kInconclusive;
+  if (agreeing < context.quorum()) return VoteUndecided{};
+  // COMMAND starts only if the first renewal is due before it would have to be stopped.
+  const TimePoint stop = deadlines_for(in.keys.valid_until(), context.config.timing).stop;
+  if (stop - context.now < context.config.timing.renew_interval) return kInconclusive;
+  return VoteWon{};
+}
+
+/// Once a quorum has reported the record of the occurrence, the other servers get the node timeout
+/// to report a success, because that quorum may have lost its data. If COMMAND cannot start anyway,
+/// the wait is short and ends well within --wait.
+bool Vote::waits_for_records(const Inputs& in) {
+  const LeaseContext& context = in.context;
+  const bool is_done = in.occurrence.result().has_value();
+  if (!is_done && in.tally.record_count() < context.quorum()) return false;
+  Duration limit = context.config.timing.node_timeout;
+  if (is_done || in.tally.is_held(context))
+    limit = std::min(context.config.timing.max_linger(), (in.retry.give_up_at() - context.now) / 2);
+  records_until_ = std::min(records_until_, context.now + limit);
+  return context.now < records_until_ && in.tally.outstanding_count(context) > 0;
+}
+
+/// Whether a decided vote still waits for slow servers. The first call gives them about `time`.
+bool Vote::waits_for_stragglers(const Inputs& in, Duration time) {
+  const LeaseContext& context = in.context;
+  if (stragglers_until_.is_never())
+    stragglers_until_ = context.now + std::clamp(time, kMinStragglerWait, kMaxStragglerWait);
+  const auto is_awaited = [&](std::size_t i) {
+    const ServerState& server = context.servers[i];
+    // No reply is imminent from a server that is disconnected or has a release pending.
+    if (!server.up || server.pending_release) return false;
+    const bool has_time = context.now < stragglers_until_ || server.suspect;
+    return has_time && !in.tally.has_replied(i) && !server.report.overdue;
+  };
+  return context.count(is_awaited) > 0;
+}
+
+/// An attempt that has a quorum of keys may exceed --wait, to read the remaining records and then
+/// record its start. Skipping the records could repeat the job, and giving up would miss it.
+TimePoint Vote::deadline(const LeaseContext& context, const HeldKeys& keys,
+                         TimePoint give_up_at) const {
+  if (records_until_.is_never() || keys.count() < context.quorum()) return give_up_at;
+  return std::max(give_up_at, records_until_ + context.config.timing.node_timeout);
+}
+
+TimePoint Vote::wakeup(const LeaseContext& context, const Tally& tally) const {
+  TimePoint when = TimePoint::never();
+  if (stragglers_until_ > context.now) when = stragglers_until_;
+  if (records_until_ > context.now) when = std::min(when, records_until_);
+  for (const ServerState& server : context.servers)
+    when = std::min(when, overdue_at(context, tally, server));
+  return when;
+}
+
+}  // namespace redlock::core

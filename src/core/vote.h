@@ -1,0 +1,60 @@
+// Decides whether one attempt obtains the lock, and with which fencing token. It sends an acquire
+// to each server, and ends as soon as no outstanding reply can change the result.
+//
+// Invariants
+// - The vote is won only while a quorum has the token of this attempt, and a fencing counter of at
+//   least our fencing token. A server on which the job is paused (--pause) grants no key.
+// - For an occurrence, the replies must also show no success and fewer than `max_starts` starts.
+// - Once the run is late (--max-delay), no vote is won and no acquire can set a key. The result is
+//   `late` only if an attempt that began late has found the lock free on a quorum.
+#pragma once
+
+#include "core/occurrence_progress.h"
+#include "core/retry_policy.h"
+
+namespace redlock::core {
+
+struct VoteUndecided {};
+/// At least one renewal interval is left before the stop deadline.
+struct VoteWon {};
+using VoteResult = std::variant<VoteUndecided, VoteWon, FailedAttempt>;
+
+class Vote {
+  friend class model::LeaseText;
+
+ public:
+  explicit Vote(std::size_t servers) : raise_targets_(servers) {}
+
+  /// What a vote works with. It changes only the objects that are not const.
+  struct Inputs {
+    LeaseContext& context;
+    HeldKeys& keys;
+    OccurrenceProgress& occurrence;
+    const Tally& tally;
+    const RetryPolicy& retry;
+  };
+
+  /// Sends the acquire of this attempt to `server`, which must be idle.
+  static void send_acquire(const Inputs& in, std::size_t server);
+  /// Flags the servers whose reply is late, so that the vote stops waiting for them.
+  static void mark_overdue(const Inputs& in);
+  /// The result so far. Once a quorum has granted the key, this sends the renewals that raise the
+  /// fencing counters and record our start, and the vote is undecided until a quorum has done so.
+  VoteResult evaluate(const Inputs& in);
+
+  /// When the attempt is aborted, given that the run gives up at `give_up_at`.
+  TimePoint deadline(const LeaseContext& context, const HeldKeys& keys, TimePoint give_up_at) const;
+  /// When the result may change without a reply, apart from deadline().
+  TimePoint wakeup(const LeaseContext& context, const Tally& tally) const;
+
+ private:
+  VoteResult agree_on_fence(const Inputs& in);
+  bool waits_for_records(const Inputs& in);
+  bool waits_for_stragglers(const Inputs& in, Duration time);
+
+  std::vector<FencingToken> raise_targets_;  ///< by server: the last counter that was requested
+  TimePoint records_until_ = TimePoint::never();     ///< the end of waits_for_records()
+  TimePoint stragglers_until_ = TimePoint::never();  ///< the end of waits_for_stragglers()
+};
+
+}  // namespace redlock::core
