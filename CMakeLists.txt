@@ -12,7 +12,7 @@ option(CMAKE_POSITION_INDEPENDENT_CODE "Build a position-independent executable"
 option(RR_WERROR "Treat warnings as errors" OFF)
 set(RR_SANITIZE "" CACHE STRING "Sanitizers to build with, such as address,undefined")
 set(RR_HIREDIS_ROOT "${PROJECT_SOURCE_DIR}/build/deps/hiredis" CACHE PATH
-    "Where scripts/hiredis installs hiredis if the distribution's version is too old")
+    "Where scripts/deps/hiredis installs hiredis if the distribution's version is too old")
 
 # A build type would override the optimization level in the caller's flags.
 if(NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CXX_FLAGS MATCHES "(^| )-O")
@@ -84,7 +84,7 @@ if(NOT HIREDIS_FOUND)
     "newer version into ${RR_HIREDIS_ROOT}.")
 endif()
 
-# The copy built by scripts/hiredis is not installed, so it is always linked statically.
+# The copy built by scripts/deps/hiredis is not installed, so it is always linked statically.
 cmake_path(IS_PREFIX RR_HIREDIS_ROOT "${HIREDIS_LINK_LIBRARIES}" private_hiredis)
 if(RR_STATIC OR private_hiredis)
   list(TRANSFORM HIREDIS_LINK_LIBRARIES REPLACE "\\.so$" ".a" OUTPUT_VARIABLE archives)

@@ -131,7 +131,8 @@ target_link_libraries(fuzz PRIVATE nlohmann_json::nlohmann_json)
 target_link_options(fuzz PRIVATE -fsanitize=fuzzer)
 rr_link_first(fuzz ${layers})
 
-# Server-dependent tests also run with each version from scripts/servers except the installed one, e.g. redis-8.cluster.
+# Server-dependent tests also run with each version from scripts/deps/servers except the installed one,
+# e.g. redis-8.cluster.
 execute_process(COMMAND redis-server --version OUTPUT_VARIABLE installed ERROR_QUIET)
 string(REGEX REPLACE "^Redis server v=([0-9]+).*" "redis-\\1" installed "${installed}")
 foreach(server redis-7 redis-8 valkey-8)

@@ -9,7 +9,7 @@ const { existsSync } = require('node:fs');
 const { createRequire } = require('node:module');
 const { setTimeout: sleep } = require('node:timers/promises');
 
-// Installed by scripts/clients.
+// Installed by scripts/deps/clients.
 const load = createRequire(`${__dirname}/../../build/deps/clients/`);
 const Redis = load('ioredis');
 const Redlock = load('redlock');

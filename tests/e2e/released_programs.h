@@ -1,4 +1,4 @@
-// The programs that scripts/released builds.
+// The programs that scripts/deps/released builds.
 #pragma once
 
 #include <string>

@@ -1,5 +1,5 @@
-// Compatibility with the released versions (scripts/released). During a rolling upgrade, different
-// versions share locks, wait queues and kept locks.
+// Compatibility with the released versions (scripts/deps/released). During a rolling upgrade,
+// different versions share locks, wait queues and kept locks.
 #include <doctest/doctest.h>
 
 #include <algorithm>

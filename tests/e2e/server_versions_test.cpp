@@ -1,4 +1,4 @@
-// The ctest tests labeled `servers` are registered only if scripts/servers has unpacked their
+// The ctest tests labeled `servers` are registered only if scripts/deps/servers has unpacked their
 // servers. This test reports their absence as a skip.
 #include <doctest/doctest.h>
 
