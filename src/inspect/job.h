@@ -15,8 +15,8 @@
 #include "inspect/problem.h"
 #include "schedule/expression.h"
 #include "store/history.h"
+#include "store/incident_notices.h"
 #include "store/lock_status.h"
-#include "store/notices.h"
 #include "store/start_details.h"
 
 namespace redlock::inspect {

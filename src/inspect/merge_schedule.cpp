@@ -3,7 +3,7 @@
 //     started early. This includes manual runs.
 //   - The first run of a job covers the times before its own. So does the first after a success,
 //     unless the schedule is known to have been the same since then.
-//   - A pause covers the times until its end; see store/marks.h. It does not cover the time of a
+//   - A pause covers the times until its end; see store::PauseEnd. It does not cover the time of a
 //     failed run, unless a later pause by name has acknowledged the failure.
 //   - A run that holds the lock covers one more time, if it has started before the following one.
 //     A long job thus needs no threshold, and a hung job is overdue one period later. Later runs of

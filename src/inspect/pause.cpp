@@ -21,8 +21,8 @@
 #include "redis/errors.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
-#include "store/marks.h"
 #include "store/pause.h"
+#include "store/schedule_marks.h"
 
 namespace redlock::inspect {
 namespace {

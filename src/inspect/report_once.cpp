@@ -10,7 +10,7 @@
 #include "core/incident.h"
 #include "inspect/exit_client.h"
 #include "store/history.h"
-#include "store/marks.h"
+#include "store/schedule_marks.h"
 
 namespace redlock::inspect {
 namespace {

@@ -6,7 +6,7 @@
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
-#include "store/marks.h"
+#include "store/schedule_marks.h"
 
 namespace redlock::inspect {
 namespace {

@@ -11,8 +11,8 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "core/run.h"
-#include "store/marks.h"
-#include "store/notices.h"
+#include "store/incident_notices.h"
+#include "store/schedule_marks.h"
 
 namespace redlock::report {
 

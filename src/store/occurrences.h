@@ -9,8 +9,8 @@
 #include "core/requests.h"
 #include "redis/errors.h"
 #include "redis/reply.h"
-#include "store/marks.h"
-#include "store/notices.h"
+#include "store/incident_notices.h"
+#include "store/schedule_marks.h"
 #include "store/start_details.h"
 
 namespace redlock::store {

@@ -1,4 +1,4 @@
--- Stores a notice (store/notices.h) in the occurrence record, and selects the run that reports it.
+-- Stores a notice (store/incident_notices.h) in the occurrence record, and selects the run that reports it.
 -- The notices are the starts of the ID '%00notices', which no command line can contain:
 --
 --   cancelled 0.0@REPORTER QUIET_UNTIL CAUSE SUBJECT TIME DETAIL...

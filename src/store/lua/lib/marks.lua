@@ -1,4 +1,4 @@
--- The marks of a job (store/marks.h) are the starts of the ID '%00marks' in its occurrence record,
+-- The marks of a job (store/schedule_marks.h) are the starts of the ID '%00marks' in its occurrence record,
 -- one for each NAME:
 --
 --   cancelled 0.0@NAME FIRST TIME VALUE

@@ -1,4 +1,4 @@
-#include "store/marks.h"
+#include "store/schedule_marks.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "store/notices.h"
+#include "store/incident_notices.h"
 
 #include <fmt/format.h>
 
