@@ -259,7 +259,7 @@ std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& c
 Time paused_until(const Job& job, const JobCopies& copies) {
   std::vector<Time> refused;
   for (const JobCopy& copy : copies) {
-    const std::optional<store::Refusal>& mark = copy.record.marks.paused;
+    const std::optional<store::RefusedRun>& mark = copy.record.marks.paused;
     if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
       refused.push_back(mark->details.due);
   }

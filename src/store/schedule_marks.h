@@ -18,7 +18,7 @@ namespace redlock::store {
 inline constexpr std::string_view kMarksId = "%00marks";
 
 /// A run with --schedule that did not acquire the lock.
-struct Refusal {
+struct RefusedRun {
   /// Of the first run with this schedule that has left this mark, and of the latest.
   std::int64_t first_time = 0;
   std::int64_t time = 0;
@@ -36,9 +36,9 @@ struct PauseEnd {
 struct Marks {
   /// The last run whose occurrence had no start with its schedule: it was blocked or too late, or
   /// was started under another schedule or by version 1.0.0, which stores none.
-  std::optional<Refusal> schedule = {};
+  std::optional<RefusedRun> schedule = {};
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
-  std::optional<Refusal> paused = {};
+  std::optional<RefusedRun> paused = {};
   std::optional<PauseEnd> pause_end = {};
   /// A pause by name has acknowledged the failures that ended until this time.
   std::optional<std::int64_t> acknowledged = {};

@@ -63,7 +63,7 @@ class StoredJob {
     const std::vector<Entry>& starts = starts_of(run.occurrence);
     const auto has_details = [&](const Entry& entry) { return is_same(entry.run->details); };
     if (!is_paused && std::ranges::any_of(starts, has_details)) return false;
-    std::optional<store::Refusal>& mark = is_paused ? marks_.paused : marks_.schedule;
+    std::optional<store::RefusedRun>& mark = is_paused ? marks_.paused : marks_.schedule;
     if (mark && is_same(mark->details)) return true;
     const bool continues = mark && mark->details.schedule == run.details.schedule &&
                            mark->details.zone == run.details.zone;
