@@ -47,7 +47,7 @@ class StartsReader : public client::Pipeline {
       const store::OccurrenceRecord record = store::parse_record(reply, key, id);
       failure = record.error;
       if (failure && denied) failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
-      const auto found = std::ranges::find(record.occurrences, id, &store::Occurrence::id);
+      const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
       if (found != record.occurrences.end()) (is_archive ? archived : recorded) = found->starts;
     });
   }

@@ -30,7 +30,7 @@ Recency recency_of(const core::Start& start, const Job& job) {
 core::Starts counted_starts(const JobCopies& copies, const std::string& id) {
   core::Starts starts;
   for (const JobCopy& copy : copies) {
-    const auto found = std::ranges::find(copy.record.occurrences, id, &store::Occurrence::id);
+    const auto found = std::ranges::find(copy.record.occurrences, id, &store::StoredOccurrence::id);
     if (found != copy.record.occurrences.end()) core::merge(starts, found->starts);
   }
   std::erase_if(starts, std::not_fn(&core::Start::counts));
@@ -44,7 +44,7 @@ std::string current_id(const Job& job, const JobCopies& copies) {
   std::optional<Recency> latest_start;
   for (const JobCopy& copy : copies) {
     bool is_first = true;
-    for (const store::Occurrence& occurrence : copy.record.occurrences) {
+    for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
       const core::Starts starts = counted_starts(copies, occurrence.id);
       for (const core::Start& start : starts) {
         if (is_running(start, job)) return occurrence.id;

@@ -404,7 +404,7 @@ core::Starts recent_starts(const store::OccurrenceRecord& record) {
   core::Starts starts;
   bool has_success = false;
   bool has_schedule = false;
-  for (const store::Occurrence& occurrence : record.occurrences) {
+  for (const store::StoredOccurrence& occurrence : record.occurrences) {
     if (has_success && has_schedule && starts.size() >= kComparedStarts) break;
     for (const core::Start& start : occurrence.starts) {
       has_success = has_success || start.state == core::Start::State::succeeded;

@@ -46,7 +46,7 @@ bool is_consistent(const JobCopy& copy) {
   for (const store::HistoryEntry& run : copy.history.runs) {
     if (!run.took && !holds_lock(copy, run.id)) return false;
   }
-  for (const store::Occurrence& occurrence : copy.record.occurrences) {
+  for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.state == core::Start::State::running && !holds_lock(copy, start.run)) return false;
     }
@@ -57,7 +57,7 @@ bool is_consistent(const JobCopy& copy) {
 
 /// A listing reads many records, so it keeps only the latest run and those that it can show.
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
-  for (const store::Occurrence& occurrence : record.occurrences) {
+  for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (keeps_all || copy.occurrence_ids.empty() || has_run(copy.history, start.run) ||
           holds_lock(copy, start.run))
@@ -171,9 +171,9 @@ class JobReader : public client::Pipeline {
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
       index_occurrences(copy, record, !is_listing_);
       if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record);
-      if (is_listing_) record.occurrences = std::vector<store::Occurrence>();
+      if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
       // A run that has started after step 2 would appear to have died.
-      for (store::Occurrence& occurrence : record.occurrences) {
+      for (store::StoredOccurrence& occurrence : record.occurrences) {
         std::erase_if(occurrence.starts, [&](const core::Start& start) {
           return is_recheck && start.state == core::Start::State::running &&
                  !holds_lock(copy, start.run) && copy.record.id_of_run(start.run).empty();
@@ -195,10 +195,11 @@ class JobReader : public client::Pipeline {
       copy.record.error = archive.error;
       if (archive.error && !archive.is_invalid)
         set_read_failure(copy.detail_failure, key, "occurrence record", reply);
-      const auto archived = std::ranges::find(archive.occurrences, id, &store::Occurrence::id);
+      const auto archived =
+          std::ranges::find(archive.occurrences, id, &store::StoredOccurrence::id);
       if (archived == archive.occurrences.end()) return;
-      std::vector<store::Occurrence>& known = copy.record.occurrences;
-      const auto recent = std::ranges::find(known, id, &store::Occurrence::id);
+      std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
+      const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
       if (recent == known.end()) return known.push_back(*archived);
       // A start without a result may have been added since the record and the lock were read.
       core::Starts ended = archived->starts;

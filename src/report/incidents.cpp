@@ -316,7 +316,7 @@ std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verd
 }
 
 std::optional<Incident> IncidentFinder::eviction() const {
-  const std::optional<store::Occurrence> evicted =
+  const std::optional<store::StoredOccurrence> evicted =
       store::parse_occurrence(std::string_view(evicted_).substr(0, evicted_.find('\n')));
   const auto in_use = [&evicted](const core::Start& start) {
     return start.counts() && is_in_use(evicted->id, start);

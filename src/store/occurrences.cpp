@@ -103,14 +103,14 @@ std::optional<core::Starts> parse_starts(std::string_view text) {
   return starts;
 }
 
-std::optional<Occurrence> parse_occurrence(std::string_view line) {
+std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
   const std::string_view encoded = line.substr(0, line.find('\t'));
   std::string id = percent_decode(encoded);
   std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
   // Runs match no other spelling of an ID.
   if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
     return std::nullopt;
-  return Occurrence{std::move(id), std::move(*starts)};
+  return StoredOccurrence{std::move(id), std::move(*starts)};
 }
 
 std::string invalid_record_text(std::string_view key) {
@@ -119,7 +119,7 @@ std::string invalid_record_text(std::string_view key) {
 }
 
 std::string OccurrenceRecord::id_of_run(std::string_view run) const {
-  for (const Occurrence& occurrence : occurrences) {
+  for (const StoredOccurrence& occurrence : occurrences) {
     for (const core::Start& start : occurrence.starts) {
       if (start.run == run) return occurrence.id;
     }
@@ -148,7 +148,7 @@ OccurrenceRecord parse_record(const redis::Reply& reply, std::string_view key,
       record.notices = parse_notices(line.substr(encoded.size()));
     } else if (encoded == kMarksId) {
       record.marks = parse_marks(line.substr(encoded.size()));
-    } else if (std::optional<Occurrence> occurrence = parse_occurrence(line)) {
+    } else if (std::optional<StoredOccurrence> occurrence = parse_occurrence(line)) {
       record.occurrences.push_back(std::move(*occurrence));
     } else if (id.empty() || encode_occurrence(id) == encoded) {
       return invalid_record(key);

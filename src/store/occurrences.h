@@ -32,19 +32,19 @@ std::optional<core::Starts> parse_starts(std::string_view text);
 /// The error message for the record or archive `key` if it is unreadable.
 std::string invalid_record_text(std::string_view key);
 
-struct Occurrence {
+struct StoredOccurrence {
   /// Decoded and not sanitized; never empty.
   std::string id;
   core::Starts starts;
 };
 
 /// Parses one line of a record; nullopt if it is malformed or has no starts.
-std::optional<Occurrence> parse_occurrence(std::string_view line);
+std::optional<StoredOccurrence> parse_occurrence(std::string_view line);
 
 /// The record of a lock on one server.
 struct OccurrenceRecord {
   /// The last updated first. Empty if the key does not exist, or after an error.
-  std::vector<Occurrence> occurrences = {};
+  std::vector<StoredOccurrence> occurrences = {};
   /// The latest first.
   std::vector<Notice> notices = {};
   Marks marks = {};

@@ -450,7 +450,7 @@ class Sequence {
     if (once_) compare_record();
   }
 
-  std::vector<store::Occurrence> read_occurrences(const std::string& key) {
+  std::vector<store::StoredOccurrence> read_occurrences(const std::string& key) {
     const store::OccurrenceRecord record =
         store::parse_record(evaluate(store::record_command(key)), key);
     REQUIRE(!record.error);
@@ -463,15 +463,15 @@ class Sequence {
     const auto real = server_.get(key);
     REQUIRE((record.entries.empty() && record.notices.empty()) == !real);
     if (!real) return;
-    const std::vector<store::Occurrence> recent = read_occurrences(key);
+    const std::vector<store::StoredOccurrence> recent = read_occurrences(key);
     REQUIRE(recent.size() <= record.entries.size());
     std::size_t index = 0;
     for (const auto& [id, starts] : record.entries) {
       // The record has the latest IDs in order. The others are only in their archives.
-      const std::vector<store::Occurrence> candidates =
+      const std::vector<store::StoredOccurrence> candidates =
           index < recent.size() ? std::vector{recent[index++]}
                                 : read_occurrences(store::archive_key(identity_.key, id));
-      const auto stored = std::ranges::find(candidates, id, &store::Occurrence::id);
+      const auto stored = std::ranges::find(candidates, id, &store::StoredOccurrence::id);
       REQUIRE(stored != candidates.end());
       REQUIRE(format_starts(starts) == format_starts(stored->starts));
     }

@@ -61,7 +61,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
   if (!history) copy.detail_failure = redis::failed("invalid history");
   copy.record = record;
   copy.starts = inspect::recent_starts(record);
-  for (const store::Occurrence& occurrence : record.occurrences) {
+  for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts)
       copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
   }
@@ -98,7 +98,7 @@ void check_lock(const Job& job, const JobCopies& copies) {
 /// Whether a server has a start for the occurrence `id` that has succeeded.
 bool has_success(const JobCopies& copies, const std::string& id) {
   return std::ranges::any_of(copies, [&id](const JobCopy& copy) {
-    return std::ranges::any_of(copy.record.occurrences, [&id](const store::Occurrence& each) {
+    return std::ranges::any_of(copy.record.occurrences, [&id](const store::StoredOccurrence& each) {
       return each.id == id && core::find_success(each.starts) != nullptr;
     });
   });

@@ -16,7 +16,7 @@ std::string token_of_run(char run) {
   return std::string(32, run) + ".1@" + run + ":7:" + run;
 }
 
-store::Occurrence one_start(const std::string& id, const std::string& state, char run) {
+store::StoredOccurrence one_start(const std::string& id, const std::string& state, char run) {
   return {id, store::parse_starts("\t" + state + " " + token_of_run(run)).value()};
 }
 
@@ -105,7 +105,7 @@ TEST_CASE("the history orders the starts, not the clocks of their hosts") {
   SUBCASE("of different occurrences") {
     id = "v2";
     for (const std::size_t i : {0U, 1U}) {
-      std::vector<store::Occurrence>& known = copies[i].record.occurrences;
+      std::vector<store::StoredOccurrence>& known = copies[i].record.occurrences;
       known.insert(known.begin(), one_start(id, "failure:2", '2'));
     }
   }

@@ -101,7 +101,7 @@ class StoredJob {
     if (!has_record(now)) return copy;
     store::OccurrenceRecord record{.marks = marks_};
     for (const Line& line : lines_) {
-      store::Occurrence& occurrence = record.occurrences.emplace_back();
+      store::StoredOccurrence& occurrence = record.occurrences.emplace_back();
       occurrence.id = line.id;
       for (const Entry& entry : line.starts) occurrence.starts.push_back(entry.start());
     }
