@@ -16,10 +16,10 @@
 namespace redlock::store {
 namespace {
 
-/// In place of the value of a success. Older versions read it as no value.
+/// Precedes the forwarded signal of a success, as in `success:signal=15`.
 constexpr std::string_view kSignalMark = "signal=";
 
-/// In place of the user of a note, whose text then names who has used --break.
+/// A note with this user names who has used --break, as in `[break: alice@web-03]`.
 constexpr std::string_view kBreakMark = "break";
 constexpr std::size_t kMaxBrokenByBytes = 80;
 

@@ -1,4 +1,4 @@
-// The run history that a server stores for a lock. store/lua/lib/history.lua defines the format.
+// The run history that a server stores for a lock; see "History" in store/README.md.
 #pragma once
 
 #include <cstdint>

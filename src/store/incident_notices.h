@@ -1,5 +1,5 @@
-// A notice is an incident that many runs observe, but only one should report. The occurrence record
-// stores the latest 20; lua/add_notice.lua defines the format.
+// A notice is the stored form of an incident, which many runs observe but only one should report.
+// See "Occurrence record" in store/README.md.
 #pragma once
 
 #include <cstdint>

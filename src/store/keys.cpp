@@ -13,8 +13,6 @@ namespace {
 
 constexpr std::string_view kFenceSuffix = ":fence";
 constexpr std::string_view kWaitersSuffix = ":waiters";
-/// The keys of histories, occurrence records and pauses end in "}:fence", so that older versions do
-/// not list them as locks, and ACL patterns for the fencing counters cover them.
 constexpr std::string_view kOccurrenceOpen = ":once{";
 constexpr std::string_view kArchiveMark = ":archive/";
 constexpr std::string_view kPauseOpen = ":pause{";

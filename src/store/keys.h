@@ -1,4 +1,4 @@
-// The names of a lock's keys and channels. They must stay compatible with the released versions.
+// The names of a lock's keys and channels. store/README.md explains their forms.
 #pragma once
 
 #include <cstdint>
@@ -48,33 +48,27 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key);
 /// The keys of all slots, each an independent lock; only `key` itself if `count` is 1.
 std::vector<LockKey> slot_keys(const LockKey& key, std::uint32_t count, bool same_hash_slot);
 
-/// The key of the fencing counter. It shares the hash slot of `key` if fits_cluster(key).
+// The auxiliary keys of the lock `key`. They share its hash slot if fits_cluster(key).
 std::string fence_key(const LockKey& key);
-/// The key of the wait queue, with the same hash slot as the fencing counter.
 std::string waiters_key(const LockKey& key);
+std::string occurrence_key(const LockKey& key);
+std::string pause_key(const LockKey& key);
 /// Where the history of a lock is stored. A run uses the first that the server accepts; readers
 /// merge both keys.
 enum class HistoryKey {
-  standard,  ///< {KEY}:history{}:fence, shared with all versions that keep a history
-  tagged,    ///< {KEY}:history{KEY}:fence, for servers that hash the last braces (Redis Enterprise)
+  standard,  ///< shared with all versions that keep a history
+  tagged,    ///< for servers that hash the last braces (Redis Enterprise)
   none,      ///< no history is kept
 };
 /// The history key for `key`, which has no slot suffix. `which` must not be `none`.
 std::string history_key(const LockKey& key, HistoryKey which = HistoryKey::standard);
-/// The key of the occurrence record, {KEY}:once{KEY}:fence. It has the hash slot of `key` whether a
-/// server hashes the first or the last braces.
-std::string occurrence_key(const LockKey& key);
-/// The number of archives of an occurrence record; see lua/lib/occurrence.lua.
 inline constexpr std::uint32_t kArchives = 128;
-/// The key of an archive, counted from 0: {KEY}:archive/N:once{KEY}:fence. It has the form of an
-/// occurrence record, so that ACL patterns cover it and version 1.0.0 does not list it as a job.
+/// The key of an archive of the occurrence record. `number` is counted from 0.
 std::string archive_key(const LockKey& key, std::uint32_t number);
 /// The key of the archive that stores the occurrence `id`.
 std::string archive_key(const LockKey& key, std::string_view id);
 /// A hash of `text` for stored names. It must not change between versions.
 std::uint64_t stable_hash(std::string_view text);
-/// The key of the pause, {KEY}:pause{KEY}:fence, with the same hash slot as the occurrence record.
-std::string pause_key(const LockKey& key);
 /// The inverse of fence_key(), history_key(), occurrence_key(), archive_key() and pause_key();
 /// nullopt if `key` has another form, or its lock is not under `prefix`.
 std::optional<LockKey> lock_of_auxiliary_key(std::string_view key, std::string_view prefix = {});

@@ -97,7 +97,7 @@ std::optional<core::Starts> parse_starts(std::string_view text) {
   while (!text.empty()) {
     std::optional<core::Start> start = parse_start(take_field(text, "\t"));
     if (!start) return std::nullopt;
-    // The run ID 0 marks an extension of the format; see lua/lib/record.lua.
+    // Skips `cancelled 0.0@...`, which extends the format and is not the start of a run.
     if (start->run != "0") starts.push_back(std::move(*start));
   }
   return starts;

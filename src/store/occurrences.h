@@ -1,4 +1,4 @@
-// The text of an occurrence record. store/lua/lib/record.lua defines the format.
+// Parses and formats the occurrence record; see "Occurrence record" in store/README.md.
 #pragma once
 
 #include <optional>

@@ -1,7 +1,4 @@
-// The pause of a job (--pause): the string "paused by ORIGIN" in pause_key(), which expires when
-// the pause ends. A copy occupies the lock key if that was free, so that the pause also applies to
-// older versions and to users without permission for the pause key.
-// A job can also have a pause for each glob that has matched it; see lua/set_glob_pause.lua.
+// Commands that set and end the pause of a job (--pause); see "Pause" in store/README.md.
 #pragma once
 
 #include <cstdint>

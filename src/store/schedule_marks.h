@@ -1,6 +1,5 @@
-// Marks are facts about a job that no start records; most of them affect its due time. They are
-// stored in the occurrence record; lua/lib/marks.lua defines the format. Times are in seconds since
-// the epoch, by the writer's clock.
+// Marks are facts about a job that no start records; most of them affect its due time. Times are in
+// seconds since the epoch. See "Occurrence record" in store/README.md.
 #pragma once
 
 #include <cstdint>

@@ -5,9 +5,7 @@
 //   - No shebang line: with one, a server that is out of memory rejects even renewals and releases.
 //   - Tair's proxy rejects a script that contains PUBLISH or a key other than a literal KEYS[n].
 //     Slots and notifications therefore have separate scripts.
-//   - Servers embed Lua 5.1, Lua 5.4 or gopher-lua, which convert strings and numbers differently.
-//     Convert explicitly: tonumber() for arithmetic, math and %f, and '%.0f' for a computed number.
-//   - Stored values and notifications must remain compatible with released versions.
+// src/README.md has the rules for portable Lua, and store/README.md the stored formats.
 #pragma once
 
 #include <cstdint>

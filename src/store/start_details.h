@@ -10,8 +10,7 @@
 
 namespace redlock::store {
 
-/// What an occurrence record stores with a start. Version 1.0.0 stores none of it, and neither does
-/// an archive. Times are in seconds since the epoch.
+/// All of it is absent in an archive and from version 1.0.0. Times are in seconds since the epoch.
 struct StartDetails {
   /// schedule::canonical_text() and schedule::zone_name(); empty without --schedule, or if unknown.
   std::string schedule = {};

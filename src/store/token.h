@@ -27,13 +27,10 @@ struct Holder {
   std::string note = {};
 };
 
-/// A host name as it is stored. The kernel accepts any bytes, so it is made printable, and '[',
-/// which would start a note, is escaped in the same way.
+/// A host name as it is stored: printable, and with '[' escaped, which would start a note.
 std::string stored_host(std::string_view host);
-/// `HOST:PID:SINCE`, or `HOST [USER: NOTE]:PID:SINCE`, in which older versions read the note as
-/// part of the host name.
+/// The ORIGIN part of a token; see store/README.md.
 std::string format_origin(const Holder& holder);
-/// The token `RUNID.ATTEMPT@ORIGIN`.
 Token make_token(std::string_view run_id, core::Attempt attempt, const Holder& holder);
 
 /// Removes the user and the note from a token.

@@ -1,8 +1,4 @@
--- Stores a notice (store/incident_notices.h) in the occurrence record, and selects the run that reports it.
--- The notices are the starts of the ID '%00notices', which no command line can contain:
---
---   cancelled 0.0@REPORTER QUIET_UNTIL CAUSE SUBJECT TIME DETAIL...
---
+-- Stores a notice (see store/README.md) in the record, and selects the run that reports it.
 -- Returns an error, {INVALID_RECORD} or {OK, REPORTER}. REPORTER is a run ID, or '-' for nobody.
 --#include lib/common.lua
 --#include lib/record.lua

@@ -1,14 +1,4 @@
--- Stores or ends the pause of a glob, and keeps the other pauses in the key. The key expires with
--- the pause that ends last. While that of a glob is in force, the value is:
---
---   PAUSE, of the pause that ends last, with zeros before its SINCE to fill MAX_HOLDER_BYTES
---   END GLOB PAUSE, one line for each pause, the last to end first
---
--- The other scripts of all versions return only the first MAX_HOLDER_BYTES, which are a PAUSE.
--- A value without lines is a pause by name; in a line, that has an empty GLOB. END is in ms since
--- the epoch. If the key expires, only the differences between the ENDs count, so no clock matters.
--- A pause that has ended keeps its line, with END 0, so that ending it again affects no other.
---
+-- Stores or ends the pause of a glob, and keeps the other pauses; see "Pause" in store/README.md.
 -- Returns an error, {HELD} if the key holds anything else, or {CODE, PTTL, GLOB, PAUSE} with the
 -- pause that now ends last. These three are omitted if none is left. CODE is OK if a pause was
 -- stored or ended, otherwise NOT_FOUND.

@@ -1,19 +1,5 @@
--- The run history of a lock is one string: a header, then COUNT entries, last updated first.
---
---   CLOCK FENCE SUCCESS COUNT
---   ID AT DURATION OUTCOME HOST:PID:SINCE
---
--- CLOCK is the time of the last update in ms since the history was created; SUCCESS (the last
--- successful run) and AT are on the same scale. Every update resets the key's TTL, so PTTL gives
--- the elapsed time without the permission for TIME and without any client's clock. FENCE is the
--- largest recorded fencing token. ID is a prefix of the run ID, then .ATTEMPT, then #SLOT if the
--- lock has slots. DURATION is '-' and AT is the start until the run records its end. --break
--- inserts ' [break: USER@HOST]' after HOST, where version 1.0.0 expects a note and ignores it.
---
--- The last failure that was displaced is kept as an additional last entry, with ATTEMPT 0. Older
--- versions treat it as the oldest run.
---
--- Creating long strings dominates the run time, so the entries are not split into a table.
+-- Updates the run history; see "History" in store/README.md. Creating long strings dominates the
+-- run time, so the entries are not split into a table.
 --#include lib/common.lua
 
 -- Every script that includes this file takes these two arguments.

@@ -1,9 +1,4 @@
--- The marks of a job (store/schedule_marks.h) are the starts of the ID '%00marks' in its occurrence record,
--- one for each NAME:
---
---   cancelled 0.0@NAME FIRST TIME VALUE
---
--- FIRST is the TIME since which VALUE has been the same up to ';due=', that is, for one schedule.
+-- Updates the marks in an occurrence record; see "Occurrence record" in store/README.md.
 --#include lib/common.lua
 --#include lib/record.lua
 

@@ -1,4 +1,3 @@
--- A notification is the number of turns to wait before trying to acquire, followed by SLOT.
 --#include lib/common.lua
 --#include lib/history.lua
 --#include lib/release.lua

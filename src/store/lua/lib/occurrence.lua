@@ -1,8 +1,4 @@
--- Reads and writes the starts of one occurrence; see record.lua for the layout.
---
--- The record has the latest occurrences. Each is also written to one of 128 archives, which the
--- client selects by a hash of the ID. A request thus handles two strings of bounded size, however
--- many IDs are stored, and needs no command other than GET, SET and PEXPIRE.
+-- Reads and writes the starts of one occurrence, in the record and in its archive.
 --#include lib/common.lua
 --#include lib/record.lua
 
@@ -99,7 +95,6 @@ local function record_start(stored)
   if stored.archive then
     recent, rest = make_room(stored.archive, MAX_ARCHIVED)
     if rest ~= '' then evicted = rest end
-    -- The details would double the size.
     local line = OCCURRENCE .. stored.starts:gsub(' %[%a[^\t]*%]', '') .. '\n'
     local reply = redis.pcall('SET', ARCHIVE_KEY, header .. line .. recent, 'PX', RECORD_TTL_MS)
     if is_error(reply) then return reply end

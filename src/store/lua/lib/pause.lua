@@ -1,7 +1,7 @@
 -- More than the pauses of 16 globs can take; see ../set_glob_pause.lua.
 local MAX_PAUSE_BYTES = 131072
 
--- Whether `reply`, a result of redis.pcall('GET', ...), is a pause; see store/pause.h.
+-- Whether `reply`, a result of redis.pcall('GET', ...), is a pause; see store/README.md.
 local function is_pause(reply)
   return type(reply) == 'string' and #reply <= MAX_PAUSE_BYTES
     and reply:find('^paused by%s.+:%d+:%d+$')

@@ -1,5 +1,3 @@
--- The wait queue is a sorted set of run IDs. Scores are assigned in order of arrival and start at
--- the fencing counter, which makes them nearly equal on all servers.
 --#include lib/common.lua
 
 local LOCK_KEY = KEYS[1]

@@ -1,0 +1,261 @@
+// The examples in src/store/README.md, as the program names and parses them.
+#include <doctest/doctest.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "store/history.h"
+#include "store/keys.h"
+#include "store/lock_status.h"
+#include "store/occurrences.h"
+#include "store/pause.h"
+#include "support/document.h"
+#include "support/markdown.h"
+
+TEST_SUITE_BEGIN("store.readme");
+
+namespace redlock::store::readme {
+namespace {
+
+struct Example {
+  std::string key;
+  /// Ends with a newline, which only a history, a record and an archive really have.
+  std::string text;
+
+  std::string without_newline() const { return text.substr(0, text.size() - 1); }
+};
+
+/// Replaces the README's notation for tabs and for padding by the stored bytes.
+std::string stored_bytes(std::string text) {
+  constexpr std::string_view kTab = "\n\\t";
+  for (std::size_t at = 0; (at = text.find(kTab, at)) != std::string::npos;) {
+    text.replace(at, kTab.size(), "\t");
+  }
+  constexpr std::string_view kZeros = " zeros>";
+  if (const std::size_t end = text.find(kZeros); end != std::string::npos) {
+    const std::size_t begin = text.rfind('<', end);
+    const std::size_t count = std::stoul(text.substr(begin + 1));
+    text.replace(begin, end + kZeros.size() - begin, count, '0');
+  }
+  return text;
+}
+
+/// Every code block of the README, in order.
+std::vector<Example> read_examples() {
+  std::vector<Example> examples;
+  for (const auto& section : test::markdown_sections(test::source_text("src/store/README.md"))) {
+    for (std::string_view block : section.code_blocks) {
+      const std::string key(take_field(block, "\n"));
+      while (block.ends_with('\n')) block.remove_suffix(1);
+      examples.push_back({key, stored_bytes(std::string(block) + '\n')});
+    }
+  }
+  return examples;
+}
+
+redis::Reply text_reply(std::string text) {
+  return {.kind = redis::Reply::Kind::text, .text = std::move(text)};
+}
+
+redis::Reply integer_reply(std::int64_t value) {
+  return {.kind = redis::Reply::Kind::integer, .integer = value};
+}
+
+redis::Reply array_reply(std::vector<redis::Reply> elements) {
+  return {.kind = redis::Reply::Kind::array, .elements = std::move(elements)};
+}
+
+/// The reply of read_history.lua for a key that has just been written.
+redis::Reply read_reply(const Example& example) {
+  return array_reply({text_reply(example.text), integer_reply(kHistoryTtl.ms())});
+}
+
+/// Parses the reply of status.lua, which truncates the value of the lock key.
+LockStatus status_of(const std::string& value, const std::string& counter = "0") {
+  const std::optional<LockStatus> status = parse_lock_status(
+      array_reply({integer_reply(1000), text_reply(value.substr(0, kMaxHolderBytes)),
+                   text_reply(counter), integer_reply(0)}));
+  REQUIRE(status);
+  return *status;
+}
+
+LockKey job_key() {
+  return make_lock_key("lock:", LockName("backup")).value();
+}
+
+constexpr std::string_view kOccurrenceId = "2026-12-27T01:30";
+
+void check_token(const Example& example) {
+  CHECK(example.key == job_key().get());
+  const std::optional<Holder> holder = parse_holder(example.without_newline());
+  REQUIRE(holder);
+  CHECK(holder->host == "web-01");
+  CHECK(holder->user == "alice");
+  CHECK(holder->note == "restore test");
+  CHECK(holder->pid == 32165);
+  CHECK(holder->since == 1798331868);
+  CHECK_FALSE(holder->finished);
+  CHECK(make_token("a43883113496fc6a362fdd75d5ab699d", core::Attempt(1), *holder).get() ==
+        example.without_newline());
+}
+
+void check_counter(const Example& example) {
+  CHECK(example.key == fence_key(job_key()));
+  CHECK(status_of("", example.without_newline()).fence == 1798331868674);
+}
+
+/// Only the scripts read the queue. A release turns a member into a reservation.
+void check_queue(const Example& example) {
+  CHECK(example.key == waiters_key(job_key()));
+  std::string_view entry = example.text;
+  CHECK(is_reservation(std::string(take_field(entry, " ")) + ".0"));
+  CHECK(entry == "1798331868674\n");
+}
+
+void check_history(const Example& example) {
+  CHECK(example.key == history_key(job_key()));
+  const std::optional<History> history = parse_history(read_reply(example));
+  REQUIRE(history);
+  CHECK(history->age.ms() == 3317);
+  CHECK(history->fence == 1798331868674);
+  CHECK(history->success_age.value().ms() == 3317 - 3253);
+  REQUIRE(history->runs.size() == 3);
+  CHECK(history->runs[0].state == RunState::running);
+  CHECK_FALSE(history->runs[0].took);
+  CHECK(history->runs[1].state == RunState::success);
+  CHECK(history->runs[1].origin.host == "web-02");
+  const HistoryEntry& failure = history->runs[2];
+  CHECK(failure.id == "ba512e56");
+  CHECK(failure.state == RunState::failure);
+  CHECK(failure.value == 3);
+  CHECK(failure.age.ms() == 3317 - 1229);
+  CHECK(failure.took.value().ms() == 1226);
+}
+
+/// Checks the occurrence that the record and the archive share.
+OccurrenceRecord checked_record(const Example& example) {
+  OccurrenceRecord record = parse_record(read_reply(example), example.key);
+  REQUIRE_FALSE(record.error);
+  REQUIRE(record.occurrences.size() == 1);
+  CHECK(record.occurrences[0].id == kOccurrenceId);
+  const core::Starts& starts = record.occurrences[0].starts;
+  REQUIRE(starts.size() == 2);
+  CHECK(starts[0].state == core::Start::State::succeeded);
+  CHECK(starts[0].run == "fc0edac6820694dbe8d7f0652ca078fc");
+  CHECK(starts[1].state == core::Start::State::failed);
+  CHECK(starts[1].value == 3);
+  CHECK(entry_of(starts[1]).origin.host == "web-01");
+  return record;
+}
+
+void check_marks(const Marks& marks) {
+  CHECK(marks.pause_end.value().time == 1798331873);
+  CHECK(marks.pause_end.value().end == 1798360673);
+  CHECK(marks.paused.value().time == 1798331873);
+  CHECK(marks.paused.value().details.schedule == "30 1 * * *");
+  CHECK(marks.acknowledged == 1798331872);
+  CHECK(marks.schedule.value().first_time == 1798331868);
+  CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
+}
+
+/// This mark is parsed from the reply of set_mark.lua, which is its VALUE.
+void check_repeated_start(std::string_view text) {
+  const std::size_t at = text.find("@repeated ");
+  REQUIRE(at != std::string_view::npos);
+  text.remove_prefix(at);
+  for (int field = 0; field < 3; ++field) take_field(text, " ");
+  const std::optional<RepeatedStart> repeat = parse_replaced_repeat(
+      array_reply({integer_reply(1), text_reply(std::string(take_field(text, "\t\n")))}));
+  REQUIRE(repeat);
+  CHECK(repeat->occurrence == kOccurrenceId);
+  CHECK(repeat->next_due == 1798417800);
+}
+
+void check_notice(const Notice& notice) {
+  CHECK(notice.kind == Notice::Kind::other_schedule);
+  CHECK(notice.cause == "schedule:1d2f69ec61f777ed");
+  CHECK(notice.subject == kOccurrenceId);
+  CHECK(notice.time == 1798331868);
+  CHECK(notice.host == "web-03");
+  CHECK(notice.detail == "30 1 * * *");
+}
+
+void check_record(const Example& example) {
+  CHECK(example.key == occurrence_key(job_key()));
+  const OccurrenceRecord record = checked_record(example);
+  const StartDetails details = details_of(record.occurrences[0].starts[0]);
+  CHECK(details.schedule == "30 1 * * *");
+  CHECK(details.zone == "Europe/Berlin");
+  CHECK(details.due == 1798331400);
+  CHECK(details.next_due == 1798417800);
+  CHECK(details.clock_offset == 0);
+  CHECK(details.took_ms == 2003);
+  check_marks(record.marks);
+  check_repeated_start(example.text);
+  REQUIRE(record.notices.size() == 1);
+  check_notice(record.notices[0]);
+}
+
+void check_archive(const Example& example) {
+  CHECK(example.key == archive_key(job_key(), kOccurrenceId));
+  const OccurrenceRecord archive = checked_record(example);
+  CHECK(details_of(archive.occurrences[0].starts[0]).schedule.empty());
+}
+
+void check_pause_by_name(const Example& example) {
+  CHECK(example.key == job_key().get());
+  const LockStatus status = status_of(example.without_newline());
+  CHECK_FALSE(status.exists);
+  REQUIRE(status.pause);
+  CHECK(status.pause->origin.host == "web-03");
+  CHECK(status.pause->origin.user == "alice");
+  CHECK(status.pause->origin.note == "upgrade");
+}
+
+/// Only set_glob_pause.lua splits the further lines. It returns the PAUSE of one of them.
+void check_pause_by_glob(const Example& example) {
+  CHECK(example.key == pause_key(job_key()));
+  const LockStatus status = status_of(example.without_newline());
+  REQUIRE(status.pause);
+  CHECK(status.pause->origin.note == "freeze");
+  CHECK(status.pause->origin.since == 1798331873);
+
+  std::string_view lines = example.text;
+  CHECK(take_field(lines, "\n").size() == kMaxHolderBytes);
+  for (const auto& [glob, note] : {std::pair("b*", "freeze"), {"", "upgrade"}}) {
+    CHECK(parse_integer<std::int64_t>(take_field(lines, " ")));
+    CHECK(std::string(take_field(lines, " ")) == glob);
+    CHECK(parse_pause(take_field(lines, "\n")).value().note == note);
+  }
+  CHECK(lines.empty());
+}
+
+TEST_CASE("each example has the documented key and meaning") {
+  // In the order of the README. A new example needs a check here.
+  const std::vector checks{check_token,  check_counter, check_queue,         check_history,
+                           check_record, check_archive, check_pause_by_name, check_pause_by_glob};
+  const std::vector<Example> examples = read_examples();
+  REQUIRE(examples.size() == checks.size());
+  for (std::size_t i = 0; i < checks.size(); ++i) {
+    CAPTURE(examples[i].key);
+    checks[i](examples[i]);
+  }
+}
+
+TEST_CASE("the key names in the text are those of the program") {
+  const std::string text = test::source_text("src/store/README.md");
+  const LockKey key("KEY");
+  for (const std::string& name : {history_key(key, HistoryKey::tagged), pause_key(key),
+                                  notification_channel(key) + "RUNID"}) {
+    CAPTURE(name);
+    CHECK(text.find('`' + name + '`') != std::string::npos);
+  }
+}
+
+}  // namespace
+}  // namespace redlock::store::readme
