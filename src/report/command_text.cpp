@@ -133,7 +133,7 @@ std::string unkillable_hint(const std::vector<pid_t>& pids) {
 }
 
 std::string exec_error_text(const std::string& command, int error, const LockName& name) {
-  // The value could be a password.
+  // Hides the value of an assignment, which could be a password.
   const std::string shown = is_assignment(command) ? command.substr(0, command.find('=')) + "=..."
                                                    : redis::redact_url_passwords(command);
   const std::string text = fmt::format("cannot run '{}': {}", shown, exec_reason(error, command));

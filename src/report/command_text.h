@@ -14,10 +14,8 @@ namespace redlock::report {
 /// `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
 std::string list_processes(const std::vector<pid_t>& pids);
 
-/// Describes what `policy` does with leftover processes.
 const char* leftover_action_text(core::Leftover policy);
 
-/// The remedy for processes that survived SIGKILL.
 std::string unkillable_hint(const std::vector<pid_t>& pids);
 
 /// The message for an exec that failed with the errno `error`. If `name` is itself a program, it

@@ -12,7 +12,6 @@ namespace redlock::report {
 const char* name_of(core::RequestKind kind);
 const char* name_of(core::ReplyCode reply_code);
 
-/// `a, b, c`.
 std::string comma_separated(const std::vector<std::string>& parts);
 
 /// Removes a trailing period, so that a server's error text can be embedded in a message.

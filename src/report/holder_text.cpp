@@ -68,8 +68,8 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
                          holder->user.empty() ? "" : " (user " + holder->user + ")",
                          local_time(holder->since), format_duration(left), note);
     }
-    const Duration age = Duration::seconds(std::max<std::int64_t>(
-        os::wall_ms() / 1000 - std::clamp<std::int64_t>(holder->since, 0, 1LL << 40), 0));
+    const std::int64_t since = std::clamp<std::int64_t>(holder->since, 0, 1LL << 40);
+    const Duration age = Duration::seconds(std::max<std::int64_t>(os::wall_ms() / 1000 - since, 0));
     text = fmt::format("held by {} (pid {}) for {}", user_and_host(*holder), holder->pid,
                        age > Duration() ? format_duration(age) : "less than 1s");
   }
@@ -93,8 +93,8 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
   const Duration left = holder.remaining.is_infinite()
                             ? holder.remaining
                             : std::max(report->received_at + holder.remaining - now, Duration());
-  // The key is named only if it has no TTL. The report is then about the requested slot, because
-  // any other slot replaces that one only if it expires earlier.
+  // The text names the key only if it has no TTL. `report->slot` is then the right slot, because a
+  // report describes the holder of another slot only if that one expires earlier.
   const std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
                                        slot_keys.at(report->slot));
   return slots == 1 || holder.is_pause

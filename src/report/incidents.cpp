@@ -28,7 +28,6 @@ namespace {
 using Kind = store::Notice::Kind;
 
 constexpr std::int64_t kHour = 3600;
-/// A --once-for ID that is deleted within this many seconds may still be in use.
 constexpr std::int64_t kRecentAge = 24 * kHour;
 /// How long a repeated start is remembered after its occurrence. This covers a monthly pattern.
 constexpr std::int64_t kRepeatMemory = kHour * 24 * 35;
@@ -51,7 +50,8 @@ bool is_skipped(const core::Verdict& verdict) {
          verdict.ending == core::Ending::exhausted || verdict.ending == core::Ending::late;
 }
 
-/// A scheduled time is in use until the next one is due.
+/// Whether runs may still request `id`. A scheduled time is in use until the next one is due, and a
+/// --once-for ID for kRecentAge seconds after its start.
 bool is_in_use(const std::string& id, const core::Start& start) {
   const std::int64_t next_due = store::details_of(start).next_due;
   if (next_due != 0) return wall_seconds() < next_due;
@@ -69,8 +69,8 @@ void ClockCheck::on_request(const core::Send& send, std::int64_t now) {
 void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
   const core::Outcome& outcome = reply.outcome;
   if (!outcome.starts) return;
-  // The server has executed the request at some time in this interval. The time that gives the
-  // smallest offset is assumed, so that a delay is not mistaken for a wrong clock.
+  // The request was executed between `sent` and `now`. Assumes the time that gives the smallest
+  // offset, so that a delayed reply is not mistaken for a wrong clock.
   const std::int64_t sent = std::min(sent_[reply.server.get()], now);
   if (const std::optional<std::int64_t> time = outcome.server_time)
     offsets_[reply.server.get()] = std::clamp(*time, sent, now) - *time;
@@ -78,8 +78,9 @@ void ClockCheck::on_reply(const core::ServerReply& reply, std::int64_t now) {
   const std::optional<core::PastRun>& run = outcome.previous_run;
   const std::optional<store::Holder> origin = run ? store::parse_origin(run->origin) : std::nullopt;
   if (!origin || run->unfinished) return;
-  const std::int64_t time = std::min<std::int64_t>(origin->since, 1LL << 40) + run->age.ms() / 1000;
-  const std::int64_t offset = time - std::clamp(time, sent, now);
+  const std::int64_t started = std::min<std::int64_t>(origin->since, 1LL << 40);
+  const std::int64_t peer_now = started + run->age.ms() / 1000;
+  const std::int64_t offset = peer_now - std::clamp(peer_now, sent, now);
   if (!peer_ || std::abs(offset) < std::abs(peer_->offset)) peer_ = {*run, offset};
 }
 
@@ -100,7 +101,8 @@ bool is_recurring(const config::OccurrenceConfig& occurrence,
 bool drops_occurrence(const config::LockConfig& lock, const core::Lease& lease,
                       const core::Verdict& verdict) {
   if (!core::is_dropped(lease, verdict) || !lease.last_held()) return false;
-  // While a fleet moves from --once-per to --schedule, some hosts run it without the occurrence.
+  // With --once-per, a holder that has started since the scheduled time counts as this occurrence:
+  // during a move to --schedule, some hosts still run the job without recording it.
   const std::optional<store::Holder> holder = store::parse_holder(lease.last_held()->holder.token);
   const std::int64_t due = lock.occurrence.details.due;
   return lock.once_per == Duration() || due == 0 || !holder ||
@@ -128,7 +130,7 @@ void IncidentFinder::on_effect(const core::RunEffect& effect) {
 
 Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) const {
   Incidents found{.run = lease_.config().id};
-  // A run that has joined an outer one has no entry in the history.
+  // A nested run does not look for a --break, because it has no entry in the history.
   if (has_lost_key_ && !config_.lock.outer_lease)
     found.servers_after_loss = responsive_servers(now);
   if (!occurrence_.exists()) return found;
@@ -143,7 +145,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     incident->notice.time = wall_seconds();
     found.all.push_back(std::move(*incident));
   }
-  // After any other result there is output anyway, and the servers may be the cause.
+  // Asks the servers only after a routine result. Others cause output anyway, and may be an outage.
   if (core::is_routine(verdict)) found.servers = responsive_servers(now);
   return found;
 }
@@ -153,8 +155,8 @@ std::vector<std::size_t> IncidentFinder::responsive_servers(TimePoint now) const
   for (std::size_t i = 0; i < lease_.config().servers; ++i) {
     const core::ServerReport& report = lease_.report(ServerIndex(i));
     const bool silent = report.awaiting_since + lease_.config().timing.node_timeout <= now;
-    const bool failing = !report.awaiting_since.is_never() &&
-                         !(report.reason.empty() && report.previous_reason.empty());
+    const bool has_error = !report.reason.empty() || !report.previous_reason.empty();
+    const bool failing = has_error && !report.awaiting_since.is_never();
     if (!silent && !failing) servers.push_back(i);
   }
   return servers;
@@ -169,7 +171,7 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
   const core::KeyHolder& holder = lease_.last_held()->holder;
-  // The value of another program's lock may be long, or a secret.
+  // Another program's lock value is stored only as a hash, because it may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
   return dropped(Kind::held, is_run ? holder.id : hash_of(holder.token),
                  is_run ? store::without_note(holder.token) : "",
@@ -181,12 +183,12 @@ std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, Ti
                              holder_text(lease_, config_.lock.slot_keys, now)));
 }
 
-/// Each occurrence is a separate cause. A cause without a colon also merges this notice with that
-/// of blocked(), so the occurrence is reported once even if some runs were in time.
+/// The cause depends on the ID, so that every late occurrence is reported. It has no colon, so that
+/// add_notice.lua treats a notice of blocked() for the same ID as the same incident.
 std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
   if (!lease_.is_late()) return std::nullopt;
   const std::string cause = "late-" + hash_of(occurrence_.id);
-  // Runs after the end of the pause must not report what was skipped on purpose.
+  // Stores a notice without a message, so that later runs treat this paused occurrence as reported.
   if (verdict.ending == core::Ending::paused)
     return Incident{{.cause = cause, .subject = occurrence_.id}, ""};
   const bool held = !began_in_time_ && drops_occurrence(config_.lock, lease_, verdict);
@@ -209,7 +211,7 @@ bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
 std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
   if (!is_preempted(verdict)) return std::nullopt;
   const core::Starts starts = lease_.other_starts();
-  // A success comes first.
+  // Compares with the successful start if there is one, because that is sorted first.
   const std::string other = store::details_of(starts.front()).schedule;
   const std::string& own = occurrence_.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
@@ -221,7 +223,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
                   origin_text(starts.front()), printable(other), own));
 }
 
-/// A run that acquires the lock reports this itself, before it starts COMMAND.
+/// Finds an earlier run without a result. If this run gets the lock, RunLogger reports that one.
 std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
@@ -242,14 +244,14 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
       "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
   const std::optional<std::int64_t> offset = clocks_.server_offset();
   if (offset && std::abs(*offset) > kMaxClockOffset) {
-    // If it is the server that is wrong, all hosts find the same cause.
+    // The cause is the offset in hours, so that all hosts share one report if the server is wrong.
     return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
                     fmt::format("the clock of this host is {} that of the server: {}",
                                 offset_text(*offset), kAdvice)};
   }
   if (std::optional<Incident> early = early_success(verdict)) return early;
   const std::optional<ClockCheck::Peer>& peer = clocks_.peer();
-  // A release that was retried makes a run appear up to one TTL later.
+  // Tolerates one more TTL, because a retried release makes a run appear up to that much later.
   const std::int64_t tolerance = kMaxClockOffset + config_.lock.timing.ttl.ms() / 1000;
   if (offset || !peer || std::abs(peer->offset) <= tolerance) return std::nullopt;
   return Incident{{.cause = "clock"},
@@ -269,7 +271,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   } else if (peer && success.run.starts_with(peer->run.id)) {
     ahead = peer->offset;
   }
-  // The time alone proves nothing, because a host in another zone may reach it first.
+  // Requires a wrong clock as well as an early start, which a host in another zone may also have.
   const std::int64_t started = start_time(success) - ahead;
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
@@ -283,7 +285,8 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
   const std::optional<schedule::EitherDayTime>& time = occurrence_.either_day_time;
-  // A line that polls also starts at such times. With -w, its attempts are for waiting hosts.
+  // A crontab line that polls starts at such times on purpose, and is not reported. With -w,
+  // several attempts are meant for the waiting hosts and do not indicate polling.
   const bool polls = occurrence_.may_poll && config_.lock.wait == Duration();
   if (!time || polls || !is_skipped(verdict)) return std::nullopt;
   const std::string& schedule = occurrence_.details.schedule;
@@ -298,7 +301,7 @@ std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict)
 std::optional<Incident> IncidentFinder::repeated_start(const core::Verdict& verdict) const {
   const std::string& schedule = occurrence_.details.schedule;
   if (schedule.empty() || occurrence_.may_poll || !is_preempted(verdict)) return std::nullopt;
-  // A run on a terminal was started by hand.
+  // Ignores a run on a terminal, which was started by hand.
   if (::isatty(STDERR_FILENO) == 1) return std::nullopt;
   const std::string host = store::stored_host(os::host_name());
   const core::Starts starts = lease_.other_starts();

@@ -42,13 +42,13 @@ class ClockCheck {
   const std::optional<Peer>& peer() const { return peer_; }
 
  private:
-  /// By server.
+  /// By server: when its last request was sent, and how far this host's clock is ahead of it.
   std::map<std::size_t, std::int64_t> sent_;
   std::map<std::size_t, std::int64_t> offsets_;
   std::optional<Peer> peer_;
 };
 
-/// Shorter than a day, so that a nightly job is reported every night.
+/// How long a cause is not reported again; under a day, so that a nightly job reports every night.
 inline constexpr Duration kQuietPeriod = Duration::seconds(12LL * 3600);
 
 struct Incident {
@@ -65,7 +65,7 @@ struct Incidents {
   std::string run = {};
   /// The indexes of the servers that are worth asking, because they have just replied.
   std::vector<std::size_t> servers = {};
-  /// The same, but only if the run has lost its key: their histories show whether --break was used.
+  /// The servers to ask whether --break was used. Empty unless the run has lost its key.
   std::vector<std::size_t> servers_after_loss = {};
 };
 
@@ -103,7 +103,7 @@ class IncidentFinder {
   const config::OccurrenceConfig& occurrence_;
   const core::Lease& lease_;
   ClockCheck clocks_;
-  /// See core::Outcome::evicted.
+  /// The line of an occurrence that a server has deleted to make room for this run's start.
   std::string evicted_;
   bool granted_ = false;
   bool has_lost_key_ = false;

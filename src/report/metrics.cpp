@@ -46,8 +46,7 @@ using Values = std::map<std::string, std::string>;
 
 bool is_own_metric(std::string_view line) {
   const std::string_view name = metric_name(line);
-  return std::any_of(std::begin(kMetrics), std::end(kMetrics),
-                     [name](const Metric& metric) { return metric.name == name; });
+  return std::ranges::count(kMetrics, name, &Metric::name) > 0;
 }
 
 /// Returns the values of kMetrics and appends the lines of other programs to `others`.
@@ -75,8 +74,8 @@ std::string escaped_label(const std::string& text) {
   return label;
 }
 
-/// printable() turns a control character into the text \xNN. If `text` already contains what
-/// printable() would write, its backslash is escaped too, so that two names never share a label.
+/// Escapes the backslash of a literal such as `\x01` in `text`. printable() writes the same for a
+/// control character, and two names must not share a label.
 std::string with_distinct_escapes(std::string_view text) {
   std::string result;
   while (!text.empty()) {
@@ -88,7 +87,7 @@ std::string with_distinct_escapes(std::string_view text) {
       if (!rest.starts_with(escaped_byte(static_cast<char>(byte)))) break;
       bytes += static_cast<char>(byte);
     }
-    // The escapes of a printable character, as in the names of systemd units, are not ambiguous.
+    // A literal such as `\x2d` in a systemd unit name is kept, because printable() never writes it.
     const bool is_ambiguous = !bytes.empty() && printable(bytes).starts_with('\\');
     const std::size_t length = bytes.empty() || is_ambiguous ? 1 : 4 * first_character(bytes).bytes;
     result += is_ambiguous ? escaped_byte('\\') : std::string(text.substr(0, length));
@@ -156,7 +155,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
     if (record.min_remaining)
       set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
     if (verdict.is_success()) set("redlock_run_last_success_timestamp_seconds", ended);
-    // The 0 lets alerts detect a job that never succeeds. Hosts that never ran it export nothing.
+    // Only a host that has run the job exports 0, so that an alert detects that it never succeeds.
     values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", label), "0");
   }
   for (const Metric& metric : kMetrics) {

@@ -82,7 +82,7 @@ std::string already_done_text(const LockName& name, std::string_view id, std::st
 
 std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts) {
   std::string text = "no attempts left for " + occurrence_name(id);
-  // A late reply may have cancelled a start since the decision.
+  // `starts` can be empty, because a late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
     const core::Start& last = latest_start(starts);
     text += fmt::format(": attempt {}{} started {} and {}", starts.size(),

@@ -13,12 +13,12 @@ namespace redlock::report {
 /// An occurrence ID with control characters escaped; a valid one is never truncated.
 std::string printable_occurrence(std::string_view id);
 
-/// "occurrence 'ID'".
+/// Returns "occurrence 'ID'".
 std::string occurrence_name(std::string_view id);
 
 /// Where and when the run started: "on web-07 at 2026-12-25 02:30:01".
 std::string origin_text(const core::Start& start);
-/// The same for core::PastRun::origin.
+/// Where and when a run started, given its core::PastRun::origin.
 std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
@@ -30,9 +30,9 @@ const core::Start& latest_start(const core::Starts& starts);
 /// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
 /// --once-for ID". A value that cannot be printed as such an argument is left as its placeholder.
 std::string forget_arguments(const LockName& name, std::string_view id);
-/// The message for a run that skips a done occurrence. `details` follows "ran".
+/// The message for a skipped run: "already done: occurrence 'ID' ran DETAILS; to run it again...".
 std::string already_done_text(const LockName& name, std::string_view id, std::string_view details);
-/// The message for an occurrence without attempts, given the starts that count.
+/// The message for an occurrence that has no attempts left, given the starts that count.
 std::string exhausted_text(const LockName& name, std::string_view id, const core::Starts& starts);
 /// The message for a previous holder without a result, given its core::PastRun::origin.
 std::string unfinished_text(std::string_view origin);

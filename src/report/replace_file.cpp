@@ -59,7 +59,7 @@ int write_in_place(const std::string& path, int flags, std::string_view text) {
 /// The file that a path leads to. The rename must replace it, rather than a symbolic link.
 struct Target {
   std::string path;
-  /// Has the lock of a shared file. Invalid, with errno set, if the file cannot be opened.
+  /// Holds the flock of a shared file. Invalid, with errno set, if the file cannot be opened.
   UniqueFd file;
 };
 
@@ -68,7 +68,7 @@ struct Target {
 Target open_target(const std::string& path, WriteMode mode, int parent) {
   for (bool has_waited = false;;) {
     UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666));
-    // A read-only file can still be replaced.
+    // Opens a read-only file too, because a rename can still replace it.
     if (!file && errno == EACCES) {
       file.reset(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
       errno = EACCES;
@@ -126,7 +126,7 @@ int update(const std::string& path, WriteMode mode, const ContentBuilder& build_
   struct stat file{};
   if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode))
     return write_in_place(path, O_APPEND, build_content(""));
-  // Without a lock or a link, no empty file has to be created first.
+  // Skips open_target(), which creates an empty file, if there is nothing to lock or to follow.
   if (mode == WriteMode::exclusive && read_symlink(path).empty())
     return write_and_rename(path, build_content(""));
   // A shared file must be readable by collectors that run as other users.
@@ -145,7 +145,7 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   const auto failure = [&path](const char* why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
-  // The runner has changed to "/" by now, so the path would lead elsewhere.
+  // A path is still relative if the working directory was deleted. It would now resolve from "/".
   if (!path.starts_with('/'))
     return failure("the working directory has been deleted; use an absolute path");
   const std::optional<os::PipedChild> child = os::PipedChild::start(

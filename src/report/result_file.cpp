@@ -91,7 +91,7 @@ void Recorder::on_effect(const core::RunEffect& effect, TimePoint now) {
   }
 }
 
-/// With several servers, one round of requests can extend the lease repeatedly; count it once.
+/// Counts each renewal once, although the reply of every server can extend the lease a little.
 void Recorder::record_renewal(TimePoint valid_until, TimePoint now) {
   if (valid_until - valid_until_ < run_.lease().config().timing.renew_interval / 2) return;
   ++record_.renewals;

@@ -36,9 +36,9 @@ struct RunRecord {
   std::optional<core::Loss> loss = {};
   /// The starts of the occurrence by other runs.
   core::Starts other_starts = {};
-  /// Whether a quorum has stored this run's result for it; nullopt if COMMAND did not run.
+  /// Whether a quorum has stored this run's result in the record; nullopt if COMMAND did not run.
   std::optional<bool> recorded = {};
-  /// store::name_of() the reason for which the occurrence was dropped; empty if it was not.
+  /// Why the occurrence was dropped, as the name of a store::Notice::Kind; empty if it was not.
   std::string skip_reason = {};
   /// The previous holder, if it has recorded no result.
   std::optional<core::PastRun> unfinished_run = {};

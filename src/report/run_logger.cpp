@@ -68,7 +68,7 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
       server_warnings_(run.lease(), servers_),
       log_(log),
       in_ci_(is_ci_environment()),
-      // A CI log needs complete lines, even if the CI job has a pseudo-terminal.
+      // CI gets no status line, because its log needs complete lines even with a pseudo-terminal.
       on_terminal_(config.lock.wait > Duration() && !config.output.json && !in_ci_ &&
                    !os::is_dumb_terminal() && ::isatty(STDERR_FILENO) == 1) {}
 
@@ -130,7 +130,7 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
     if (!warning.empty() && !config_.lock.outer_lease) log_.warning(warning);
     if (config_.servers.is_default && !config_.lock.outer_lease) warn_about_default_server(log_);
     warn_about_long_wait();
-    // Without -w only a person at a terminal needs to know why the run has not ended yet.
+    // Progress is shown with -w, and otherwise only to a person at a terminal.
     if (config_.lock.wait > Duration() || ::isatty(STDERR_FILENO) == 1) schedule_progress(now);
   } else if (std::holds_alternative<core::Tick>(input)) {
     if (due_at_ + kHostDelay < now) delayed_at_ = now;
@@ -220,7 +220,7 @@ TimePoint RunLogger::wakeup() const {
 // --- waiting for the lock and acquiring it -------------------------------------------------------
 
 std::string RunLogger::describe_holder(TimePoint now) const {
-  // "ran on HOST" alone would suggest that this occurrence is done.
+  // Mentions the earlier start, because "ran on HOST" alone suggests that this occurrence is done.
   const std::optional<core::ServerReport>& report = run_.lease().last_held();
   const bool retained = config_.lock.occurrence.exists() && report && report->holder.is_retained;
   return (retained ? "the lock is retained after an earlier start, which " : "") +
@@ -282,7 +282,7 @@ void RunLogger::warn_about_long_wait() {
 
 void RunLogger::log_ignored_options() {
   for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
-    // A preset usually applies to the outer run too.
+    // Only warns about a value from the environment or a file, which the outer run usually shares.
     log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
                fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
                            "which holds the lock",
@@ -304,7 +304,7 @@ void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
   if (config_.lock.occurrence.exists()) log_occurrence_start();
 }
 
-/// Only the run that acquires the lock next can observe this, so it is logged once.
+/// Reports a previous holder without a result. Only the next holder sees it, so it is logged once.
 void RunLogger::log_unfinished_run() {
   if (const std::optional<core::PastRun> run = run_.lease().unfinished_run())
     log_.error(unfinished_text(run->origin));
@@ -320,7 +320,7 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
         break;
       }
       const std::string text = timeout_prefix(now) + describe_holder(now);
-      // A key without a TTL blocks the job indefinitely.
+      // A key without a TTL is an error, because it blocks the job indefinitely.
       const std::optional<core::ServerReport>& report = run_.lease().last_held();
       if (report && !report->holder.is_pause && report->holder.remaining.is_infinite()) {
         log_.error(text);
@@ -336,7 +336,7 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
       log_exhausted();
       break;
     case core::Refusal::late:
-      // This is an incident, which has its own message.
+      // Logs nothing, because a late run is an incident, which has its own message.
       break;
     case core::Refusal::unconfirmed:
       log_.error(fmt::format(
@@ -428,7 +428,7 @@ void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
       servers_[reply.server.get()], outcome.reason));
 }
 
-/// Not a warning, which every run with an ACL from before the upgrade would print.
+/// Logs at info level, or every run with an ACL from before the upgrade would print a warning.
 void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
@@ -486,7 +486,7 @@ void RunLogger::log_already_done() {
                         origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
 }
 
-/// A host reports its own failure. If it has died instead, that is an incident.
+/// Only warns, because a failed run reports itself. If that run has died, an incident reports it.
 void RunLogger::log_exhausted() {
   if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
   log_.warning(
@@ -511,12 +511,12 @@ Duration RunLogger::expires_within(TimePoint now) const {
 
 void RunLogger::log_lost(core::Loss why, TimePoint now) {
   if (std::exchange(loss_logged_, true)) return;
-  const bool in_time = why == core::Loss::expired;
-  const char* const consequence =
-      config_.lock.on_lost == config::OnLost::warn
-          ? "COMMAND keeps running, and other hosts may start it (--on-lost warn)"
-      : in_time ? "stopping COMMAND before another client can acquire the lock"
-                : "stopping COMMAND";
+  const char* consequence = "stopping COMMAND";
+  if (config_.lock.on_lost == config::OnLost::warn) {
+    consequence = "COMMAND keeps running, and other hosts may start it (--on-lost warn)";
+  } else if (why == core::Loss::expired) {
+    consequence = "stopping COMMAND before another client can acquire the lock";
+  }
   log_or_defer(fmt::format("lease lost: {}; {}", loss_text(why, now), consequence));
 }
 
@@ -551,7 +551,7 @@ void RunLogger::log_released(const core::Released& released, TimePoint now) {
         "the key '{}' was missing or held by another client{} at release and was left unchanged",
         key_.get(), servers_.size() > 1 ? " on some servers" : ""));
   } else if (!released.free) {
-    // If the lock expires early, other hosts may repeat the job.
+    // Mentions a lost --once-per cooldown, because other hosts may then repeat the job.
     const bool early = retention_ > Duration() && config_.lock.once_per > config_.lock.min_hold;
     log_.error(fmt::format("not released: {}; the lock expires automatically within {}{}",
                            reasons_.of_release(), format_duration(expires_within(now)),
@@ -594,13 +594,12 @@ void RunLogger::log_max_run() {
       limit, signal));
 }
 
-/// Reports the signal that has ended the run.
 void RunLogger::log_signal(const core::Verdict& verdict) {
   const bool exited = verdict.ending == core::Ending::command_exited;
   const int number = exited ? verdict.forwarded_signal : verdict.value;
   const std::string signal = os::signal_name(number);
-  // Like a shell, do not report a person's own Ctrl-C, or a pipe to head(1). The latter does need
-  // attention if it has used an attempt of an unattended job.
+  // Like a shell, does not report Ctrl-C on a terminal, or SIGPIPE as from head(1). SIGPIPE is an
+  // error only in an unattended run with an occurrence, because it uses up an attempt.
   const bool is_attended = ::isatty(STDERR_FILENO) == 1;
   const bool expected = (number == SIGINT && is_attended) ||
                         (number == SIGPIPE && (is_attended || !config_.lock.occurrence.exists()));
@@ -680,7 +679,7 @@ void RunLogger::on_tree_size(std::size_t processes) {
 }
 
 void RunLogger::on_cpu_quota(double share, Duration margin) {
-  margin = margin + Duration::milliseconds(99);  // format_duration() truncates to 100 ms
+  margin = margin + Duration::milliseconds(99);  // rounds up to the 100 ms that are shown
   log_.warning(fmt::format(
       "the CPU quota is {:.0f} % of one CPU, so SIGKILL may be delayed; raise --kill-margin ({}) "
       "to {} or more, and --ttl accordingly",

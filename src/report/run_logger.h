@@ -71,7 +71,6 @@ class RunLogger {
   void log_acquired(const core::Granted& granted, TimePoint now);
   void log_unfinished_run();
   void log_gave_up(const core::GaveUp& gave_up, TimePoint now);
-  /// Whether --min-uptime excludes any server.
   bool is_below_min_uptime() const;
   void log_unavailable(TimePoint now);
   void log_unlocked();

@@ -188,12 +188,11 @@ std::string FailureReasons::of_renewal(TimePoint now) const {
       reason = "held by another client";
     } else if (report.awaiting_since.is_never()) {
       continue;
-    } else if (std::string pending = pending_(i);
-               (reason.empty() || now - report.received_at > lease_.connect_limit()) &&
-               !pending.empty()) {
-      reason = std::move(pending);
-    } else if (reason.empty()) {
-      reason = fmt::format("no reply for {}", format_duration(now - report.awaiting_since));
+    } else {
+      const std::string pending = pending_(i);
+      const bool is_stale = now - report.received_at > lease_.connect_limit();
+      if (reason.empty() || (is_stale && !pending.empty())) reason = pending;
+      if (reason.empty()) reason = "no reply for " + format_duration(now - report.awaiting_since);
     }
     all.push_back(servers_[i] + ": " + reason);
   }

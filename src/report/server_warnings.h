@@ -16,8 +16,8 @@ namespace redlock::report {
 /// A warning if the number of servers is even; otherwise empty.
 std::string server_count_warning(std::size_t servers);
 
-/// The default server may indicate a missing setting, in which case every host runs the job.
-/// Unattended runs and inspections log this even with -q.
+/// Warns that no server was configured, in which case every host may run the job. Unless stderr is
+/// a terminal, this is logged as an error, so that -q does not hide it.
 void warn_about_default_server(Log& log);
 
 /// Problems that do not prevent a run: duplicates, unknown uptimes and unavailable servers.
@@ -52,7 +52,7 @@ class ServerWarnings {
 /// "SERVER: reason; SERVER: reason".
 class FailureReasons {
  public:
-  /// client::LeaseClient::pending() of the server with this index.
+  /// The timeout message for a server's current connection attempt; empty if there is none.
   using Pending = std::function<std::string(std::size_t server)>;
 
   /// `servers` holds the names by ServerIndex. It and `lease` must outlive this object.
@@ -62,7 +62,7 @@ class FailureReasons {
   /// Why servers did not grant the lock; may be empty. `include_held` includes servers on which
   /// another client holds it.
   std::string of_servers(bool include_held, TimePoint now) const;
-  /// As of_servers(); never empty.
+  /// As of_servers(), but says that the replies came too late if no server has failed.
   std::string of_refusal(bool include_held, TimePoint now) const;
   /// The servers that have not confirmed the renewal or no longer have our key. May be empty.
   std::string of_renewal(TimePoint now) const;

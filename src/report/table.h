@@ -23,7 +23,6 @@ enum class Severity { good, warning, bad };
 
 /// True if stdout is a terminal other than `dumb` and NO_COLOR (https://no-color.org) is not set.
 bool use_colours();
-/// `text` in the colour for `severity`, if `coloured`.
 std::string colourize(std::string text, Severity severity, bool coloured);
 
 }  // namespace redlock::report

@@ -19,7 +19,6 @@ namespace {
 constexpr std::string_view kUseCalendar =
     "use a calendar expression such as 'Mon..Fri *-*-* 02:30' or 'daily', or five cron fields";
 
-/// Each list of keywords with its meaning.
 constexpr std::array<std::pair<std::string_view, std::string_view>, 8> kKeywords = {{
     {"minutely", "*:*"},
     {"hourly", "*:00"},
@@ -31,11 +30,11 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 8> kKeywords
     {"yearly,annually,anually", "01-01"},
 }};
 
-/// In the order of a range.
+/// Monday comes first, as in the range `Mon..Sun`.
 constexpr std::array<std::string_view, 7> kWeekdayNames = {
     "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
 
-/// The days after `~`. Every month has this many.
+/// The days after `~`, which are limited to the 28 that every month has.
 constexpr FieldSyntax kDaysFromEnd{"day from the end of the month", 1, 28};
 
 /// Unlike split_words(), this keeps empty parts.
@@ -120,7 +119,7 @@ std::optional<Error> parse_component(std::string_view text, FieldIndex index, Fi
   Field& field = fields[index];
   if (text == "*") field.counts_from_end = false;
   const FieldSyntax& syntax = field.counts_from_end ? kDaysFromEnd : kFieldSyntax[index];
-  // This has no effect under DstRule::systemd, but selects the usual spelling in cron syntax.
+  // `is_wildcard` changes no times here. It makes canonical_text() choose the usual cron spelling.
   field.is_wildcard = text == "*" || text.starts_with("0/") || text.starts_with("00/");
   field.values = text == "*" ? syntax.all_values() : FieldValues();
   if (text == "*") return std::nullopt;
@@ -176,7 +175,7 @@ Result<Expression> parse_words(std::span<const std::string_view> words) {
   };
   const Result<FieldValues> weekdays = parse_weekdays(take(is_letter(words[0][0]), "Mon..Sun"));
   if (!weekdays) return weekdays.error();
-  // A weekday and a date must both match.
+  // The wildcard flag requires both the weekday and the date to match, as systemd does.
   Fields fields;
   fields[kWeekdayField] = {.values = weekdays.value(), .is_wildcard = true};
   const std::string_view date =

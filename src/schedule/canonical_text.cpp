@@ -11,8 +11,8 @@ namespace {
 
 using TextPair = std::pair<std::string, std::string>;
 
-/// The first element of a field decides whether it is a wildcard, so each field has a spelling as a
-/// wildcard and one as a plain list.
+/// Spells one field. Cron decides by the first element whether a field is a wildcard, so the same
+/// values have two spellings, such as the wildcard `*/20` and the list `0,20,40`.
 class FieldWriter {
  public:
   FieldWriter(const Fields& fields, FieldIndex index) : syntax_(kFieldSyntax[index]) {
@@ -44,7 +44,7 @@ class FieldWriter {
     if (is_full()) return "*";
     const std::string start = has_minimum() ? "*" : std::to_string(values_.front());
     if (is_open_range()) return fmt::format("{}/{}", start, progression(0).step);
-    // This step selects only the first value.
+    // Otherwise a step as large as the field selects only the first value, as in `*/60,5,7`.
     return fmt::format("{}/{}{}{}", start, syntax_.size(), values_.size() > 1 ? "," : "", list(1));
   }
 
@@ -54,7 +54,6 @@ class FieldWriter {
     return has_minimum() && is_open_range() && is_regular ? wildcard() : list();
   }
 
-  /// The spelling in a calendar expression.
   std::string calendar() const { return is_full() ? "*" : list(0, ".."); }
 
  private:
@@ -82,8 +81,8 @@ class FieldWriter {
   std::vector<unsigned> values_;
 };
 
-/// The shorter spelling in which `a` or `b` is a wildcard. With `needs_asterisk`, it starts with
-/// `*`.
+/// Spells both fields so that one of them is a wildcard, and returns the shorter result. With
+/// `needs_asterisk`, a wildcard that starts with `*` takes precedence over `N/STEP`.
 TextPair with_wildcard(const FieldWriter& a, const FieldWriter& b, bool needs_asterisk) {
   TextPair in_a = {a.wildcard(), b.usual()};
   TextPair in_b = {a.usual(), b.wildcard()};
@@ -108,17 +107,18 @@ std::string cron_text(const Expression& expression) {
   const FieldWriter day(fields, kDayField);
   const FieldWriter weekday(fields, kWeekdayField);
   const bool both = expression.requires_both_day_fields();
-  // `N/STEP` would select the day rule of Kubernetes, which cannot intersect two restricted fields.
+  // Avoids `N/STEP` if both day fields must match, because under Kubernetes rules either suffices.
   const bool needs_asterisk = both && !day.is_full() && !weekday.is_full();
-  const TextPair time = expression.matches_every_hour() ? TextPair(minute.usual(), "*")
-                        : expression.has_fixed_time()   ? TextPair(minute.list(), hour.list())
-                                                      : with_wildcard(minute, hour, needs_asterisk);
+  TextPair time(minute.list(), hour.list());
+  if (!expression.has_fixed_time()) time = with_wildcard(minute, hour, needs_asterisk);
+  if (expression.matches_every_hour()) time = {minute.usual(), "*"};
   const TextPair days = write_days(day, weekday, both);
   return fmt::format("{} {} {} {} {}", time.first, time.second, days.first,
                      FieldWriter(fields, kMonthField).usual(), days.second);
 }
 
-/// Cron requires both day fields only if one starts with `*`, which selects day 1 or Sunday.
+/// Whether cron syntax can state the days. To require both day fields, one must start with `*`,
+/// which always includes day 1 or Sunday.
 bool has_cron_text(const Expression& expression) {
   const Fields& fields = expression.fields();
   if (fields[kDayField].counts_from_end) return false;
@@ -126,7 +126,7 @@ bool has_cron_text(const Expression& expression) {
          fields[kWeekdayField].values[0];
 }
 
-/// Requires that both day fields must match.
+/// Only for an expression that requires both day fields to match.
 std::string calendar_text(const Fields& fields) {
   constexpr std::array kWeekdays = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
   std::string weekdays;

@@ -91,7 +91,7 @@ std::string normalize_blanks(std::string_view text) {
   return result;
 }
 
-/// Like Kubernetes, accepts a plus sign and 63 bits.
+/// Like Kubernetes, accepts a leading plus sign and numbers of up to 63 bits.
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
   const auto number = parse_integer<std::uint64_t>(text);
@@ -174,9 +174,9 @@ Result<FieldSource> parse_field(std::string_view text, const FieldSyntax& syntax
   return field;
 }
 
-/// True if the field has `?` or `N/STEP`, which only Kubernetes defines. No text that version 1.0.0
-/// accepts may qualify, because its meaning would change. Neither do the spellings that Kubernetes
-/// merely tolerates, such as a trailing comma: they are usually typing errors in a crontab line.
+/// True if the field has `?` or `N/STEP`, which only Kubernetes defines. Must be false for any text
+/// that 1.0.0 accepts, whose meaning would otherwise change. Also false for spellings that
+/// Kubernetes merely tolerates, such as a trailing comma, which are usually typing errors.
 bool has_kubernetes_syntax(const FieldSource& field) {
   return contains_any(field.text, "?") ||
          std::ranges::any_of(field.elements, &CronElement::is_open_range);
@@ -214,7 +214,6 @@ Result<Words> expand_nickname(const Words& words) {
   return split_words(*fields);
 }
 
-/// Returns exactly five fields.
 Result<Words> split_fields(std::string_view text) {
   Words words = split_words(text, kBlanks);
   if (words.empty()) return Error{fmt::format("the schedule is empty; {}", kUseFiveFields)};

@@ -13,7 +13,7 @@ constexpr std::int64_t kStartDelaySeconds = 120;
 
 std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
                                                   const UtcOffset& utc_offset, std::int64_t now) {
-  // Only systemd reads a calendar expression.
+  // Schedulers cannot disagree about a calendar expression, because only systemd reads it.
   if (expression.dst_rule != DstRule::cron || !expression.requires_both_day_fields())
     return std::nullopt;
   Fields fields = expression.fields();

@@ -14,7 +14,7 @@ namespace redlock::schedule {
 
 /// A time at which only one of the day fields matches.
 struct EitherDayTime {
-  /// Its occurrence ID under `portable_text`.
+  /// The occurrence ID that it would have if the schedule were `portable_text`.
   std::string id;
   /// In Unix seconds.
   std::int64_t due = 0;
@@ -22,9 +22,9 @@ struct EitherDayTime {
   std::string portable_text;
 };
 
-/// The time of that kind for which a run starts at `now`, in Unix seconds: from kLookAheadSeconds
-/// before it to two minutes after it. Always nullopt if schedulers agree about `expression`; then
-/// `utc_offset` is not called.
+/// The EitherDayTime that explains a start at `now` (Unix seconds), if any. The start may be up to
+/// kLookAheadSeconds early or two minutes late. If all schedulers agree about `expression`, returns
+/// nullopt without calling `utc_offset`.
 std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
                                                   const UtcOffset& utc_offset, std::int64_t now);
 

@@ -51,7 +51,7 @@ bool Expression::has_same_times(const Expression& other) const {
 FieldValues Expression::matching_days(chrono::year_month month, unsigned weekday) const {
   if (!fields_[kMonthField].values[static_cast<unsigned>(month.month())]) return {};
   const auto length = static_cast<unsigned>((month / chrono::last).day());
-  const FieldValues all((std::uint64_t{2} << length) - 2);
+  const FieldValues all((std::uint64_t{2} << length) - 2);  // bits 1 to `length`
   const Field& days = fields_[kDayField];
   FieldValues by_day = days.values & all;
   if (days.counts_from_end) {

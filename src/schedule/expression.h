@@ -46,11 +46,10 @@ inline constexpr std::array<FieldSyntax, kFieldCount> kFieldSyntax = {{
     {"day of week", 0, 6, "sun mon tue wed thu fri sat", true},
 }};
 
-/// The meaning of a field.
 struct Field {
   FieldValues values;
-  /// In the minute or hour, repeated local times are due again under DstRule::cron. In a day field,
-  /// both day fields must match. A wildcard need not have all values: cron(8) counts `*/2` as one.
+  /// Whether cron(8) treats the field as `*`, as it does `*/2`. A wildcard minute or hour makes
+  /// repeated local times due again, and a wildcard in either day field requires both to match.
   bool is_wildcard = false;
   /// In the day of the month, 1 is the last day, 2 the one before it, and so on.
   bool counts_from_end = false;

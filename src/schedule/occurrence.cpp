@@ -1,5 +1,5 @@
-// Around any instant, a time zone reduces to two offsets and one transition. A search uses that
-// model; if the result is too distant for the model to be valid, it resumes close to the result.
+// A search assumes that the UTC offset changes at most once, near its starting time. If the result
+// is too far away for that to be certain, it searches again from close to that result.
 #include "schedule/occurrence.h"
 
 #include <fmt/format.h>
@@ -13,11 +13,11 @@ namespace {
 using std::chrono::seconds;
 using UtcTime = std::chrono::sys_seconds;
 
-/// The largest change of offset, and therefore the largest error of a distant result.
+/// The largest change of the UTC offset, and therefore the largest error of an estimate.
 constexpr seconds kMaxShift = std::chrono::days(1);
-/// Results within this distance are exact.
+/// An estimate at most this far from the starting time is exact.
 constexpr seconds kExactDistance = 2 * kMaxShift;
-/// Transitions within this distance can affect such a result.
+/// Only a transition at most this far from the starting time can affect an exact estimate.
 constexpr seconds kTransitionDistance = kExactDistance + kMaxShift;
 
 /// A change of the UTC offset. Equal offsets mean that there is none.
@@ -56,8 +56,8 @@ Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
   return {high, before, after};
 }
 
-/// True if `local` is skipped by the transition and due at the transition instead. An hourly
-/// schedule needs this only for a gap that could contain all the matches of a day.
+/// True if the transition skips `local`, which is then due at the transition. An hourly schedule
+/// omits skipped times instead, unless the gap could contain all its matches of a day.
 bool is_due_at_transition(const Expression& expression, const Transition& transition,
                           CivilTime local) {
   const auto [at, before, after] = transition;

@@ -13,8 +13,8 @@ namespace redlock::schedule {
 /// whose clock is ahead.
 inline constexpr std::int64_t kLookAheadSeconds = 5;
 
-/// A search ends at this distance, which only an expression reaches whose times are all skipped by
-/// transitions, such as 02:30 on the last Sunday of March. The result is then that distant time.
+/// A search gives up at this distance and returns the time that it has reached. That happens only
+/// if transitions skip every time of the expression, such as 02:30 on the last Sunday of March.
 inline constexpr std::int64_t kMaxSearchSeconds = 100LL * 366 * 86'400;
 
 struct Occurrence {

@@ -86,7 +86,6 @@ bool skip_rule(std::string_view& text) {
 
 constexpr std::size_t kMaxZoneFileBytes = std::size_t{1} << 20U;
 
-/// UTC as a POSIX TZ string.
 inline constexpr std::string_view kUtcRule = "UTC0";
 
 /// True for the names that mean UTC even without tzdata.
@@ -136,9 +135,8 @@ std::string name_in_file(const std::string& path) {
   return std::string(trim_blanks(take_field(text, "\r\n")));
 }
 
-/// `localtime` and `posixrules` are in the tzdata directory, but depend on the host. So does the
-/// file of a UTC name that has other rules: mounting a file on a container's /etc/localtime
-/// replaces the target of that link.
+/// Whether `name` is the same zone on every host. `localtime` and `posixrules` are not. Nor is the
+/// file of a UTC name: mounting a file on a container's /etc/localtime replaces that link's target.
 bool is_shared_name(std::string_view name) {
   constexpr std::string_view kCharacters =
       "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789/_+-";
@@ -181,7 +179,6 @@ UtcOffset libc_zone(std::string_view tz) {
   };
 }
 
-/// A validated zone: a file, a POSIX TZ string, or UTC.
 struct Zone {
   enum class Kind { utc, file, posix };
   Kind kind = Kind::utc;
@@ -226,7 +223,7 @@ Result<Zone> select_zone(const char* cron_tz, const char* tz) {
   return tz != nullptr ? named_zone("TZ", tz) : system_zone();
 }
 
-/// Assumes at most one transition a day.
+/// Caches the offsets of a zone by day. Assumes at most one transition a day.
 class OffsetCache {
  public:
   explicit OffsetCache(UtcOffset zone) : zone_(std::move(zone)) {}
@@ -297,7 +294,7 @@ std::string name_zone_file(const std::string& path, const std::string& name_file
   if (!content) return "";
   std::string rule = footer_rule(content.value());
   if (rule == kUtcRule) return rule;
-  // The first link precedes the resolved path, because tzdata links Europe/Oslo to Europe/Berlin.
+  // Tries the first link before the resolved path: tzdata links Europe/Oslo to Europe/Berlin.
   for (const std::string& name : {name_in_path(path), name_in_path(read_symlink(path)),
                                   name_in_path(resolved_path(path)), name_in_file(name_file)}) {
     if (!is_shared_name(name)) continue;

@@ -11,7 +11,7 @@
 namespace redlock::schedule {
 namespace {
 
-/// The argument of current_occurrence() for `time`, within the range of the calendar functions.
+/// Cancels the look-ahead of current_occurrence(), and clamps `time` to the range of the calendar.
 std::int64_t without_look_ahead(std::int64_t time) {
   constexpr std::int64_t kMaxTime = std::int64_t{1} << 36U;
   return std::clamp<std::int64_t>(time, 0, kMaxTime) - kLookAheadSeconds;

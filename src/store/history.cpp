@@ -23,7 +23,7 @@ constexpr std::string_view kSignalMark = "signal=";
 constexpr std::string_view kBreakMark = "break";
 constexpr std::size_t kMaxBrokenByBytes = 80;
 
-/// MAX_ENTRIES_BYTES in the script.
+/// Must equal MAX_ENTRIES_BYTES in lua/lib/history.lua.
 constexpr std::size_t kMaxEntriesBytes = 1984;
 
 /// In the order of RunState.
@@ -43,7 +43,7 @@ void set_state(HistoryEntry& run, std::string_view name) {
   if (run.state == RunState::other) run.other_name = printable(name);
 }
 
-/// Whether the ATTEMPT of the entry in `line` is 0.
+/// Whether the entry in `line` has ATTEMPT 0, which marks the last failure that was displaced.
 bool is_trimmed_failure(std::string_view line) {
   take_field(line, ".");
   return take_field(line, " #") == "0";
@@ -73,7 +73,7 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
   if (std::exchange(run.origin.user, {}) == kBreakMark) {
     run.broken_by = std::exchange(run.origin.note, {});
   } else if (run.state == RunState::broken || (run.state == RunState::lost && run.lost_lock)) {
-    // A run never adds '!' to `lost`; the script does, after a --break.
+    // The user is unknown. `lost!` also proves a --break, because a run never writes that itself.
     run.broken_by = "";
   }
   return run;
@@ -82,7 +82,8 @@ std::optional<HistoryEntry> parse_run(std::string_view line, Duration clock) {
 /// The current time on the scale of AT. `entries` is the text after the header.
 Duration current_clock(Duration updated_at, Duration ttl, std::string_view entries) {
   if (ttl >= Duration() && ttl <= kHistoryTtl) return updated_at + kHistoryTtl - ttl;
-  // As estimate_clock() in the script. Without an entry, a success must not appear recent.
+  // The TTL was changed, so the elapsed time is estimated from the latest entry, as in the script.
+  // Without an entry the maximum is assumed, so that an old success does not appear recent.
   const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
   if (!latest) return updated_at + kHistoryTtl;
   const Duration written =

@@ -40,7 +40,6 @@ enum class RunState {
   other,       ///< a name that a later version has added
 };
 
-/// One history entry from one server.
 struct HistoryEntry {
   /// A prefix of the run ID.
   std::string id = {};
@@ -52,13 +51,13 @@ struct HistoryEntry {
   /// nullopt if no end is recorded.
   std::optional<Duration> took = {};
   RunState state = RunState::running;
-  /// other: the stored name, printable.
+  /// For RunState::other, the stored name, made printable.
   std::string other_name = {};
-  /// failure: the exit status; killed: the signal; not_started: the errno.
+  /// The exit status for `failure`, the signal for `killed`, and the errno for `not_started`.
   std::optional<int> value = {};
   /// COMMAND continued after the lock was lost.
   bool lost_lock = false;
-  /// success: see core::Verdict::forwarded_signal.
+  /// For a success, the signal that was forwarded to COMMAND before it exited, or 0.
   int forwarded_signal = 0;
   /// Set if --break is known to have removed the lock: who did it, as a printable USER@HOST, or
   /// empty if that is not stored.
@@ -73,13 +72,13 @@ struct History {
   std::uint64_t fence = 0;
   /// Time since the last successful run, which may no longer be in `runs`.
   std::optional<Duration> success_age = {};
-  /// Time since the first run that it has recorded.
+  /// Time since the first run that was ever recorded in this history.
   Duration age = {};
   std::vector<HistoryEntry> runs = {};
   /// The last failure that was trimmed from `runs`. A run of an older version deletes it.
   std::optional<HistoryEntry> trimmed_failure = {};
-  /// Old entries may have been trimmed. A failed attempt displaces one and then removes its own, so
-  /// this applies from three quarters of the capacity.
+  /// Whether old entries may have been trimmed. True from three quarters of the capacity, because a
+  /// failed attempt displaces an entry and then removes its own.
   bool is_full = false;
 
   /// Adds what the same server stores under the other HistoryKey.
@@ -98,7 +97,7 @@ std::string format_run_end(const core::RunEnd& end);
 redis::Command record_break_command(const LockKey& key, HistoryKey which, const std::string& token,
                                     const std::string& by);
 
-/// The same for `unknown`, after which no other run reports that `run`, a run ID, has no result.
+/// The same with `unknown` for the run ID `run`, so that its missing result is reported only once.
 redis::Command record_unknown_command(const LockKey& key, HistoryKey which, const std::string& run);
 
 /// Parses a result of previous_run() in lua/lib/acquire.lua; nullopt if it is empty or malformed.

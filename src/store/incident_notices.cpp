@@ -13,10 +13,9 @@
 namespace redlock::store {
 namespace {
 
-/// By Notice::Kind.
+/// In the order of Notice::Kind.
 constexpr const char* kKindNames[] = {"held",     "other_schedule", "wrong_clock", "dialect",
                                       "too_late", "repeated_start", "other"};
-/// The placeholder for an empty field.
 constexpr std::string_view kNone = "-";
 
 std::string encode_field(std::string_view text) {

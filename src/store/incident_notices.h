@@ -14,7 +14,6 @@
 
 namespace redlock::store {
 
-/// The encoded ID of the record's line that holds the notices.
 inline constexpr std::string_view kNoticesId = "%00notices";
 
 /// None of the texts is sanitized.
@@ -31,7 +30,7 @@ struct Notice {
   };
 
   Kind kind = Kind::other;
-  /// After a report, notices with the same cause are only stored for a while. Never empty.
+  /// Never empty. After a report, notices with this cause are not reported for a quiet period.
   std::string cause;
   /// What is reported at most once: the ID of the dropped occurrence or, for `other`, any text.
   /// Empty for a lasting condition, which is reported again when the quiet period has ended.

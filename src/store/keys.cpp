@@ -39,7 +39,7 @@ std::string_view auxiliary_suffix(std::string_view key) {
   for (const std::string_view suffix : {kFenceSuffix, kWaitersSuffix}) {
     if (!key.ends_with(suffix)) continue;
     const std::string_view stem = key.substr(0, key.size() - suffix.size());
-    // The braces that are added to a lock key that starts with '}' form no hash tag.
+    // The second test is for a lock key such as `}x`, whose counter `{}x}:fence` has no hash tag.
     if (has_hash_tag(key) || (stem.starts_with('{') && stem.ends_with('}'))) return suffix;
   }
   return {};
@@ -58,7 +58,7 @@ std::string_view last_hash_tag(std::string_view stem) {
   return head.substr(head.rfind('{') + 1);
 }
 
-/// An auxiliary key whose first and last hash tags are equal.
+/// Builds a key such as {KEY}:pause{KEY}:fence, whose first and last hash tags are equal.
 std::string tagged_key(const LockKey& key, std::string_view open) {
   return auxiliary_key(key, open)
       .append(last_hash_tag(auxiliary_key(key, "")))
@@ -71,7 +71,7 @@ std::optional<std::string> unchecked_name_of(std::string_view key, std::string_v
   const std::size_t close = text.rfind("}#");
   if (text.starts_with("{" + std::string(prefix)) && close != std::string::npos) {
     text = text.substr(1, close - 1) + text.substr(close + 1);
-    // A lock of that name has another key, so the braces are part of the name.
+    // The braces are part of the name, unless key_in_cluster() would have added them.
     if (key_in_cluster(LockKey(text)).get() != key) text = key;
   }
   if (!text.starts_with(prefix) || text == prefix) return std::nullopt;
@@ -108,7 +108,7 @@ std::string_view without_archive_part(std::string_view text) {
   return number < kArchives && digits == std::to_string(number) ? text.substr(0, mark) : text;
 }
 
-/// The lock under `prefix` whose stem, followed by one or both of those parts, is `text`.
+/// The lock under `prefix` for a `text` such as `{KEY}:pause{KEY}` or `{KEY}:archive/7`.
 std::optional<LockKey> lock_of_extended_stem(std::string_view text, std::string_view prefix) {
   const std::string_view untagged = without_tagged_part(text);
   for (const std::string_view stem : {without_archive_part(untagged), untagged}) {
@@ -172,7 +172,7 @@ std::optional<std::pair<LockKey, std::uint32_t>> split_slot(const LockKey& key) 
   const std::string_view digits = text.substr(mark + 1);
   const auto slot = parse_integer<std::uint32_t>(digits);
   if (!slot || digits.starts_with('0') || *slot > kMaxSlots) return std::nullopt;
-  // Only a cluster adds braces, so those around a key that does not fit one are part of the name.
+  // Removes the braces of {KEY}#N only if KEY fits a cluster, because only a cluster adds them.
   const std::string_view stem = text.substr(0, mark);
   const LockKey inner{std::string(without_braces(stem))};
   return std::pair(fits_cluster(inner) ? inner : LockKey(std::string(stem)), *slot);

@@ -23,17 +23,17 @@ inline constexpr std::string_view kScratchName = "redlock-run --check";
 /// and KEY and {KEY} have the same auxiliary keys.
 Result<LockKey> make_lock_key(std::string_view prefix, const LockName& name);
 
-/// Whether both KEY and {KEY} can start with `prefix`. Their stored data cannot be separated, so
-/// only the first of the two may use the occurrence record; see lua/acquire_once.lua.
+/// Whether `prefix` allows both KEY and {KEY} as lock keys, as the empty prefix does. Such twins
+/// share their auxiliary keys, so only the first to run may use the occurrence record.
 bool allows_twin_keys(std::string_view prefix);
 
 /// Whether the auxiliary keys of `key` share its Redis Cluster hash slot. False for a key that
 /// contains '}' but no hash tag.
 bool fits_cluster(const LockKey& key);
 
-/// The key of the same lock in a Redis Cluster. NAME#N denotes a slot of the lock NAME, so it gets
-/// the hash tag that all of those slots share. As in the released versions, with which the lock is
-/// shared, that applies to any digits, even if split_slot() rejects them.
+/// The key of the same lock in a Redis Cluster: KEY#N becomes {KEY}#N, as for slot N of KEY. That
+/// applies to any digits, even if split_slot() rejects them, because the released versions do the
+/// same and must find the same lock.
 LockKey key_in_cluster(const LockKey& key);
 /// The lock name for `key`; nullopt if the key does not start with `prefix` or is auxiliary.
 std::optional<std::string> name_of(std::string_view key, std::string_view prefix);

@@ -24,22 +24,22 @@ using redis::Failure;
 using redis::Reply;
 using scripts::Code;
 
-/// pause_check in lua/lib/acquire.lua.
+/// The argument `pause_check` of lua/lib/acquire.lua.
 const char* pause_argument(const Request& request) {
   if (!request.checks_pause) return "granted";
   if (request.reads_pause()) return "read";
   return request.pause >= PauseCheck::migrating ? "migrating" : "skip";
 }
 
-/// min_uptime in lua/lib/acquire.lua.
+/// The argument `min_uptime` of lua/lib/acquire.lua.
 std::string min_uptime_argument(const LeaseParameters& lease, bool heals) {
   const std::int64_t ms = lease.min_uptime.ms();
-  // The uptime that Redis reports may be up to 1 s too large.
+  // Rounds up and adds 1 s, because the uptime that Redis reports may be up to 1 s too large.
   if (ms > 0 && !heals) return std::to_string((ms + 999) / 1000 + 1);
   return lease.multiple_servers ? "0" : "";
 }
 
-/// KEEP_MS in lua/lib/release.lua.
+/// The argument KEEP_MS of lua/lib/release.lua.
 std::string keep_argument(const core::Request& request) {
   if (request.keep.is_infinite()) return "all";
   return request.keep > Duration() ? std::to_string(request.keep.ms() + 1) : "";
@@ -204,12 +204,12 @@ Outcome held_by(ReplyCode reply_code, const Reply& pttl, const Reply& holder) {
   if (parse_pause(outcome.holder.token)) {
     outcome.holder.is_pause = true;
     outcome.holder.notifies_next = true;
-    // Servers that have different pauses still agree that the job is paused.
+    // All pauses get one ID, so that servers with different pauses agree that the job is paused.
     outcome.holder.id = "pause";
     return outcome;
   }
-  // The tokens of all attempts of a run start with "RUNID.". Other clients use one value on all
-  // servers.
+  // A holder needs the same ID on all servers. For a run that is RUNID, because the attempt in its
+  // token may differ. For another client it is the whole value.
   const std::optional<Holder> parsed = parse_holder(outcome.holder.token);
   outcome.holder.is_running = parsed && !parsed->finished;
   outcome.holder.is_retained = parsed && parsed->finished;
@@ -382,7 +382,7 @@ bool drop_optional_key(Request& request) {
     return true;
   }
   if (request.pause == PauseCheck::migrating) {
-    // The lock cannot be acquired now, but a pause must still prevent --on-error run.
+    // Reads only the pause, which must prevent --on-error run even if the lock is unavailable.
     request.pause = PauseCheck::alone;
     request.reads_starts = false;
     return true;
@@ -409,7 +409,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   }
   if (code == Code::not_recorded && has_types(reply, {kInteger, kText})) {
     Outcome outcome = to_outcome(redis::classify_error(reply.elements[1].text));
-    // A release has freed the key, so it is not repeated.
+    // A release has still freed the key, so it gets a reply code that causes no retry.
     if (kind == RequestKind::release) outcome.reply_code = ReplyCode::invalid_record;
     return {std::move(outcome)};
   }
@@ -428,7 +428,7 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
 }
 
 ParsedReply parse_once_reply(Reply reply) {
-  // Errors and the replies for an invalid key have no starts.
+  // An error, or the reply for an invalid record, has none of the appended values.
   if (reply.elements.size() < 2) return parse_reply(RequestKind::acquire, reply);
   constexpr std::ptrdiff_t kAppended = 4;
   if (std::ssize(reply.elements) <= kAppended) return unexpected();

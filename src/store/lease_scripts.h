@@ -37,10 +37,10 @@ struct LeaseParameters {
   std::int64_t wait_replicas = 0;
   /// The timeout for replicas and Sentinels to confirm a lock.
   Duration replica_timeout;
-  /// That timeout was set explicitly, so replicas that exceed it are not a transient failure.
+  /// The user has set that timeout, so exceeding it does not count as a transient failure.
   bool explicit_replica_timeout = false;
-  /// Set if this run joins the lease of another run, which it renews but neither acquires nor
-  /// releases: the fencing token of that lease. `token` is then that run's for every attempt.
+  /// For a nested run, the fencing token of the outer run. A nested run renews the outer lease but
+  /// neither acquires nor releases it, and `token` always returns the token of the outer run.
   std::optional<FencingToken> outer_fence;
   /// Whether to check each server's eviction policy once.
   bool checks_eviction = false;
@@ -48,9 +48,9 @@ struct LeaseParameters {
   bool multiple_servers = false;
   /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence;
-  /// With a schedule, each acquire also requests the server's time.
+  /// Stored with each start. If it has a schedule, each acquire also requests the server's time.
   StartDetails details;
-  /// allows_twin_keys() for the prefix of `key`.
+  /// Both KEY and {KEY} can exist under this prefix; see allows_twin_keys().
   bool may_have_twin = false;
 
   bool has_slots() const { return slots.size() > 1; }
@@ -65,9 +65,8 @@ struct LeaseParameters {
 enum class PauseCheck {
   read,
   skip,       ///< the ACL denies the key, so only a pause in the lock key applies
-  migrating,  ///< a slot migration separates the keys, so an acquire only reports the holder or
-              ///< fails
-  alone,      ///< the same, but the request reads only the pause key, in place of the lock
+  migrating,  ///< a slot migration separates the keys: an acquire reports a holder, or else fails
+  alone,      ///< as `migrating`, but the request reads the pause key instead of the lock key
 };
 
 /// A request of the lease, adapted to what one server accepts.
@@ -85,7 +84,6 @@ struct Request : core::Request {
   bool reads_pause() const { return checks_pause && pause == PauseCheck::read; }
 };
 
-/// The EVAL command that executes `request`.
 redis::Command script_command(const LeaseParameters& lease, const Request& request);
 /// The Pub/Sub channel on which this run receives wait queue notifications.
 std::string waiter_channel(const LeaseParameters& lease);
@@ -112,7 +110,6 @@ struct ParsedReply {
   FollowUp follow_up = FollowUp::none;
 };
 
-/// Parses the reply to the script for `kind` (store/lua).
 ParsedReply parse_reply(core::RequestKind kind, const redis::Reply& reply);
 
 /// Parses the reply to an acquire with `reads_starts`.
@@ -135,7 +132,6 @@ ParsedReply confirm_absence(const ParsedReply& tentative, const redis::Reply& ro
 /// Returns `tentative`, the rejection of EVAL, unless the reply to ROLE identifies a Sentinel.
 ParsedReply explain_no_eval(const ParsedReply& tentative, const redis::Reply& role);
 
-/// The outcome of a request that has failed.
 core::Outcome to_outcome(redis::Failure failure);
 
 }  // namespace redlock::store

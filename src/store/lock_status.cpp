@@ -47,7 +47,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
   status.fence = counter.value_or(0);
   status.waiting = parts[3].integer;
   if (parts[3].kind != Reply::Kind::integer) status.waiting.reset();
-  // The script returns an error as a string only if it has found the queue.
+  // An error text proves that the queue exists, because the script does not count a missing one.
   status.has_queue = status.waiting > 0 || parts[3].kind == redis::Reply::Kind::text;
   status.queue_error = parts[3].text;
   return status;
@@ -55,7 +55,7 @@ std::optional<LockStatus> parse_lock_status(const Reply& reply) {
 
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot) {
-  // No history key is passed: the holder records how its run ended.
+  // Passes the lock key instead of the history key, because the holder records how its run ended.
   return redis::eval_command(scripts::kReleaseAndNotify,
                              {key.get(), key.get(), waiters_key(base_key)},
                              {holder, "", "", slot ? ":" + std::to_string(*slot) : ""});

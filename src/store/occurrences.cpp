@@ -107,7 +107,7 @@ std::optional<StoredOccurrence> parse_occurrence(std::string_view line) {
   const std::string_view encoded = line.substr(0, line.find('\t'));
   std::string id = percent_decode(encoded);
   std::optional<core::Starts> starts = parse_starts(line.substr(encoded.size()));
-  // Runs match no other spelling of an ID.
+  // Rejects an ID that is not encoded exactly as a run encodes it, because no run would find it.
   if (!starts || starts->empty() || id.empty() || encode_occurrence(id) != encoded)
     return std::nullopt;
   return StoredOccurrence{std::move(id), std::move(*starts)};
@@ -128,7 +128,7 @@ std::string OccurrenceRecord::id_of_run(std::string_view run) const {
 }
 
 redis::Command record_command(const std::string& key) {
-  // This script returns the value and the PTTL of any string key.
+  // Despite its name, this script returns the value and the PTTL of any string key.
   return redis::eval_command(scripts::kReadHistory, {key});
 }
 

@@ -20,7 +20,7 @@ std::string encode_occurrence(std::string_view id);
 
 /// Percent-encodes '%', control characters and the characters in `reserved`.
 std::string percent_encode(std::string_view text, std::string_view reserved);
-/// The inverse, for any `reserved`.
+/// Reverses percent_encode(), whatever its `reserved` was.
 std::string percent_decode(std::string_view text);
 
 /// The stored form of `start`, whose `token` must be set.
@@ -29,7 +29,6 @@ std::string format_start(const core::Start& start);
 /// Parses the starts of one occurrence, with a tab before each; nullopt if one is malformed.
 std::optional<core::Starts> parse_starts(std::string_view text);
 
-/// The error message for the record or archive `key` if it is unreadable.
 std::string invalid_record_text(std::string_view key);
 
 struct StoredOccurrence {

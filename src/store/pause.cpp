@@ -10,7 +10,7 @@
 namespace redlock::store {
 namespace {
 
-/// As in lua/lib/pause.lua.
+/// Must match the pattern in lua/lib/pause.lua.
 constexpr std::string_view kPausePrefix = "paused by ";
 
 }  // namespace
@@ -49,7 +49,7 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
   const std::vector<redis::Reply>& parts = reply.elements;
   PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
   if (parts.size() != 4) return parsed;
-  // The scripts accept more values as a pause than parse_pause() does.
+  // The host is "unknown" for a value that the script accepts as a pause but parse_pause() rejects.
   parsed.pause = {.origin = parse_pause(parts[3].text).value_or(Holder{.host = "unknown"}),
                   .remaining = remaining_from(parts[1].integer),
                   .glob = percent_decode(parts[2].text)};
@@ -61,7 +61,7 @@ std::string invalid_pause_text(std::string_view key) {
 }
 
 redis::Command notify_command(const LockKey& key) {
-  // A release by a run that does not exist.
+  // Sends the release of a run that does not exist, which only notifies the waiters.
   const std::string token(32, '0');
   return redis::eval_command(scripts::kReleaseAndNotify, {key.get(), key.get(), waiters_key(key)},
                              {token, "all", "", ""});

@@ -23,10 +23,10 @@ redis::Command pause_command(const std::string& key, const Holder& origin, Durat
 redis::Command resume_command(const std::string& key);
 
 /// The command that adds the pause of `glob` to those in `key`, or replaces it. `now_ms` is the
-/// time since the epoch. It determines what remains of the other pauses only while one is infinite.
+/// time since the epoch; a wrong value affects the other pauses only while one of them is infinite.
 redis::Command glob_pause_command(const std::string& key, std::string_view glob,
                                   std::int64_t now_ms, const Holder& origin, Duration duration);
-/// The command that ends the pause of `glob`, or those of all globs if `key` has not had that one.
+/// The command that ends the pause of `glob`. If `key` has no line for it, those of all globs end.
 redis::Command glob_resume_command(const std::string& key, std::string_view glob,
                                    std::int64_t now_ms);
 
@@ -45,7 +45,6 @@ struct PauseReply {
 };
 /// Parses the reply to any of the four commands above. It must have at least one element.
 PauseReply parse_pause_reply(const redis::Reply& reply);
-/// The error message for a pause key that holds something else.
 std::string invalid_pause_text(std::string_view key);
 
 /// The command that notifies the first waiters for the lock `key`, if it is free.

@@ -13,12 +13,11 @@
 
 namespace redlock::store {
 
-/// The encoded ID of the record's line that holds the marks.
 inline constexpr std::string_view kMarksId = "%00marks";
 
 /// A run with --schedule that did not acquire the lock.
 struct RefusedRun {
-  /// Of the first run with this schedule that has left this mark, and of the latest.
+  /// When the first and the latest run with this schedule have written the mark.
   std::int64_t first_time = 0;
   std::int64_t time = 0;
   StartDetails details = {};
@@ -33,8 +32,8 @@ struct PauseEnd {
 };
 
 struct Marks {
-  /// The last run whose occurrence had no start with its schedule: it was blocked or too late, or
-  /// was started under another schedule or by version 1.0.0, which stores none.
+  /// The last run whose schedule is stored in no start of its occurrence. It was blocked or too
+  /// late, or the occurrence was started under another schedule or by 1.0.0, which stores none.
   std::optional<RefusedRun> schedule = {};
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
   std::optional<RefusedRun> paused = {};
@@ -45,8 +44,8 @@ struct Marks {
 
 /// The command that stores `pause` for the lock `key`, if that has an occurrence record.
 redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
-/// Marks::acknowledged for a pause by name at `time`, when the lock key contains `lock_value`.
-/// It excludes a run that holds the lock, even if that run dies and only its start is known.
+/// The time to store as Marks::acknowledged for a pause by name at `time`. If `lock_value` is the
+/// token of a running job, it precedes that run, whose failure or death is then still reported.
 std::int64_t acknowledged_time(std::int64_t time, std::string_view lock_value);
 /// The command that stores `time` as Marks::acknowledged, if the job has an occurrence record.
 redis::Command acknowledge_command(const LockKey& key, std::int64_t time);

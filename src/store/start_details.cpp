@@ -34,7 +34,7 @@ std::string with_details(const std::string& token, const StartDetails& details) 
   if (details.took_ms) add("took", *details.took_ms);
   if (details.forwarded_signal != 0) add("signal", details.forwarded_signal);
   std::string result = without_note(token);
-  // The token ends with :PID:SINCE.
+  // Inserts the note before the final :PID:SINCE.
   if (!text.empty()) result.insert(result.rfind(':', result.rfind(':') - 1), " [" + text + "]");
   return result;
 }
@@ -58,7 +58,7 @@ StartDetails parse_details(std::string_view text) {
 }
 
 StartDetails details_of(const core::Start& start) {
-  // Older versions do not escape brackets in the host name, which precedes the details.
+  // Takes the last bracket, because older versions do not escape those in the host name.
   const std::size_t open = start.token.rfind(" [");
   if (open == std::string::npos) return {};
   std::string_view text = std::string_view(start.token).substr(open + 2);

@@ -22,7 +22,7 @@ struct StartDetails {
   bool has_systemd_dst = false;
   /// How many seconds the host's clock is ahead of the server's; nullopt if that is unknown.
   std::optional<std::int64_t> clock_offset = {};
-  /// Set with the result: core::RunEnd::took in ms, and core::Verdict::forwarded_signal.
+  /// Known once the run has ended: its duration, and the signal forwarded to COMMAND, or 0.
   std::optional<std::int64_t> took_ms = {};
   int forwarded_signal = 0;
 };
@@ -31,7 +31,7 @@ struct StartDetails {
 std::string with_details(const std::string& token, const StartDetails& details);
 /// The details in the token of a stored start. Unknown names are ignored.
 StartDetails details_of(const core::Start& start);
-/// The part of that note that --schedule determines, and its inverse.
+/// Formats the details that --schedule determines. parse_details() reads any list of details.
 std::string format_schedule(const StartDetails& details);
 StartDetails parse_details(std::string_view text);
 

@@ -70,7 +70,7 @@ std::optional<Holder> parse_origin(std::string_view text) {
   if (!since) return std::nullopt;
   const auto pid = take_last_number(text);
   if (!pid || *pid == 0) return std::nullopt;
-  // Older versions store an empty host name as it is.
+  // Only older versions store an empty host name; newer ones store "unknown".
   if (text.empty()) text = "unknown";
   const std::size_t open = text.ends_with(']') ? text.find(kNoteOpen) : std::string_view::npos;
   Holder holder{printable(text.substr(0, open), 255), *pid, *since};

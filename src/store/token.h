@@ -27,7 +27,7 @@ struct Holder {
   std::string note = {};
 };
 
-/// A host name as it is stored: printable, and with '[' escaped, which would start a note.
+/// Makes a host name printable, as the kernel accepts any bytes, and escapes the '[' of a note.
 std::string stored_host(std::string_view host);
 /// The ORIGIN part of a token; see store/README.md.
 std::string format_origin(const Holder& holder);

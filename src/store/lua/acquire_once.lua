@@ -3,7 +3,7 @@
 -- four more values:
 --   the starts of the occurrence
 --   previous_run(), or ''
---   the server's time in seconds since the epoch, or ''
+--   with a schedule, the server's time in seconds since the epoch, or ''
 --   the result of record_start(), or ''
 --#include lib/common.lua
 --#include lib/history.lua
@@ -12,14 +12,12 @@
 --#include lib/occurrence.lua
 --#include lib/marks.lua
 
--- The lock is not acquired after this many starts by other runs. '0' means no limit, and with
--- '-1' the lock is never acquired.
+-- The lock is refused after this many starts by other runs, as a shortcut for core::is_exhausted.
+-- '0' means no limit, and '-1' always refuses it.
 local LIMIT = ARGV[7]
--- With --schedule: the part of this run's StartDetails that it determines. This also requests the
--- server's time. Otherwise absent or ''.
+-- The result of store::format_schedule(). Absent or '' without --schedule.
 local schedule = ARGV[8] ~= '' and ARGV[8]
--- Present if the locks KEY and {KEY}, which have the same record, can both exist. It tells them
--- apart.
+-- A hash of the lock key. Present only if both KEY and {KEY} can exist, which share one record.
 local OWNER = ARGV[9]
 
 local function is_finished(starts)
@@ -32,8 +30,8 @@ local function is_finished(starts)
   return LIMIT ~= '0' and count >= tonumber(LIMIT)
 end
 
--- A run that does not acquire the lock records no start. It leaves a mark if the record would
--- otherwise lack its schedule, or the pause that has prevented the occurrence.
+-- Stores the mark 'paused' for a paused run, or 'schedule' if no start has this run's schedule. A
+-- refused run records no start, so the record would otherwise lack these facts.
 local function mark_refusal(starts, paused)
   if not paused and starts:find(schedule, 1, true) then return end
   local name = paused and 'paused' or 'schedule'
@@ -50,7 +48,8 @@ if OWNER then
 end
 
 local stored = read_occurrence()
-local reply, previous = acquire('', (stored.invalid or is_finished(stored.starts)) and {FINISHED})
+local is_refused = stored.invalid or is_finished(stored.starts)
+local reply, previous = acquire('', is_refused and {FINISHED})
 if stored.invalid then return stored.invalid end
 if is_error(reply) then return reply end
 local evicted = ''
@@ -63,10 +62,11 @@ else
   if schedule and reply[1] ~= OK then mark_refusal(stored.starts, reply.paused) end
 end
 if reply[1] ~= OK and HISTORY_KEY ~= LOCK_KEY then previous = previous_run('', read_history('')) end
--- The permission for TIME is optional.
+-- Ignores an error, because the permission for TIME is optional.
 local time = schedule and redis.pcall('TIME')
-time = time and not is_error(time) and ('%.0f'):format(tonumber(time[1]))
-for _, value in ipairs({stored.starts, previous or '', time or '', evicted}) do
+local seconds = ''
+if time and not is_error(time) then seconds = ('%.0f'):format(tonumber(time[1])) end
+for _, value in ipairs({stored.starts, previous or '', seconds, evicted}) do
   reply[#reply + 1] = value
 end
 return reply

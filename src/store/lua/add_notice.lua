@@ -8,9 +8,9 @@ local RECORD_KEY = KEYS[1]
 local RUN_ID = ARGV[1]
 -- In seconds since the epoch. Further notices with CAUSE are not reported before QUIET_UNTIL.
 local QUIET_UNTIL = ARGV[2]
--- Contains ':' if it distinguishes jobs that share SUBJECT, as different schedules do.
+-- With a ':', as in 'schedule:HASH', SUBJECT is reported once per CAUSE; otherwise once in total.
 local CAUSE = ARGV[3]
--- Each is stored and reported only once. With '-', only the latest notice for CAUSE is kept.
+-- What is reported only once, such as an ID. With '-', only the latest notice for CAUSE is kept.
 local SUBJECT = ARGV[4]
 local TIME = ARGV[5]
 local DETAILS = ARGV[6]
@@ -24,8 +24,8 @@ if is_error(text) and not is_wrong_type(text) then return text end
 local notices, others = split_record(text, id)
 if not notices then return {INVALID_RECORD} end
 
--- On a quorum, a run records its start only after it has acquired the lock. If CAUSE is such a run,
--- it has not blocked the occurrence after all.
+-- Reports nothing if CAUSE is a run that has since started this occurrence. On a quorum, a run
+-- records its start only after it has acquired the lock, so it first looks like other work.
 local starts = split_record(text, OCCURRENCE) or ''
 -- Only the run IDs are searched, because a host name can contain any text.
 starts = starts:gsub('@[^\t]*', '')

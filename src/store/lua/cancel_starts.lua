@@ -1,9 +1,9 @@
 -- Cancels starts of one occurrence in a record or an archive, whatever their results. The other
 -- starts and the order of the lines are kept. Returns an error, {INVALID_RECORD} or {OK}.
 --
--- A cancelled start keeps its attempt number. It therefore has the rank of any result that arrives
--- late, which merge_start() in lib/occurrence.lua then ignores, as does version 1.0.0. For the same
--- reason, starts that the key does not have are added.
+-- A result that arrives late must not undo this. A cancelled start therefore keeps its attempt
+-- number, so that merge_start() in lib/occurrence.lua and version 1.0.0 ignore such a result. For
+-- the same reason, starts that the key does not have are added.
 --#include lib/common.lua
 --#include lib/record.lua
 
@@ -12,7 +12,7 @@ local OCCURRENCE = ARGV[1]
 -- 'cancelled TOKEN' for each start, with a tab before each.
 local STARTS = ARGV[2]
 
--- No line is added to a key with this many, which is within the limits of lib/occurrence.lua.
+-- A key with this many lines gets no new one, so it stays within the limits of lib/occurrence.lua.
 local MAX_LINES = 128
 
 local text = redis.pcall('GET', RECORD_KEY) or header
@@ -20,7 +20,7 @@ if is_error(text) and not is_wrong_type(text) then return text end
 local stored = split_record(text, OCCURRENCE)
 if not stored then return {INVALID_RECORD} end
 
--- The archive is updated separately, and the ACL may deny that.
+-- Removes the flag `archived`, because the archive is updated separately and the ACL may deny that.
 local starts = stored:gsub(archived, '')
 for start, run, attempt in STARTS:gmatch('(\t%S+ (%x+)%.(%d+)[^\t]*)') do
   local first, last, token, its_attempt = starts:find('\t%S+ (' .. run .. '%.(%d+)[^\t]*)')

@@ -14,7 +14,7 @@ local function try(command, ...)
   local reply = redis.pcall(command, ...)
   if not is_error(reply) then return end
   report[#report + 1] = command
-  -- Dragonfly keeps the '-' that starts an error in the protocol.
+  -- Removes the '-' that starts an error in the protocol, which Dragonfly keeps.
   report[#report + 1] = reply.err:match('^%-?(.*)')
 end
 

@@ -19,10 +19,10 @@ local entry = '\n' .. TOKEN:sub(1, ID_DIGITS) .. '%.%S+ %d+ %-%s'
 local head, host, tail = text:match('^(.-' .. entry .. ')running([^\n]*)(:%d+:%d+\n.*)')
 if not head then return {OK} end
 local marked = head .. OUTCOME .. host .. NOTE .. tail
--- The next run would discard a longer history as corrupt.
+-- Omits NOTE if it makes the history too long, because the next run would discard that as corrupt.
 if #marked > MAX_HISTORY_BYTES then marked = head .. OUTCOME .. host .. tail end
 
--- The TTL is the clock of the history. KEEPTTL would require Redis 6.
+-- Keeps the TTL, which is the clock of the history. KEEPTTL would require Redis 6.
 local ttl = redis.call('PTTL', HISTORY_KEY)
 if ttl > 0 then
   redis.call('SET', HISTORY_KEY, marked, 'PX', ttl)

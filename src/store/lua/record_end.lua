@@ -3,8 +3,8 @@
 --#include lib/common.lua
 --#include lib/history.lua
 
--- KEYS[1] and KEYS[2] are both HISTORY_KEY. ARGV[1] is TOKEN.
--- As for record_run(). Absent if no history is kept.
+-- KEYS[1] and KEYS[2] are both HISTORY_KEY, and ARGV[1] is TOKEN. RESULT is the argument of
+-- record_run(), and is absent if no history is kept.
 local RESULT = ARGV[2]
 
 if RESULT then record_run(RESULT) end

@@ -1,4 +1,3 @@
--- Renews a lease.
 --#include lib/renew.lua
 
 -- Present if the run has joined an outer run's lease, whose --min-hold it must not shorten.

@@ -25,19 +25,21 @@ local function end_after(ttl)
   return ttl < 0 and NEVER or now + ttl
 end
 
--- Returns the pauses in `value`, with their ends on the scale of `now`.
+-- Returns the pauses in `value`. The first ends when the key expires, so all ends are shifted by
+-- the same amount onto the scale of `now`. If it is infinite, the stored ends are used as they are.
 local function parse(value)
   local expiry = end_after(redis.call('PTTL', TARGET_KEY))
-  local pauses, shift = {}, nil
+  local pauses, shift = {}, 0
   for ends, glob, text in value:sub(MAX_HOLDER_BYTES + 1):gmatch('\n(%d+) (%S*) ([^\n]+)') do
     ends = tonumber(ends)
-    shift = shift or math.max(expiry, ends) < NEVER and expiry - ends or 0
+    if #pauses == 0 and expiry < NEVER and ends < NEVER then shift = expiry - ends end
     pauses[#pauses + 1] = {ends = ends < NEVER and ends + shift or NEVER, glob = glob, text = text}
   end
-  return pauses[1] and pauses or {{ends = expiry, glob = '', text = value}}
+  if #pauses == 0 then return {{ends = expiry, glob = '', text = value}} end
+  return pauses
 end
 
--- `pauses` is sorted. Beyond MAX_LINES, the pauses of globs that end first are dropped.
+-- Formats the sorted `pauses`. Beyond MAX_LINES, the pauses of globs that end first are dropped.
 local function format(pauses)
   local first = pauses[1].text
   local head, since = first:match('^(.*:)(.*)$')
@@ -69,7 +71,8 @@ if PAUSE then
   code = OK
 else
   for i, pause in ipairs(pauses) do
-    if pause.glob ~= '' and pause.ends > now and i == (own or i) then
+    local is_selected = i == own or not own
+    if is_selected and pause.glob ~= '' and pause.ends > now then
       pause.ends = 0
       code = OK
     end

@@ -17,7 +17,7 @@ local ttl = holder and redis.call('PTTL', LOCK_KEY) or PTTL_NO_KEY
 local counter = redis.pcall('GET', FENCE_KEY) or '0'
 if is_wrong_type(counter) then counter = '' end
 if is_error(counter) then return counter end
--- ZRANGE is an optional permission, which is not needed to find that there is no queue.
+-- Uses ZRANGE only if the queue exists, because the ACL may deny that command.
 local waiters = 0
 if redis.call('PTTL', QUEUE_KEY) ~= PTTL_NO_KEY then
   local queue = redis.pcall('ZRANGE', QUEUE_KEY, 0, -1)

@@ -8,13 +8,13 @@ local FENCE_KEY = KEYS[3]
 local PAUSE_KEY = KEYS[4]
 -- ARGV[1] is TOKEN.
 local TTL_MS = ARGV[2]
--- These share one argument because of the limit in ../acquire.lua.
---   min_uptime: in seconds. '0' only identifies the server; '' skips INFO.
---   pause_check: a PauseCheck (store/lease_scripts.h), or 'granted' if the run holds the lease.
---     Unless it is 'read', PAUSE_KEY is a placeholder.
+-- These share one argument, because the request of ../acquire.lua must not exceed ten.
+--   min_uptime: in seconds. With '0', INFO only identifies the server; with '', it is not sent.
+--   pause_check: only 'read' reads PAUSE_KEY. 'skip' ignores it, 'migrating' also refuses a free
+--     lock, and 'granted' means that the run already holds the lease.
 local min_fence, min_uptime, pause_check = ARGV[3]:match('(.*):(.*):(.*)')
 
--- 2^53 - 1: Lua numbers are doubles.
+-- 2^53 - 1, the limit for exact integers in a Lua number, which is a double.
 local MAX_FENCE = 9007199254740991
 
 -- Returns the server's run_id ('' if unknown, '-' if INFO is denied) and its uptime, if known.
@@ -62,9 +62,9 @@ local function acquire(slot, refusal)
   refusal = pause or refusal
 
   local run = TOKEN:match('^%x+%.')
-  -- RUNID.0 is a reservation for this run; see notify.lua.
+  -- A lock that is reserved for this run (RUNID.0) counts as free; see notify.lua.
   if holder == run .. '0' then holder = false end
-  -- The copy of a pause must not keep a granted lease off this server. The pause key remains.
+  -- A run that holds the lease overwrites the copy of a pause. The pause key still applies.
   if pause_check == 'granted' and is_pause(holder) then holder = false end
   if holder then
     if holder:sub(1, #run) ~= run then
@@ -75,8 +75,8 @@ local function acquire(slot, refusal)
   if uptime and min_uptime ~= '0' and uptime < tonumber(min_uptime) then
     refusal = refusal or {BELOW_MIN_UPTIME, uptime}
   end
-  -- The key of an earlier attempt proves nothing: a snapshot may have restored it over a
-  -- contender's. It is deleted, because the client sends no release after this reply.
+  -- A refusal deletes the key of an earlier attempt, because the client sends no release after it.
+  -- That key gives no right to the lock: a snapshot may have restored it over a contender's.
   if refusal and holder ~= TOKEN then
     if holder then redis.pcall('DEL', LOCK_KEY) end
     return refusal

@@ -30,7 +30,7 @@ local function evict(entries)
   return rest, entries:sub(#rest + 1)
 end
 
--- Applies the limits. Returns the entries and their number.
+-- Evicts entries beyond the limits, but keeps the last failure. Returns the rest and its count.
 local function trim(entries, count)
   local failure = ''
   local last = entries:match('^.*\n()%x+%.0[ #][^\n]*\n$')
@@ -51,8 +51,8 @@ local function trim(entries, count)
   return entries .. failure, count + (failure == '' and 0 or 1)
 end
 
--- For a key whose TTL was removed or extended: the current CLOCK according to the hosts' clocks,
--- from SINCE + DURATION of this run and of the first entry. 0 if there is no entry.
+-- Estimates the current CLOCK if the key's TTL was removed or extended. It compares the hosts'
+-- times (SINCE + DURATION) of this run and of the first entry. Returns 0 if there is no entry.
 local function estimate_clock(text, result)
   local at, took, since = text:match('\n%S+ (%d+) (%d*)[^\n]*:(%d+)\n')
   if not at then return 0 end
@@ -96,7 +96,7 @@ local function record_run(result, slot, fence)
     local old_attempt, old_slot, old_at = text:match('^(%.%d+)(#?%d*) (%d+)', found + ID_DIGITS + 1)
     -- A delayed release of a failed attempt must not remove a later attempt's entry.
     if result == '' and old_attempt ~= attempt then return end
-    -- '!' marks a lost lock. A run that ends before its next renewal is unaware of a --break.
+    -- Adds '!' (lock lost) after a --break, which a run misses if it ends before its next renewal.
     local old_outcome, old_origin = text:match('^%S* ?%S* ?%S* ?(%S*) ?([^\n]*)', found + 1)
     if result:find('^%d') and (old_outcome == 'broken' or old_outcome:find('!$')) then
       result = result:match('[^!]*') .. '!'

@@ -12,8 +12,8 @@ local MAX_DEAD_WAITERS = 100000
 
 local channel = QUEUE_KEY:gsub('waiters$', 'wake:')
 
--- The first waiters may be suspended, or disconnected without the server having noticed. The
--- second, the third and the eighth (or last) therefore try after one, two and three turns.
+-- Tells the second, third and eighth (or last) waiter to try after one, two and three turns,
+-- because those before them may be suspended, or disconnected without the server having noticed.
 local function notify_standbys()
   local waiters = redis.pcall('ZRANGE', QUEUE_KEY, 0, 7)
   local standbys = {waiters[2], waiters[3], waiters[4] and waiters[#waiters]}

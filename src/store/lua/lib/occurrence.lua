@@ -15,17 +15,17 @@ local MAX_OCCURRENCES = 64
 local MAX_UNARCHIVED = 64
 -- With 10,000 IDs an archive has 78 on average. The chance that any exceeds this is below 1e-7.
 local MAX_ARCHIVED = 140
--- Per occurrence. A success is never dropped.
+-- The limits per occurrence for the starts of other runs. A success is never dropped.
 local MAX_STARTS = 100
 local MAX_CANCELLED = 8
 
--- Returns the state, the run ID and a rank. Of two starts of one run, the higher rank is kept.
+-- Returns the state, the run ID and a rank, which is higher for a later attempt or for a result.
 local function parse_start(start)
   local state, run, attempt = start:match('^(%S+) (%x+)%.(%d+)')
   return state, run, tonumber(attempt) * 2 + (state == 'running' and 0 or 1)
 end
 
--- Returns `starts` with `added` merged in. The limits apply to the starts of other runs.
+-- Returns `starts` with `added` merged in. Each run keeps only its start with the highest rank.
 local function merge_start(starts, added)
   local _, new_run, new_rank = parse_start(added)
   local merged, room = {'', added}, {cancelled = MAX_CANCELLED, counted = MAX_STARTS}
@@ -45,7 +45,7 @@ end
 -- `archive`. If a key contains other data, it has only `invalid`, the reply for that case.
 local function read_occurrence()
   local text = redis.pcall('GET', RECORD_KEY)
-  -- Raise any other error in the server's own format.
+  -- Repeats a failed GET with call(), which raises the error in the server's own format.
   if is_error(text) and not is_wrong_type(text) then text = redis.call('GET', RECORD_KEY) end
   local starts, record = split_record(text, OCCURRENCE)
   if not starts then return {invalid = {INVALID_RECORD}} end
@@ -64,7 +64,7 @@ local function read_occurrence()
   return {starts = starts, record = record, archive = archive}
 end
 
--- Splits `lines` so that the first part and one more line are at most `limit` lines.
+-- Returns the first `limit` - 1 of `lines`, which leaves room for a new line, and the rest.
 local function make_room(lines, limit)
   local length = 0
   for _ = 2, limit do
@@ -75,8 +75,8 @@ local function make_room(lines, limit)
   return lines:sub(1, length), lines:sub(length + 1)
 end
 
--- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the line of
--- an occurrence of which this has deleted the last copy, or ''. Returns the error of a failed SET.
+-- Adds START to `stored`, a valid result of read_occurrence(), and writes it. Returns the error of
+-- a failed SET, the line of an occurrence that was dropped and is now stored nowhere, or ''.
 local function record_start(stored)
   stored.starts = merge_start(stored.starts, START)
   local recent, rest = make_room(stored.record, MAX_OCCURRENCES)

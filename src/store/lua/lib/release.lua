@@ -6,7 +6,7 @@ local LOCK_KEY = KEYS[1]
 -- '' deletes the key and 'all' leaves it unchanged. A number retains it for that many ms, with '+'
 -- appended to the token to mark the run as finished.
 local KEEP_MS = ARGV[2]
--- As for record_run().
+-- 'DURATION OUTCOME' for the history, or '' if COMMAND did not run; see record_run().
 local RESULT = ARGV[3]
 
 -- Releases the lock if its key holds TOKEN, and records the end of the run. Also deletes the key

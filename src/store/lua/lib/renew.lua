@@ -7,7 +7,7 @@ local TOKEN = ARGV[1]
 local TTL_MS = ARGV[2]
 local FENCE = ARGV[3]
 
--- A failure (SET denied, wrong type) does not fail the renewal.
+-- Raises the counter to FENCE. Returns false after any error, which does not fail the renewal.
 local function raise_counter()
   local counter = redis.pcall('GET', FENCE_KEY)
   counter = not is_error(counter) and tonumber(counter or '0')
