@@ -129,8 +129,10 @@ rr_add_layer(config rr_store rr_schedule)
 rr_add_layer(cli rr_config CLI11::CLI11)
 rr_add_layer(report rr_config)
 rr_add_layer(guard rr_config)
-rr_add_layer(inspect rr_client rr_report)
-rr_add_layer(run rr_inspect rr_guard)
+rr_add_layer(job rr_client rr_report)
+rr_add_layer(inspect rr_job)
+rr_add_layer(admin rr_inspect)
+rr_add_layer(run rr_job rr_guard)
 rr_add_layer(check rr_inspect)
 
 # In a release, --version includes the source date, as the package versions do.
@@ -141,7 +143,7 @@ endif()
 target_compile_definitions(rr_cli PRIVATE RR_VERSION="${version}")
 
 add_executable(redlock-run src/main.cpp)
-target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_check rr_hardening)
+target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_admin rr_check rr_hardening)
 set_source_files_properties(src/base/linkage.cpp PROPERTIES COMPILE_DEFINITIONS RR_STATIC_LIBC=${static_libc})
 if(static_libc)
   # src/base/linkage.h explains the linker's warnings.

@@ -18,6 +18,7 @@
 #include <variant>
 #include <vector>
 
+#include "admin/actions.h"
 #include "base/assert.h"
 #include "base/log.h"
 #include "base/printable.h"
@@ -192,16 +193,16 @@ int perform_inspection(const config::Config& config, client::BatchClient& client
     case config::Action::history:
       return inspect::show_history(config, client, log);
     case config::Action::break_lock:
-      return inspect::break_lock(config, client, log);
+      return admin::break_lock(config, client, log);
     case config::Action::check:
       return check::check_servers(config, client, log);
     case config::Action::pause:
-      return inspect::pause_job(config, client, log);
+      return admin::pause_job(config, client, log);
     case config::Action::resume:
-      return inspect::resume_job(config, client, log);
+      return admin::resume_job(config, client, log);
     case config::Action::forget:
-      if (config.lock.occurrence.exists()) return inspect::forget_occurrence(config, client, log);
-      return inspect::forget_job(config, client, log);
+      if (config.lock.occurrence.exists()) return admin::forget_occurrence(config, client, log);
+      return admin::forget_job(config, client, log);
     case config::Action::run:
       break;
   }

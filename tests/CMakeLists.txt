@@ -167,7 +167,7 @@ set_tests_properties(${tests} PROPERTIES COST 100)
 cmake_host_system_information(RESULT cores QUERY NUMBER_OF_LOGICAL_CORES)
 set(core 0)
 foreach(test model.lease model.fault sim.random model.occurrence sim.liveness model.mutant model.fencing
-    unit.inspect_merge_property unit.inspect_year)
+    unit.job_merge_property unit.job_year)
   math(EXPR core "(${core} + 1) % ${cores}")
   set_tests_properties(${test} PROPERTIES COST 200 RESOURCE_LOCK core${core})
 endforeach()

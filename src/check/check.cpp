@@ -15,7 +15,7 @@
 #include "client/batch_client.h"
 #include "config/exit_code.h"
 #include "core/deadlines.h"
-#include "inspect/problem.h"
+#include "job/problem.h"
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "report/server_warnings.h"
@@ -465,15 +465,15 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
   list.insert(list.end(), pauses.begin(), pauses.end());
   print_findings(config, servers, list);
   // A cluster counts if any of its masters has replied.
-  inspect::Problems problems = inspect::problems_of(masters);
+  job::Problems problems = job::problems_of(masters);
   for (const MasterCheck& node : masters) {
     if (node.failure) continue;
     std::erase_if(problems,
                   [&node](const auto& one) { return one.server_index == node.server_index; });
   }
-  if (!inspect::has_quorum(problems, config.servers.urls.size())) {
+  if (!job::has_quorum(problems, config.servers.urls.size())) {
     log.error("too few servers are usable to acquire a lock");
-    return inspect::exit_status(problems, inspect::blocking_count(config.servers.urls.size()));
+    return job::exit_status(problems, job::blocking_count(config.servers.urls.size()));
   }
   return findings_status(servers, list);
 }

@@ -8,7 +8,7 @@
 #include "base/printable.h"
 #include "check/check.h"
 #include "inspect/job_text.h"
-#include "inspect/scan_keys.h"
+#include "job/scan_keys.h"
 #include "report/format.h"
 #include "store/keys.h"
 #include "store/lock_status.h"
@@ -22,9 +22,9 @@ constexpr std::size_t kMaxPauseScans = 100;
 /// Pause keys by the name of their job.
 using PauseKeys = std::map<std::string, std::string>;
 
-class PauseScan : public inspect::KeyScan {
+class PauseScan : public job::KeyScan {
  public:
-  PauseScan(const config::Config& config, inspect::Progress* progress, std::size_t index)
+  PauseScan(const config::Config& config, job::Progress* progress, std::size_t index)
       : KeyScan("*:pause{*}:fence", "--check",
                 config.servers.urls[index].kind == redis::Url::Kind::cluster, *progress),
         prefix_(config.lock.prefix) {
@@ -79,7 +79,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
                                     "--status for each job",
                                     query.server, report::strip_trailing_period(error->reason))});
   };
-  inspect::Progress progress(log);
+  job::Progress progress(log);
   PauseKeys keys;
   for (std::size_t i = 0; i < masters.size(); ++i) {
     for (PauseScan& scan : client.query_nodes<PauseScan>(i, masters[i], config, &progress)) {
@@ -89,7 +89,7 @@ std::vector<Finding> check_pauses(const config::Config& config, client::BatchCli
   }
   if (keys.empty()) return findings;
 
-  std::map<std::string, inspect::PauseSpread> jobs;
+  std::map<std::string, job::PauseSpread> jobs;
   for (std::size_t i = 0; i < masters.size(); ++i) {
     if (masters[i].empty()) continue;
     for (const PauseRead& read : client.query_nodes<PauseRead>(i, {masters[i].front()}, keys)) {

@@ -8,14 +8,14 @@
 #include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/actions.h"
-#include "inspect/find_jobs.h"
 #include "inspect/history_metrics.h"
-#include "inspect/job_check.h"
+#include "inspect/history_overview.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
+#include "inspect/monitoring_check.h"
 #include "inspect/output.h"
-#include "inspect/overview.h"
 #include "inspect/schedule_text.h"
+#include "job/find_jobs.h"
 #include "os/terminal.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
@@ -27,9 +27,9 @@ namespace {
 
 using Row = std::vector<std::string>;
 
-constexpr ReadPlan kHistoryPlan{.history = ReadPlan::History::required, .waiters = false};
+constexpr job::ReadPlan kHistoryPlan{.history = job::ReadPlan::History::required, .waiters = false};
 
-Row cells_of(const Run& run) {
+Row cells_of(const job::Run& run) {
   std::string took = run.took ? format_duration(*run.took) : "-";
   if (run.is_running()) took = format_duration(run.age);
   return {report::local_time(run.started), run.origin.host.empty() ? "-" : run.origin.host, took,
@@ -42,15 +42,15 @@ Row cells_of(const store::Notice& notice) {
 }
 
 /// The last run, the pause and the overdue time.
-Row cells_of(const Job& job) {
-  const RunHistory& history = job.history;
+Row cells_of(const job::Job& job) {
+  const job::RunHistory& history = job.history;
   Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
   if (job.last_run() != nullptr) row = cells_of(*job.last_run());
   if (!history.is_complete) row.back() += " (incomplete)";
   if (job.pause) row.back() += "; " + pause_text(job);
-  const Answer overdue = is_overdue(job, kDefaultTolerance);
-  if (overdue == Answer::yes) row.back() += "; " + overdue_text(job);
-  if (overdue == Answer::unknown && job.schedule && history.is_complete)
+  const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
+  if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
+  if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
     row.back() += "; due time unknown";
   row.insert(row.begin(), printable(job.name));
   row.shrink_to_fit();
@@ -58,11 +58,11 @@ Row cells_of(const Job& job) {
 }
 
 /// A table of the runs, followed by what it does not show.
-std::string runs_text(const Job& job) {
-  const RunHistory& history = job.history;
+std::string runs_text(const job::Job& job) {
+  const job::RunHistory& history = job.history;
   SparseTable table({"STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"});
   auto skipped = history.skipped.begin();
-  for (const Run& run : history.runs) {
+  for (const job::Run& run : history.runs) {
     for (; skipped != history.skipped.end() && skipped->time >= run.started; ++skipped)
       table.add(cells_of(*skipped));
     table.add(cells_of(run));
@@ -70,7 +70,7 @@ std::string runs_text(const Job& job) {
   for (; skipped != history.skipped.end(); ++skipped) table.add(cells_of(*skipped));
   std::string text = table.take_text();
   if (job.schedule && job.schedule->unlisted_run) text += last_run_text(job) + '\n';
-  if (history.success_age && std::ranges::none_of(history.runs, &Run::is_success))
+  if (history.success_age && std::ranges::none_of(history.runs, &job::Run::is_success))
     text += fmt::format("last success {} ago\n", format_duration(*history.success_age));
   if (history.last_failure && history.find(history.last_failure->id) == nullptr)
     text += last_failure_text(job) + '\n';
@@ -88,7 +88,7 @@ class HistoryOutput {
   }
 
   /// Returns false if the result depends on servers that have failed.
-  bool add(const Job& job, bool may_miss_jobs) {
+  bool add(const job::Job& job, bool may_miss_jobs) {
     const bool exists = job.last_run() != nullptr || job.schedule || job.pause;
     if (metrics_ && exists) metrics_->add(job);
     const bool is_listed = check_ ? check_->applies_to(job) : exists || !job.history.is_complete;
@@ -99,7 +99,7 @@ class HistoryOutput {
   }
 
   /// Returns the exit status.
-  int finish(Problems problems, bool is_complete) {
+  int finish(job::Problems problems, bool is_complete) {
     if (config_.output.json && is_listing()) array_.finish();
     if (!config_.output.json && check_) print(check_->text());
     print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
@@ -119,7 +119,7 @@ class HistoryOutput {
   bool is_listing() const { return config_.lock.name.get().empty(); }
 
  private:
-  void show(const Job& job, bool may_miss_jobs) {
+  void show(const job::Job& job, bool may_miss_jobs) {
     has_runs_ = has_runs_ || is_listing() || job.last_run() != nullptr || job.schedule;
     if (!config_.inspect.overdue || !job.is_schedule_unknown) warn_about_record(job, log_);
     if (check_) check_->add(job);
@@ -134,8 +134,8 @@ class HistoryOutput {
     }
   }
 
-  void show_json(const Job& job, bool is_complete) {
-    const Duration tolerance = config_.inspect.overdue.value_or(kDefaultTolerance);
+  void show_json(const job::Job& job, bool is_complete) {
+    const Duration tolerance = config_.inspect.overdue.value_or(job::kDefaultTolerance);
     JsonObject object = history_json(job, tolerance, is_complete);
     if (is_listing()) return array_.add(object.done());
     add_missed_times(object, job, tolerance);
@@ -144,7 +144,7 @@ class HistoryOutput {
 
   /// Without its due time a job would silently drop out of the alert, so an unreadable record makes
   /// the export incomplete. Returns false in that case.
-  bool check_schedule_for_export(const Job& job) {
+  bool check_schedule_for_export(const job::Job& job) {
     if (job.is_schedule_unknown && record_problems_.empty()) record_problems_ = job.record_problems;
     if (job.schedule && job.schedule->due != job.schedule->latest_due && !check_)
       log_.warning(printable(job.name) + ": due time unknown: " + undecided_text(job));
@@ -152,7 +152,7 @@ class HistoryOutput {
   }
 
   int export_metrics(bool is_complete) {
-    const std::int64_t now = current_time().seconds;
+    const std::int64_t now = job::current_time().seconds;
     const std::optional<Error> error = report::replace_file(
         config_.inspect.metrics_file, report::WriteMode::shared, [&](const std::string& before) {
           return is_complete ? metrics_->text(before, now) : metrics_->text_after_failure(before);
@@ -164,13 +164,13 @@ class HistoryOutput {
   const config::Config& config_;
   Log& log_;
   const std::optional<std::size_t> columns_ = os::terminal_columns(STDOUT_FILENO);
-  std::optional<JobCheck> check_;
+  std::optional<MonitoringCheck> check_;
   std::optional<HistoryMetrics> metrics_;
   JsonArrayPrinter array_;
   Overview overview_;
   SparseTable table_{{"NAME", "STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"}};
   /// Those of the first job that has prevented the export.
-  Problems record_problems_;
+  job::Problems record_problems_;
   bool has_runs_ = false;
 };
 
@@ -185,16 +185,16 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
   }
   HistoryOutput output(config, log);
   if (!output.is_listing()) {
-    const Job job = read_job(config, client, kHistoryPlan);
+    const job::Job job = job::read_job(config, client, kHistoryPlan);
     const bool is_decided = output.add(job, /*may_miss_jobs=*/false);
     return output.finish(job.problems, is_decided);
   }
-  const auto add = [&output](Job& job, bool may_miss_jobs) {
+  const auto add = [&output](job::Job& job, bool may_miss_jobs) {
     // The runs of a slot are listed with its job.
     if (job.is_slot) job.history = {.is_complete = job.history.is_complete};
     return output.add(job, may_miss_jobs);
   };
-  const ListingResult listing = find_jobs(config, client, kHistoryPlan, log, add);
+  const job::ListingResult listing = job::find_jobs(config, client, kHistoryPlan, log, add);
   return output.finish(listing.problems, listing.is_complete);
 }
 

@@ -44,8 +44,8 @@ std::string_view glob_label_of(std::string_view line) {
 
 /// A job without a success is exported with the time 0, which raises an alert. That is premature
 /// during the first day of its first run, and for a job that only a pause has made known.
-bool is_success_expected(const Job& job) {
-  const auto is_overlong = [](const Run& run) { return run.age > Duration::seconds(86'400); };
+bool is_success_expected(const job::Job& job) {
+  const auto is_overlong = [](const job::Run& run) { return run.age > Duration::seconds(86'400); };
   return job.last_ended() != nullptr || std::ranges::any_of(job.history.runs, is_overlong);
 }
 
@@ -57,7 +57,7 @@ HistoryMetrics::HistoryMetrics(const config::Config& config) {
   if (glob != "*") glob_label_ = report::metric_label("glob", glob);
 }
 
-void HistoryMetrics::add(const Job& job) {
+void HistoryMetrics::add(const job::Job& job) {
   std::string labels = report::metric_label("name", job.name);
   if (!glob_label_.empty()) labels += ',' + glob_label_;
   const auto add_series = [&](std::string_view metric, std::int64_t value) {

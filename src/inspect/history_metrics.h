@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "config/config.h"
-#include "inspect/job.h"
+#include "job/job.h"
 
 namespace redlock::inspect {
 
@@ -17,7 +17,7 @@ class HistoryMetrics {
   /// can then share a host, or a file: node_exporter drops a series that it finds twice.
   explicit HistoryMetrics(const config::Config& config);
 
-  void add(const Job& job);
+  void add(const job::Job& job);
 
   /// Returns the content `before` of the file with the series of the added jobs in place of the
   /// previous ones. The lines of other globs, of runs and of other programs are preserved. `now` is

@@ -1,16 +1,16 @@
 #include "inspect/job_json.h"
 
-#include "inspect/job_state.h"
 #include "inspect/job_text.h"
-#include "inspect/missed_times.h"
 #include "inspect/schedule_text.h"
+#include "job/job_state.h"
+#include "job/missed_times.h"
 #include "report/format.h"
 #include "report/holder_text.h"
 
 namespace redlock::inspect {
 namespace {
 
-void add_holder(JsonObject& object, const Job& job, const store::LockStatus& status) {
+void add_holder(JsonObject& object, const job::Job& job, const store::LockStatus& status) {
   std::string who = "null";
   if (const std::optional<store::Holder> holder = holder_of(job, status)) {
     JsonObject members;
@@ -27,7 +27,7 @@ void add_holder(JsonObject& object, const Job& job, const store::LockStatus& sta
       .text("token", status.holder);
 }
 
-std::string server_json(const Job& job, const Lock::Server& server) {
+std::string server_json(const job::Job& job, const job::Lock::Server& server) {
   JsonObject one;
   one.text("server", server.name);
   if (!server.status) return one.text("state", "unknown").text("problem", server.error).done();
@@ -36,12 +36,12 @@ std::string server_json(const Job& job, const Lock::Server& server) {
   return one.done();
 }
 
-JsonObject lock_json_with_servers(const Job& job, const Lock& lock) {
+JsonObject lock_json_with_servers(const job::Job& job, const job::Lock& lock) {
   JsonObject object = lock_json(job, lock);
   if (job.pause && !lock.holder) object.number("waiting", lock.waiting());
   std::vector<std::string> servers;
   servers.reserve(lock.servers.size());
-  for (const Lock::Server& server : lock.servers) servers.push_back(server_json(job, server));
+  for (const job::Lock::Server& server : lock.servers) servers.push_back(server_json(job, server));
   return object.json("servers", json_array(servers));
 }
 
@@ -69,7 +69,7 @@ JsonObject job_json(const std::string& name, const LockKey& key) {
   return JsonObject().text("name", name).text("key", key.get());
 }
 
-JsonObject lock_json(const Job& job, const Lock& lock) {
+JsonObject lock_json(const job::Job& job, const job::Lock& lock) {
   static constexpr const char* kStates[] = {"free", "held", "split", "unknown"};
   JsonObject object = job_json(lock.name, lock.key);
   object.text("state",
@@ -84,19 +84,19 @@ JsonObject lock_json(const Job& job, const Lock& lock) {
   return object.number("servers_agreeing", static_cast<std::int64_t>(lock.agreeing));
 }
 
-JsonObject status_json(const Job& job) {
-  const std::vector<const Lock*> slots = shown_slots(job);
+JsonObject status_json(const job::Job& job) {
+  const std::vector<const job::Lock*> slots = shown_slots(job);
   JsonObject object = JsonObject().text("name", job.name);
   if (!job.has_slots_option()) {
     // Without --slots, readers expect the members of one lock. They describe the first holder.
-    Lock summary = slots.empty() || job.lock().is_taken() ? job.lock() : *slots.front();
+    job::Lock summary = slots.empty() || job.lock().is_taken() ? job.lock() : *slots.front();
     summary.name = job.name;
     summary.key = job.key;
     object = lock_json_with_servers(job, summary);
   }
   std::vector<std::string> all;
   all.reserve(slots.size());
-  for (const Lock* slot : slots) all.push_back(lock_json_with_servers(job, *slot).done());
+  for (const job::Lock* slot : slots) all.push_back(lock_json_with_servers(job, *slot).done());
   if (!all.empty()) object.json("slots", json_array(all));
   add_pause(object, job);
   if (job.pause_spread.is_partial())
@@ -104,7 +104,7 @@ JsonObject status_json(const Job& job) {
   return object;
 }
 
-JsonObject run_json(const Run& run) {
+JsonObject run_json(const job::Run& run) {
   using enum store::RunState;
   const auto value_if = [&run](bool matters) {
     return matters ? std::optional<std::int64_t>(run.value.value_or(0)) : std::nullopt;
@@ -127,34 +127,34 @@ JsonObject run_json(const Run& run) {
       .flag("lost_lock", run.lost_lock || run.state == lost || run.state == broken);
 }
 
-void add_pause(JsonObject& object, const Job& job) {
+void add_pause(JsonObject& object, const job::Job& job) {
   if (job.pause) object.json("pause", report::pause_json(job.pause->origin, job.pause->remaining));
 }
 
-void add_job_state(JsonObject& object, const Job& job, Duration tolerance) {
-  const Schedule schedule = job.schedule.value_or(Schedule());
-  const Answer overdue = is_overdue(job, tolerance);
+void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) {
+  const job::Schedule schedule = job.schedule.value_or(job::Schedule());
+  const job::Answer overdue = job::is_overdue(job, tolerance);
   const bool is_due_known = job.schedule && schedule.due == schedule.latest_due &&
                             job.history.is_complete && !job.is_schedule_unknown;
-  const std::optional<Run>& failure = job.history.last_failure;
-  object.text("job_state", name_of(state_of(job, tolerance)))
+  const std::optional<job::Run>& failure = job.history.last_failure;
+  object.text("job_state", job::name_of(job::state_of(job, tolerance)))
       .json("schedule", text_or_null(schedule.expression))
       .json("time_zone", text_or_null(schedule.zone))
       .json("due", time_json(is_due_known ? std::optional(schedule.due) : std::nullopt))
       .json("next", time_json(schedule.next));
-  if (overdue == Answer::unknown) {
+  if (overdue == job::Answer::unknown) {
     object.json("overdue", "null");
   } else {
-    object.flag("overdue", overdue == Answer::yes);
+    object.flag("overdue", overdue == job::Answer::yes);
   }
   object.json("last_failure", failure ? run_json(*failure).done() : "null");
   const std::string problem = schedule.problem.empty() ? alternation_text(job) : schedule.problem;
   if (!problem.empty()) object.text("schedule_problem", problem);
 }
 
-void add_missed_times(JsonObject& object, const Job& job, Duration tolerance) {
+void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance) {
   std::vector<std::string> gaps;
-  for (const MissedTimes& gap : missed_times(job, tolerance)) {
+  for (const job::MissedTimes& gap : job::missed_times(job, tolerance)) {
     gaps.push_back(JsonObject()
                        .json("first", time_json(gap.first))
                        .json("last", time_json(gap.last))
@@ -164,11 +164,11 @@ void add_missed_times(JsonObject& object, const Job& job, Duration tolerance) {
   if (!gaps.empty()) object.json("missed", json_array(gaps));
 }
 
-JsonObject history_json(const Job& job, Duration tolerance, bool is_complete) {
-  const RunHistory& history = job.history;
+JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete) {
+  const job::RunHistory& history = job.history;
   std::vector<std::string> runs;
   runs.reserve(history.runs.size());
-  for (const Run& run : history.runs) runs.push_back(run_json(run).done());
+  for (const job::Run& run : history.runs) runs.push_back(run_json(run).done());
   std::vector<std::string> skipped;
   skipped.reserve(history.skipped.size());
   for (const store::Notice& notice : history.skipped) skipped.push_back(notice_json(notice));

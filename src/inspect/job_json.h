@@ -3,26 +3,26 @@
 #pragma once
 
 #include "base/json.h"
-#include "inspect/job.h"
+#include "job/job.h"
 
 namespace redlock::inspect {
 
 /// The name and the key.
 JsonObject job_json(const std::string& name, const LockKey& key);
 /// The name, the key, the state and any holder of `lock`, which belongs to `job`.
-JsonObject lock_json(const Job& job, const Lock& lock);
+JsonObject lock_json(const job::Job& job, const job::Lock& lock);
 /// The data of status_text().
-JsonObject status_json(const Job& job);
-JsonObject run_json(const Run& run);
+JsonObject status_json(const job::Job& job);
+JsonObject run_json(const job::Run& run);
 
 /// Adds `pause` if the job is paused.
-void add_pause(JsonObject& object, const Job& job);
+void add_pause(JsonObject& object, const job::Job& job);
 /// Adds the state, the schedule with its times, and the last failure.
-void add_job_state(JsonObject& object, const Job& job, Duration tolerance);
+void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance);
 /// Adds the missed times. Finding them is too slow for a listing.
-void add_missed_times(JsonObject& object, const Job& job, Duration tolerance);
+void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance);
 
 /// The object of --history. `is_complete` is false if runs or, in a listing, jobs may be missing.
-JsonObject history_json(const Job& job, Duration tolerance, bool is_complete);
+JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete);
 
 }  // namespace redlock::inspect

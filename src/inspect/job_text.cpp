@@ -17,26 +17,26 @@
 namespace redlock::inspect {
 namespace {
 
-std::string key_text(const Job& job, const Lock& lock, const store::LockStatus& status) {
+std::string key_text(const job::Job& job, const job::Lock& lock, const store::LockStatus& status) {
   if (!status.exists) return status.pause ? "paused" : "free";
   return report::holder_text(status.holder, holder_of(job, status), status.remaining, lock.key);
 }
 
-std::string state_text(const Job& job, const Lock& lock) {
+std::string state_text(const job::Job& job, const job::Lock& lock) {
   switch (lock.state) {
-    case Lock::State::free:
+    case job::Lock::State::free:
       return lock.holder ? "free; some servers still have an old key" : "free";
-    case Lock::State::held:
+    case job::Lock::State::held:
       return key_text(job, lock, *lock.holder);
-    case Lock::State::split:
+    case job::Lock::State::split:
       return "neither held nor free: the servers do not agree";
-    case Lock::State::unknown:
+    case job::Lock::State::unknown:
       return "unknown: too few servers could be read";
   }
   RR_UNREACHABLE();
 }
 
-std::string details_text(const Job& job, const store::LockStatus& status) {
+std::string details_text(const job::Job& job, const store::LockStatus& status) {
   std::vector<std::string> facts;
   if (const auto holder = holder_of(job, status); holder && !holder->finished)
     facts.push_back("since " + report::local_time(holder->since));
@@ -46,20 +46,20 @@ std::string details_text(const Job& job, const store::LockStatus& status) {
   return report::comma_separated(facts);
 }
 
-std::string servers_text(const Job& job, const Lock& lock) {
+std::string servers_text(const job::Job& job, const job::Lock& lock) {
   std::vector<std::vector<std::string>> rows{{"SERVER", "STATE"}};
-  for (const Lock::Server& server : lock.servers) {
+  for (const job::Lock::Server& server : lock.servers) {
     rows.push_back(
         {server.name, server.status ? key_text(job, lock, *server.status) : server.error});
   }
   return report::format_table(rows, 2);
 }
 
-std::string slots_text(const Job& job, const std::vector<const Lock*>& slots) {
-  const auto taken = std::ranges::count_if(slots, &Lock::is_taken);
+std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>& slots) {
+  const auto taken = std::ranges::count_if(slots, &job::Lock::is_taken);
   std::vector<std::vector<std::string>> rows;
   rows.reserve(slots.size());
-  for (const Lock* slot : slots) {
+  for (const job::Lock* slot : slots) {
     rows.push_back(
         {printable(slot->name), job.is_only_paused(*slot) ? "paused" : state_text(job, *slot)});
   }
@@ -69,18 +69,18 @@ std::string slots_text(const Job& job, const std::vector<const Lock*>& slots) {
 }
 
 /// Describes the first of the starts, which must exist.
-std::string attempt_text(const Occurrence& occurrence) {
+std::string attempt_text(const job::Occurrence& occurrence) {
   const std::size_t count = occurrence.starts.size();
   std::string text = fmt::format("attempt {}", count);
   if (count <= occurrence.max_starts) text += fmt::format(" of {}", occurrence.max_starts);
   // Older starts have been dropped from the record.
   if (count > core::kMaxStarts) text += " or later";
   text += " started " + report::origin_text(occurrence.starts.front());
-  if (occurrence.state == Occurrence::State::running) return text;
+  if (occurrence.state == job::Occurrence::State::running) return text;
   return text + " and " + report::ending_text(occurrence.starts.front());
 }
 
-std::string run_text(const Run& run) {
+std::string run_text(const job::Run& run) {
   const std::string where = run.origin.host.empty() ? "" : " on " + run.origin.host;
   const std::string took = run.took ? " for " + format_duration(*run.took) : "";
   return fmt::format("{}{}{}: {}", report::local_time(run.started), where, took, result_text(run));
@@ -88,19 +88,19 @@ std::string run_text(const Run& run) {
 
 }  // namespace
 
-std::string status_text(const Job& job) {
+std::string status_text(const job::Job& job) {
   const std::string label = printable(job.name) + ": ";
-  const Lock& lock = job.lock();
-  const bool is_unknown = lock.state == Lock::State::unknown;
+  const job::Lock& lock = job.lock();
+  const bool is_unknown = lock.state == job::Lock::State::unknown;
   std::string text = job.pause ? label + pause_text(job) + '\n' : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += fmt::format("  {} waiting\n", *lock.waiting());
-  if (const std::vector<const Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
+  if (const std::vector<const job::Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
     text += label + slots_text(job, slots);
     if (job.has_slots_option() || !lock.is_taken()) return text;
   }
   if (!job.is_only_paused(lock)) text += label + state_text(job, lock) + '\n';
-  if (lock.state == Lock::State::held) {
+  if (lock.state == job::Lock::State::held) {
     if (const std::string details = details_text(job, *lock.holder); !details.empty())
       text += "  " + details + '\n';
   }
@@ -108,33 +108,33 @@ std::string status_text(const Job& job) {
   return text;
 }
 
-std::vector<const Lock*> shown_slots(const Job& job) {
-  std::vector<const Lock*> slots;
-  for (const Lock& slot : job.has_slots_option() ? job.locks : job.other_slots) {
+std::vector<const job::Lock*> shown_slots(const job::Job& job) {
+  std::vector<const job::Lock*> slots;
+  for (const job::Lock& slot : job.has_slots_option() ? job.locks : job.other_slots) {
     if (job.has_slots_option() || slot.is_taken()) slots.push_back(&slot);
   }
   return slots;
 }
 
-std::optional<store::Holder> holder_of(const Job& job, const store::LockStatus& status) {
+std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status) {
   std::optional<store::Holder> holder = store::parse_holder(status.holder);
-  const Run* const run = job.history.find(status.holder);
+  const job::Run* const run = job.history.find(status.holder);
   if (holder && run != nullptr) holder->since = run->started;
   return holder;
 }
 
-std::string pause_text(const Job& job) {
+std::string pause_text(const job::Job& job) {
   return report::pause_text(job.pause->origin, job.pause->remaining);
 }
 
-std::string partial_pause_text(const PauseSpread& spread) {
+std::string partial_pause_text(const job::PauseSpread& spread) {
   return fmt::format(
       "a pause is stored on {} but not on {}; repeat --resume or --pause when all servers are "
       "available",
       report::comma_separated(spread.with), report::comma_separated(spread.without));
 }
 
-std::string result_text(const Run& run) {
+std::string result_text(const job::Run& run) {
   const int value = run.value.value_or(0);
   const std::string how = run.broken_by ? report::break_text(*run.broken_by) : "lost";
   const std::string lost = run.lost_lock ? ", after the lock was " + how : "";
@@ -167,16 +167,16 @@ std::string result_text(const Run& run) {
   RR_UNREACHABLE();
 }
 
-std::string last_run_text(const Job& job) {
+std::string last_run_text(const job::Job& job) {
   return job.last_ended() == nullptr ? "" : "last run " + run_text(*job.last_ended());
 }
 
-std::string last_failure_text(const Job& job) {
+std::string last_failure_text(const job::Job& job) {
   return job.history.last_failure ? "last failure " + run_text(*job.history.last_failure) : "";
 }
 
-std::string running_text(const Job& job) {
-  const Run* const run = job.history.running();
+std::string running_text(const job::Job& job) {
+  const job::Run* const run = job.history.running();
   if (run == nullptr) return "";
   return fmt::format("running on {} for {}", run->origin.host, format_duration(run->age));
 }
@@ -205,16 +205,16 @@ std::string skip_reason_text(const store::Notice& notice) {
   RR_UNREACHABLE();
 }
 
-std::string occurrence_text(const Occurrence& occurrence) {
+std::string occurrence_text(const job::Occurrence& occurrence) {
   static constexpr const char* kStates[] = {"not started", "running",          "done",   "failed",
                                             "unfinished",  "no attempts left", "unknown"};
   std::string text = occurrence.id.empty() ? "occurrence" : report::occurrence_name(occurrence.id);
   text += fmt::format(": {}", kStates[static_cast<std::size_t>(occurrence.state)]);
-  if (occurrence.state == Occurrence::State::unknown) return text + "; " + occurrence.problem;
+  if (occurrence.state == job::Occurrence::State::unknown) return text + "; " + occurrence.problem;
   return occurrence.starts.empty() ? text : text + "; " + attempt_text(occurrence);
 }
 
-void warn_about_record(const Job& job, Log& log) {
+void warn_about_record(const job::Job& job, Log& log) {
   if (!job.record_problem || job.record_problem->is_denial()) return;
   log.warning(fmt::format("the occurrences of '{}' are unknown on {}", printable(job.name),
                           job.record_problem->text()));

@@ -4,38 +4,38 @@
 #include <string>
 
 #include "base/log.h"
-#include "inspect/job.h"
+#include "job/job.h"
 
 namespace redlock::inspect {
 
 /// Lines with the pause, the state of the lock and, with several servers, its state on each. For
 /// several slots, a summary and one line per slot.
-std::string status_text(const Job& job);
+std::string status_text(const job::Job& job);
 /// The slots that the status of a job consists of: all of --slots, or else those that are taken.
-std::vector<const Lock*> shown_slots(const Job& job);
+std::vector<const job::Lock*> shown_slots(const job::Job& job);
 /// The holder in `status` as recorded in its token, with the start time of the job's history.
-std::optional<store::Holder> holder_of(const Job& job, const store::LockStatus& status);
+std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status);
 
 /// Who has paused `job`, which must have a pause, and until when.
-std::string pause_text(const Job& job);
+std::string pause_text(const job::Job& job);
 /// The servers of a partial pause, and the remedy.
-std::string partial_pause_text(const PauseSpread& spread);
+std::string partial_pause_text(const job::PauseSpread& spread);
 
 /// "ok", "exit status 3", "running".
-std::string result_text(const Run& run);
+std::string result_text(const job::Run& run);
 /// The time, host and result of the last finished run; empty if there is none.
-std::string last_run_text(const Job& job);
+std::string last_run_text(const job::Job& job);
 /// The same for the last failure.
-std::string last_failure_text(const Job& job);
+std::string last_failure_text(const job::Job& job);
 /// `running on web1 for 3m05s`; empty if the job is not running.
-std::string running_text(const Job& job);
+std::string running_text(const job::Job& job);
 
 /// Why the occurrence of `notice` was skipped.
 std::string skip_reason_text(const store::Notice& notice);
 
 /// `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
-std::string occurrence_text(const Occurrence& occurrence);
+std::string occurrence_text(const job::Occurrence& occurrence);
 /// Logs a warning if an occurrence record is unreadable, unless the ACL is the cause.
-void warn_about_record(const Job& job, Log& log);
+void warn_about_record(const job::Job& job, Log& log);
 
 }  // namespace redlock::inspect

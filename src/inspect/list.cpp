@@ -4,10 +4,10 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "inspect/actions.h"
-#include "inspect/find_jobs.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
+#include "job/find_jobs.h"
 #include "report/format.h"
 #include "report/occurrence_text.h"
 
@@ -19,11 +19,11 @@ std::string ends_in_cell(Duration remaining) {
 }
 
 /// A holder and a pause have one row each.
-void add_lock_rows(SparseTable& table, const Job& job) {
+void add_lock_rows(SparseTable& table, const job::Job& job) {
   const auto servers = [&job](std::size_t count) {
     return job.server_count() > 1 ? fmt::format("{} of {}", count, job.server_count()) : "";
   };
-  const Lock& lock = job.lock();
+  const job::Lock& lock = job.lock();
   if (const std::optional<store::LockStatus>& status = lock.holder) {
     const std::string left = ends_in_cell(status->remaining);
     if (const auto holder = store::parse_holder(status->holder)) {
@@ -44,7 +44,7 @@ void add_lock_rows(SparseTable& table, const Job& job) {
              origin.user, origin.note});
 }
 
-JsonObject list_json(const Job& job) {
+JsonObject list_json(const job::Job& job) {
   JsonObject object = lock_json(job, job.lock());
   if (!job.lock().holder) {
     // Every element has these members.
@@ -63,9 +63,9 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
   SparseTable table(
       {"NAME", "HOLDER", "PID", "SINCE", "ENDS IN", "SERVERS", "OCCURRENCE", "USER", "NOTE"});
   JsonArrayPrinter array;
-  const auto show = [&](Job& job, bool may_miss_jobs) {
+  const auto show = [&](job::Job& job, bool may_miss_jobs) {
     job.mark_undecided_locks();
-    const Lock& lock = job.lock();
+    const job::Lock& lock = job.lock();
     if (lock.holder || job.pause) {
       warn_about_record(job, log);
       if (config.output.json) {
@@ -76,13 +76,13 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
         add_lock_rows(table, job);
       }
     }
-    return lock.state != Lock::State::unknown && !job.is_pause_unknown;
+    return lock.state != job::Lock::State::unknown && !job.is_pause_unknown;
   };
   // Each slot is listed under its own name, whatever --slots says.
   config::Config without_slots = config;
   without_slots.lock.slot_keys.clear();
-  const ListingResult listing =
-      find_jobs(without_slots, client, {.history = ReadPlan::History::none}, log, show);
+  const job::ListingResult listing =
+      job::find_jobs(without_slots, client, {.history = job::ReadPlan::History::none}, log, show);
   if (config.output.json) array.finish();
   const std::string text = table.take_text();
   print(text);

@@ -1,13 +1,8 @@
 #include "inspect/output.h"
 
-#include <fmt/format.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdio>
 
-#include "os/clock.h"
-#include "os/terminal.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
@@ -16,9 +11,9 @@ void print(const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
 }
 
-int report_result(const config::Config& config, const Problems& problems, bool is_complete,
+int report_result(const config::Config& config, const job::Problems& problems, bool is_complete,
                   Log& log) {
-  const int code = report_problems(problems, config.servers.urls.size(), is_complete, log);
+  const int code = job::report_problems(problems, config.servers.urls.size(), is_complete, log);
   if (code != 0) log.error("the result is incomplete");
   return code;
 }
@@ -44,27 +39,6 @@ std::string SparseTable::take_text() {
 void JsonArrayPrinter::add(const std::string& element) {
   print(std::exchange(is_empty_, false) ? "[" : ",");
   print(element);
-}
-
-Progress::Progress(Log& log) : log_(log), next_update_(os::boot_now() + Duration::seconds(1)) {
-  if (os::is_dumb_terminal() || !log.is_enabled(LogLevel::warning))
-    next_update_ = TimePoint::never();
-}
-
-void Progress::add_scanned(std::size_t keys) {
-  scanned_ += keys;
-  show(fmt::format("scanning: about {} keys so far", scanned_ / 1000 * 1000));
-}
-
-void Progress::set_read(std::size_t names, std::size_t total) {
-  show(fmt::format("reading: {} of {} names", names, total));
-}
-
-void Progress::show(std::string_view text) {
-  const TimePoint now = os::boot_now();
-  if (now < next_update_) return;
-  next_update_ = now + Duration::milliseconds(200);
-  if (os::is_foreground(STDERR_FILENO)) log_.show_status(text);
 }
 
 }  // namespace redlock::inspect

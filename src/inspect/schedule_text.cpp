@@ -6,8 +6,8 @@
 
 #include "base/duration.h"
 #include "base/printable.h"
-#include "inspect/job_state.h"
-#include "inspect/missed_times.h"
+#include "job/job_state.h"
+#include "job/missed_times.h"
 #include "report/format.h"
 #include "schedule/canonical_text.h"
 
@@ -19,56 +19,56 @@ std::string expression_text(const std::string& expression, const std::string& zo
                      zone.empty() ? "" : " in " + printable(zone));
 }
 
-std::string next_run_text(const Job& job) {
-  const Schedule& schedule = *job.schedule;
+std::string next_run_text(const job::Job& job) {
+  const job::Schedule& schedule = *job.schedule;
   if (!schedule.next)
     return schedule.problem.empty() ? "" : "; next run unknown: " + schedule.problem;
   return fmt::format("; next run {}, in {}", report::local_time(*schedule.next),
                      format_duration(Duration::seconds(*schedule.next - job.now)));
 }
 
-std::string gap_text(const MissedTimes& gap) {
+std::string gap_text(const job::MissedTimes& gap) {
   if (gap.count == 1) return "missed " + report::local_time(gap.first);
   return fmt::format("missed {}{} times, from {} to {}",
-                     gap.count == kMaxMissedCount ? "at least " : "", gap.count,
+                     gap.count == job::kMaxMissedCount ? "at least " : "", gap.count,
                      report::local_time(gap.first), report::local_time(gap.last));
 }
 
 }  // namespace
 
-std::string overdue_text(const Job& job) {
+std::string overdue_text(const job::Job& job) {
   return "overdue by " + format_duration(Duration::seconds(job.now - job.schedule->due));
 }
 
-std::string undecided_text(const Job& job) {
+std::string undecided_text(const job::Job& job) {
   if (job.is_pause_unknown) return "too few servers replied to tell whether the job is paused";
   if (!job.schedule->problem.empty()) return job.schedule->problem;
   return job.history.unconfirmed_success_age ? "the servers disagree about the last success"
                                              : "the last run was not recorded";
 }
 
-std::string alternation_text(const Job& job) {
+std::string alternation_text(const job::Job& job) {
   if (!job.schedule || !job.schedule->alternative) return "";
-  const Schedule& schedule = *job.schedule;
+  const job::Schedule& schedule = *job.schedule;
   return fmt::format(
       "recent runs alternate between the schedules {} and {}; use one schedule and zone per NAME",
       expression_text(schedule.expression, schedule.zone),
       expression_text(schedule.alternative->schedule, schedule.alternative->zone));
 }
 
-std::vector<std::string> schedule_lines(const Job& job, std::size_t max_gaps) {
+std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gaps) {
   if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return {};
-  const Schedule& schedule = *job.schedule;
+  const job::Schedule& schedule = *job.schedule;
   std::vector lines{"schedule " + expression_text(schedule.expression, schedule.zone) +
                     next_run_text(job)};
   if (schedule.alternative) lines.push_back(alternation_text(job));
-  const Answer overdue = is_overdue(job, kDefaultTolerance);
-  if (overdue == Answer::yes)
+  const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
+  if (overdue == job::Answer::yes)
     lines.push_back(overdue_text(job) + "; due " + report::local_time(schedule.due));
-  if (overdue == Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
-  std::vector<MissedTimes> gaps = missed_times(job, kDefaultTolerance);
+  if (overdue == job::Answer::unknown) lines.push_back("due time unknown: " + undecided_text(job));
+  std::vector<job::MissedTimes> gaps = job::missed_times(job, job::kDefaultTolerance);
   gaps.resize(std::min(gaps.size(), max_gaps));
-  for (const MissedTimes& gap : gaps) lines.push_back(gap_text(gap));
+  for (const job::MissedTimes& gap : gaps) lines.push_back(gap_text(gap));
   return lines;
 }
 

@@ -5,19 +5,19 @@
 #include <string>
 #include <vector>
 
-#include "inspect/job.h"
+#include "job/job.h"
 
 namespace redlock::inspect {
 
 /// `overdue by 9h30m` for a job that is overdue.
-std::string overdue_text(const Job& job);
+std::string overdue_text(const job::Job& job);
 /// Why it is unknown whether `job`, which has a schedule, is overdue.
-std::string undecided_text(const Job& job);
+std::string undecided_text(const job::Job& job);
 /// That recent runs alternate between two schedules, and the remedy; empty if they do not.
-std::string alternation_text(const Job& job);
+std::string alternation_text(const job::Job& job);
 
 /// The schedule with the next run, whether the job is overdue, and the latest `max_gaps` groups of
 /// missed times. The lines have no newline. Empty for a job without a schedule.
-std::vector<std::string> schedule_lines(const Job& job, std::size_t max_gaps);
+std::vector<std::string> schedule_lines(const job::Job& job, std::size_t max_gaps);
 
 }  // namespace redlock::inspect

@@ -3,11 +3,11 @@
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
-#include "inspect/job_state.h"
 #include "inspect/job_text.h"
 #include "inspect/output.h"
-#include "inspect/read_job.h"
 #include "inspect/schedule_text.h"
+#include "job/job_state.h"
+#include "job/read_job.h"
 #include "report/occurrence_text.h"
 
 namespace redlock::inspect {
@@ -17,20 +17,21 @@ constexpr const char* kPauseDenied =
     "the ACL denies the pause key; see PERMISSIONS in redlock-run-servers(7)";
 
 /// Why the history is incomplete.
-std::string history_problem(const Job& job) {
+std::string history_problem(const job::Job& job) {
   std::string text;
-  for (const Problems* problems : {&job.problems, &job.history_denials}) {
-    for (const Problem& problem : *problems) text += (text.empty() ? "" : "; ") + problem.text();
+  for (const job::Problems* problems : {&job.problems, &job.history_denials}) {
+    for (const job::Problem& problem : *problems)
+      text += (text.empty() ? "" : "; ") + problem.text();
   }
   return text;
 }
 
-void add_occurrence(JsonObject& object, const Occurrence& occurrence) {
+void add_occurrence(JsonObject& object, const job::Occurrence& occurrence) {
   static constexpr const char* kStates[] = {"not_started", "running",   "done",   "failed",
                                             "unfinished",  "exhausted", "unknown"};
   if (!occurrence.id.empty()) object.text("occurrence", occurrence.id);
   object.text("occurrence_state", kStates[static_cast<std::size_t>(occurrence.state)]);
-  if (occurrence.state == Occurrence::State::unknown) {
+  if (occurrence.state == job::Occurrence::State::unknown) {
     object.text("occurrence_problem", occurrence.problem);
     return;
   }
@@ -40,20 +41,20 @@ void add_occurrence(JsonObject& object, const Occurrence& occurrence) {
   object.json("attempts", json_array(attempts));
 }
 
-void print_status_json(const Job& job) {
+void print_status_json(const job::Job& job) {
   JsonObject object = status_json(job);
   if (job.occurrence) add_occurrence(object, *job.occurrence);
-  const Run* const last = job.last_ended();
+  const job::Run* const last = job.last_ended();
   object.json("last_run", last == nullptr ? "null" : run_json(*last).done());
-  add_job_state(object, job, kDefaultTolerance);
-  add_missed_times(object, job, kDefaultTolerance);
+  add_job_state(object, job, job::kDefaultTolerance);
+  add_missed_times(object, job, job::kDefaultTolerance);
   if (!job.history.is_complete) object.text("history_problem", history_problem(job));
   if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
   if (!job.is_complete()) object.flag("incomplete", true);
   print(object.done() + '\n');
 }
 
-void print_status_text(const Job& job) {
+void print_status_text(const job::Job& job) {
   const auto print_line = [&job](const std::string& text) {
     if (!text.empty()) print(printable(job.name) + ": " + text + '\n');
   };
@@ -63,13 +64,13 @@ void print_status_text(const Job& job) {
   if (job.occurrence && job.occurrence->is_relevant) print_line(occurrence_text(*job.occurrence));
   if (job.history.is_complete) {
     print_line(last_run_text(job));
-    const Run* const last = job.last_ended();
+    const job::Run* const last = job.last_ended();
     if (last == nullptr || !last->is_failure()) print_line(last_failure_text(job));
     for (const std::string& line : schedule_lines(job, /*max_gaps=*/1)) print_line(line);
     return;
   }
   // In that case the table of servers has the errors.
-  if (job.is_available == Answer::unknown) return;
+  if (job.is_available == job::Answer::unknown) return;
   print_line("last run unknown; " + history_problem(job));
   if (!job.is_complete()) print_line("the result is incomplete");
 }
@@ -77,16 +78,16 @@ void print_status_text(const Job& job) {
 }  // namespace
 
 int show_status(const config::Config& config, client::BatchClient& client, Log& log) {
-  Job job = read_job(config, client);
+  job::Job job = job::read_job(config, client);
   job.mark_undecided_locks();
   (config.output.json ? print_status_json : print_status_text)(job);
-  if (job.is_available == Answer::unknown || !job.is_complete())
-    return exit_status(job.problems, blocking_count(job.server_count()));
+  if (job.is_available == job::Answer::unknown || !job.is_complete())
+    return job::exit_status(job.problems, job::blocking_count(job.server_count()));
   const bool is_unknown_name = job.history.is_complete && job.last_run() == nullptr &&
-                               !job.schedule && job.is_available == Answer::yes;
+                               !job.schedule && job.is_available == job::Answer::yes;
   if (is_unknown_name && !config.output.json)
     log.warning("no runs are recorded under this name; check NAME with --history");
-  return job.is_available == Answer::yes ? 0 : config::kExitHeld;
+  return job.is_available == job::Answer::yes ? 0 : config::kExitHeld;
 }
 
 }  // namespace redlock::inspect

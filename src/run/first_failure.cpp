@@ -37,7 +37,7 @@ class FailureUpdate : public client::Pipeline {
 
 }  // namespace
 
-void record_first_failure(const config::Config& config, const inspect::Job& job, int error,
+void record_first_failure(const config::Config& config, const job::Job& job, int error,
                           client::BatchClient& client) {
   const config::OccurrenceConfig& occurrence = config.lock.occurrence;
   const std::int64_t now = os::wall_ms() / 1000;
@@ -45,7 +45,7 @@ void record_first_failure(const config::Config& config, const inspect::Job& job,
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
   // A run that would have been skipped anyway is no failure of the job.
   const bool is_late = Duration::seconds(now - occurrence.details.due) > occurrence.max_delay;
-  if (is_monitored || is_late || job.is_available != inspect::Answer::yes) return;
+  if (is_monitored || is_late || job.is_available != job::Answer::yes) return;
 
   store::LeaseParameters lease;
   lease.key = config.lock.key;

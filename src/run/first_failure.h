@@ -4,7 +4,7 @@
 
 #include "client/batch_client.h"
 #include "config/config.h"
-#include "inspect/job.h"
+#include "job/job.h"
 
 namespace redlock::run {
 
@@ -12,7 +12,7 @@ namespace redlock::run {
 /// that uses no attempt. Does nothing if `job` is already monitored, so that one faulty host cannot
 /// displace the runs of the others. Server errors are ignored, because the run fails anyway.
 /// Call it in a child process of the runner.
-void record_first_failure(const config::Config& config, const inspect::Job& job, int error,
+void record_first_failure(const config::Config& config, const job::Job& job, int error,
                           client::BatchClient& client);
 
 }  // namespace redlock::run

@@ -7,7 +7,7 @@
 
 #include "client/batch_client.h"
 #include "guard/nesting.h"
-#include "inspect/read_job.h"
+#include "job/read_job.h"
 #include "os/child_process.h"
 #include "os/procfs.h"
 #include "report/command_text.h"
@@ -19,7 +19,7 @@
 namespace redlock::run {
 namespace {
 
-using JobQuery = std::function<std::string(const inspect::Job&, client::BatchClient&)>;
+using JobQuery = std::function<std::string(const job::Job&, client::BatchClient&)>;
 
 /// Reads the job, and returns the result of `query` for it; empty after a failure. The client has
 /// its own timeouts but does not read signals, so a child process keeps the run interruptible.
@@ -27,7 +27,7 @@ std::string query_job(const config::Config& config, const ProcessContext& contex
                       const JobQuery& query) {
   const auto read = [&] {
     client::BatchClient client(config.servers, config.lock.timing, context.tls, context.signals);
-    return query(inspect::read_job(config, client), client);
+    return query(job::read_job(config, client), client);
   };
   return os::call_in_child(read, Duration::infinite(), os::ChildDescriptors::kept).value_or("");
 }
@@ -37,7 +37,7 @@ std::string query_job(const config::Config& config, const ProcessContext& contex
 bool is_nested(const config::Config& config, config::GetEnv get_env,
                const ProcessContext& context) {
   const std::vector<config::LeaseDetails> leases = guard::find_outer_leases(config.lock, get_env);
-  const auto find_lease = [&leases](const inspect::Job& job, client::BatchClient&) {
+  const auto find_lease = [&leases](const job::Job& job, client::BatchClient&) {
     const auto is_held = [&job](const auto& lease) {
       return job.lock().is_running(lease.token.get());
     };
@@ -52,13 +52,13 @@ constexpr const char* kFail = "";
 
 /// Decides what becomes of a run whose COMMAND cannot be executed. Returns where and when its
 /// occurrence has succeeded, kProceed or kFail.
-std::string resolve_exec_error(const config::Config& config, const inspect::Job& job,
+std::string resolve_exec_error(const config::Config& config, const job::Job& job,
                                client::BatchClient& client) {
   const bool is_done = config.lock.occurrence.exists() && job.occurrence &&
-                       job.occurrence->state == inspect::Occurrence::State::done;
+                       job.occurrence->state == job::Occurrence::State::done;
   if (is_done) return report::origin_text(job.occurrence->starts.front());
   // A deployment may be replacing the program, while it holds the lock or pauses the job.
-  if (config.lock.wait > Duration() && job.is_available == inspect::Answer::no) return kProceed;
+  if (config.lock.wait > Duration() && job.is_available == job::Answer::no) return kProceed;
   // It may also have ended since the first check.
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return kProceed;

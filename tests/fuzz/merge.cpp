@@ -1,7 +1,7 @@
 // Fuzzes the merge of a job's copies, and the output of the result. The input is the requested
 // occurrence ID, followed by |LOCK|COUNTER|PAUSE|HISTORY|RECORD, the values of these keys, for each
 // server. An empty value is a missing key. A server with the LOCK `down` cannot be read.
-#include "inspect/merge.h"
+#include "job/merge.h"
 
 #include <nlohmann/json.hpp>
 #include <tuple>
@@ -10,17 +10,17 @@
 #include "core/deadlines.h"
 #include "fuzz/fuzz.h"
 #include "inspect/job_json.h"
-#include "inspect/job_state.h"
 #include "inspect/job_text.h"
 #include "inspect/schedule_text.h"
+#include "job/job_state.h"
 #include "store/scripts.h"
 
 namespace redlock::fuzz {
 namespace {
 
-using inspect::Job;
-using inspect::JobCopies;
-using inspect::JobCopy;
+using job::Job;
+using job::JobCopies;
+using job::JobCopy;
 
 /// 2027-01-15 08:00 UTC. The times in the seeds are shortly before it.
 constexpr std::int64_t kNow = 1'800'000'000;
@@ -42,7 +42,7 @@ store::LockStatus status_of(const redis::Reply& key, std::string_view counter) {
   return store::parse_lock_status(reply).value();
 }
 
-/// Fills a copy as inspect/read_job.cpp does.
+/// Fills a copy as job/read_job.cpp does.
 JobCopy take_copy(std::string_view& text, const std::string& id) {
   const redis::Reply lock = take_value(text);
   const store::LockStatus status = status_of(lock, take_field(text, kSeparator));
@@ -60,7 +60,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
   copy.history = history.value_or(store::History());
   if (!history) copy.detail_failure = redis::failed("invalid history");
   copy.record = record;
-  copy.starts = inspect::recent_starts(record);
+  copy.starts = job::recent_starts(record);
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts)
       copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
@@ -71,7 +71,7 @@ JobCopy take_copy(std::string_view& text, const std::string& id) {
 Job merged(const JobCopies& copies, const std::string& id) {
   config::Config config;
   config.lock.occurrence.id = id;
-  return inspect::merge(config, "job", copies, {.boot = {}, .seconds = kNow});
+  return job::merge(config, "job", copies, {.boot = {}, .seconds = kNow});
 }
 
 /// Whether a quorum of the servers has replied and satisfies `condition`.
@@ -83,14 +83,14 @@ bool on_quorum(const JobCopies& copies, const Condition& condition) {
 }
 
 void check_lock(const Job& job, const JobCopies& copies) {
-  const inspect::Lock& lock = job.lock();
+  const job::Lock& lock = job.lock();
   const auto is_free = [](const JobCopy& copy) { return !copy.locks.at(0).exists; };
   const auto has_holder = [&](const JobCopy& copy) {
     return !is_free(copy) && copy.locks.at(0).holder == lock.holder.value().holder;
   };
-  RR_ASSERT((lock.state == inspect::Lock::State::free) == on_quorum(copies, is_free));
-  RR_ASSERT((lock.state == inspect::Lock::State::held) == on_quorum(copies, has_holder));
-  if (job.is_available != inspect::Answer::yes) return;
+  RR_ASSERT((lock.state == job::Lock::State::free) == on_quorum(copies, is_free));
+  RR_ASSERT((lock.state == job::Lock::State::held) == on_quorum(copies, has_holder));
+  if (job.is_available != job::Answer::yes) return;
   RR_ASSERT(on_quorum(copies, is_free));
   RR_ASSERT(on_quorum(copies, [](const JobCopy& copy) { return !copy.pause; }));
 }
@@ -108,7 +108,7 @@ bool has_success(const JobCopies& copies, const std::string& id) {
 void check_runs(const Job& job, const JobCopies& copies) {
   RR_ASSERT(job.history.is_complete ==
             on_quorum(copies, [](const JobCopy& copy) { return copy.has_history(); }));
-  for (const inspect::Run& run : job.history.runs) {
+  for (const job::Run& run : job.history.runs) {
     RR_ASSERT(run.age >= Duration());
     const auto has_token = [&run](const JobCopy& copy) {
       return !copy.lock_failure && copy.locks.at(0).is_running(run.id);
@@ -121,7 +121,7 @@ void check_runs(const Job& job, const JobCopies& copies) {
       });
     }));
   }
-  if (job.occurrence && job.occurrence->state == inspect::Occurrence::State::done)
+  if (job.occurrence && job.occurrence->state == job::Occurrence::State::done)
     RR_ASSERT(has_success(copies, job.occurrence->id));
   if (job.schedule && job.schedule->next) RR_ASSERT(*job.schedule->next > kNow);
 }
@@ -129,7 +129,7 @@ void check_runs(const Job& job, const JobCopies& copies) {
 void check_output(const Job& job) {
   RR_ASSERT(nlohmann::json::accept(inspect::status_json(job).done()));
   RR_ASSERT(nlohmann::json::accept(
-      inspect::history_json(job, inspect::kDefaultTolerance, /*is_complete=*/true).done()));
+      inspect::history_json(job, job::kDefaultTolerance, /*is_complete=*/true).done()));
   std::string text = inspect::status_text(job);
   std::erase(text, '\n');
   text += inspect::last_run_text(job) + inspect::last_failure_text(job);

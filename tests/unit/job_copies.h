@@ -1,22 +1,22 @@
-// Builds the servers' copies of a job for the tests of inspect::merge().
+// Builds the servers' copies of a job for the tests of job::merge().
 #pragma once
 
 #include <cstdint>
 #include <string>
 
-#include "inspect/merge.h"
+#include "job/merge.h"
 
 namespace redlock::test {
 
 /// The time of each merge, in seconds since the epoch.
 inline constexpr std::int64_t kMergeTime = 1'700'000'000;
 
-inline inspect::JobCopy empty_copy() {
+inline job::JobCopy empty_copy() {
   return {.key = LockKey("lock:job"), .server = "server"};
 }
 
-inline inspect::JobCopy failed_copy() {
-  inspect::JobCopy copy = empty_copy();
+inline job::JobCopy failed_copy() {
+  job::JobCopy copy = empty_copy();
   copy.lock_failure = redis::transient("timeout");
   return copy;
 }
@@ -29,9 +29,9 @@ inline store::LockStatus key_with(const std::string& token) {
   return status;
 }
 
-inline inspect::Job merged(const inspect::JobCopies& copies, const config::Config& config = {},
-                           std::int64_t now = kMergeTime) {
-  return inspect::merge(config, "job", copies, {.boot = {}, .seconds = now});
+inline job::Job merged(const job::JobCopies& copies, const config::Config& config = {},
+                       std::int64_t now = kMergeTime) {
+  return job::merge(config, "job", copies, {.boot = {}, .seconds = now});
 }
 
 }  // namespace redlock::test

@@ -1,4 +1,4 @@
-// The oracle of inspect_year_test.cpp: the scheduled times for which a job still owes a success. It
+// The oracle of job_year_test.cpp: the scheduled times for which a job still owes a success. It
 // is told what happens in the simulated world, and reads nothing that a server stores. Times are in
 // seconds since the epoch.
 #pragma once

@@ -92,8 +92,8 @@ class StoredJob {
   bool has_record(std::int64_t now) const { return now < record_expiry_; }
 
   /// What a listing reads.
-  inspect::JobCopy read(std::int64_t now) const {
-    inspect::JobCopy copy = empty_copy();
+  job::JobCopy read(std::int64_t now) const {
+    job::JobCopy copy = empty_copy();
     copy.locks[0] = key_with(lock_value(now));
     copy.locks[0].fence = counter_;
     if (now < paused_until_) copy.pause = {{}, Duration::seconds(paused_until_ - now)};
@@ -105,7 +105,7 @@ class StoredJob {
       occurrence.id = line.id;
       for (const Entry& entry : line.starts) occurrence.starts.push_back(entry.start());
     }
-    copy.starts = inspect::recent_starts(record);
+    copy.starts = job::recent_starts(record);
     copy.record.marks = marks_;
     return copy;
   }

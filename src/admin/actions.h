@@ -1,0 +1,33 @@
+// The actions that change a job. Each prints to stdout and returns the exit status. If too many
+// servers fail, that is 69, 77 or 78; see job/problem.h.
+#pragma once
+
+#include "base/log.h"
+#include "client/batch_client.h"
+#include "config/config.h"
+
+namespace redlock::admin {
+
+/// --break: prompts unless --yes was given, and deletes the key wherever its holder is unchanged.
+/// 0 if the lock was broken or free; 75 if the holder has changed, the user declined, or there is
+/// only a pause or a slot that was not specified; 64 without a terminal for the prompt.
+int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --pause: stores a pause, replacing any other; for a glob see pause_glob.h. 0 if a quorum has
+/// stored it; 64 for the name of a single slot; 1 if no job matches the glob.
+int pause_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --resume: deletes the pause and notifies the waiters. The statuses are those of pause_job().
+int resume_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --forget: prompts unless --yes was given, and deletes all data except the fencing counter. It
+/// requires every server. 0 if nothing is left; 75 if the job is running, runs are waiting or the
+/// user declined; 64 without a terminal for the prompt.
+int forget_job(const config::Config& config, client::BatchClient& client, Log& log);
+
+/// --forget with an occurrence: prompts in the same way, cancels its starts on every server and
+/// ends its cooldown. 0 if no start counts any longer; 1 if none is recorded; 75 if it is running,
+/// runs are waiting for its cooldown or the user declined; 64 without a terminal for the prompt.
+int forget_occurrence(const config::Config& config, client::BatchClient& client, Log& log);
+
+}  // namespace redlock::admin

@@ -1,0 +1,178 @@
+// --break: forcibly releases a lock.
+#include <algorithm>
+#include <set>
+
+#include "admin/actions.h"
+#include "admin/confirm.h"
+#include "base/printable.h"
+#include "config/exit_code.h"
+#include "inspect/job_json.h"
+#include "inspect/job_text.h"
+#include "inspect/output.h"
+#include "job/read_job.h"
+#include "os/identity.h"
+#include "store/keys.h"
+#include "store/scripts.h"
+
+namespace redlock::admin {
+namespace {
+
+bool has_holder(const job::Lock& lock) {
+  return lock.holder.has_value();
+}
+
+/// Whether the script was not executed, but may be accepted without the wait queue.
+bool rejects_notification(const redis::Reply& reply) {
+  return redis::needs_fewer_keys(reply) || redis::is_key_denied(reply.text) ||
+         redis::is_cross_slot(reply.text) || redis::is_script_rejected(reply.text);
+}
+
+/// Deletes each of the job's `locks` on one server, unless its holder there has changed. `job` must
+/// outlive the query.
+class BreakQuery : public client::Pipeline {
+ public:
+  BreakQuery(const job::Job& job, std::size_t index) : Pipeline(Routing::sticky) {
+    // A server that could not be read keeps its key, so it must not count in the quorum.
+    for (const job::Problem& problem : job.lock_problems) {
+      if (problem.server_index == index) failure = problem.failure;
+    }
+    for (const job::Lock& lock : job.locks) {
+      const std::optional<store::LockStatus>& status = lock.servers[index].status;
+      if (!lock.holder || !status || (!status->exists && status->pause)) continue;
+      // A server without the key is asked too, because it may have got one during the prompt.
+      const std::string& token = status->exists ? status->holder : lock.holder->holder;
+      const auto slot = lock.slot > 0 ? std::optional<std::size_t>(lock.slot - 1) : std::nullopt;
+      send_break(store::break_command(lock.key, job.key, token, slot), lock, token);
+    }
+  }
+
+  /// The Lock::slot of each lock that has a different holder here, and was therefore not deleted.
+  std::set<std::uint32_t> changed;
+  /// Why the break could not be recorded.
+  std::string history_error;
+
+ private:
+  void send_break(const redis::Command& command, const job::Lock& lock, const std::string& token) {
+    send(command, [this, &lock, &token](const redis::Reply& reply) {
+      if (!rejects_notification(reply)) return on_break_reply(reply, lock, token);
+      // The waiters find out by polling.
+      send(store::delete_command(lock.key, token),
+           [this, &lock, &token](const redis::Reply& next) { on_break_reply(next, lock, token); });
+    });
+  }
+
+  void on_break_reply(const redis::Reply& reply, const job::Lock& lock, const std::string& token) {
+    const std::optional<store::BreakResult> result = store::parse_break_result(reply);
+    if (!result) failure = redis::classify_unexpected(reply);
+    if (result == store::BreakResult::changed) changed.insert(lock.slot);
+    const std::optional<store::Holder> holder = store::parse_holder(token);
+    if (result != store::BreakResult::removed || !holder || holder->finished) return;
+    // NAME#N is either a slot of NAME or a lock with its own history.
+    record_break(lock.key, token);
+    if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
+  }
+
+  void record_break(const LockKey& key, const std::string& token) {
+    const std::string by = os::user_name() + "@" + os::host_name();
+    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
+      send(store::record_break_command(key, which, token, by), [this](const redis::Reply& reply) {
+        if (reply.kind != redis::Reply::Kind::error || redis::is_key_denied(reply.text)) return;
+        history_error = redis::server_error_text(reply.text);
+      });
+    }
+  }
+};
+
+/// Reports what has happened to one lock. Returns whether a quorum no longer has its key (yes), a
+/// new holder blocks it (no), or that depends on the servers that have failed.
+job::Answer report_removal(const job::Lock& lock, const std::list<BreakQuery>& queries, Log& log) {
+  const auto has_changed = [&lock](const BreakQuery& one) {
+    return one.changed.contains(lock.slot);
+  };
+  const auto may_have_key = [&](const BreakQuery& one) { return one.failure || has_changed(one); };
+  const auto blocking = static_cast<std::ptrdiff_t>(job::blocking_count(lock.servers.size()));
+  const std::string holder = lock.slot > 0 ? "the holder of " + printable(lock.name) : "the holder";
+  if (std::ranges::count_if(queries, has_changed) >= blocking) {
+    log.error(std::ranges::find_if(queries, has_changed)->server + ": " + holder +
+              " has changed; the lock was not broken");
+    return job::Answer::no;
+  }
+  for (const BreakQuery& query : queries) {
+    if (has_changed(query))
+      log.warning(query.server + ": " + holder +
+                  " has changed on this server, which keeps its key");
+  }
+  return std::ranges::count_if(queries, may_have_key) < blocking ? job::Answer::yes
+                                                                 : job::Answer::unknown;
+}
+
+/// Deletes the job's `locks`, and returns the exit status.
+int remove_locks(const config::Config& config, client::BatchClient& client, const job::Job& job,
+                 Log& log) {
+  const std::list<BreakQuery> queries = client.query<BreakQuery>(client::Scope::update, job);
+  for (const BreakQuery& query : queries) {
+    if (query.history_error.empty()) continue;
+    log.error(query.server + ": cannot record the break in the history: " + query.history_error);
+  }
+  std::set<job::Answer> answers;
+  std::string broken;
+  for (const job::Lock& lock : job.locks) {
+    const job::Answer answer = report_removal(lock, queries, log);
+    answers.insert(answer);
+    if (answer == job::Answer::yes && lock.holder)
+      broken += printable(lock.name) + ": lock broken\n";
+  }
+  const bool is_known = !answers.contains(job::Answer::unknown);
+  int code = job::report_problems(job::problems_of(queries), job.server_count(), is_known, log);
+  if (code != 0) log.error("the lock may still be held; check it with --status");
+  if (answers.contains(job::Answer::no)) code = config::kExitHeld;
+  // After a partial success, the slots that were broken are listed.
+  if (!config.output.json)
+    inspect::print(code == 0 ? printable(job.name) + ": lock broken\n" : broken);
+  return code;
+}
+
+int break_if_confirmed(const config::Config& config, client::BatchClient& client,
+                       const job::Job& job, Log& log) {
+  bool may_be_running = false;
+  for (const job::Lock& lock : job.locks) {
+    // A truncated value cannot be compared.
+    const std::size_t size = lock.holder ? lock.holder->holder.size() : 1;
+    if (size == 0 || size >= store::kMaxHolderBytes) {
+      log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
+      return config::kExitHeld;
+    }
+    may_be_running = may_be_running || lock.may_have_command();
+  }
+  const char* const question = may_be_running
+                                   ? "Break the lock? Its holder stops COMMAND at the next renewal."
+                                   : "Break the lock? The next host to start runs the job again.";
+  if (const int code = confirm(config, "break the lock", question, log); code != 0) return code;
+  return remove_locks(config, client, job, log);
+}
+
+}  // namespace
+
+int break_lock(const config::Config& config, client::BatchClient& client, Log& log) {
+  const job::Job job = job::read_job(config, client, {.occurrences = false});
+  if (!job::has_quorum(job.lock_problems, job.server_count()))
+    return job::report_problems(job.lock_problems, job.server_count(), /*succeeded=*/false, log);
+  if (!config.output.json) inspect::print(inspect::status_text(job));
+  const bool exists = std::ranges::any_of(job.locks, has_holder);
+  int code = exists ? break_if_confirmed(config, client, job, log) : 0;
+  const auto report_remaining = [&](const char* message) {
+    log.write(exists ? LogLevel::warning : LogLevel::error, message);
+    if (!exists) code = config::kExitHeld;
+  };
+  // The pause may be what keeps other hosts from starting until the holder has stopped.
+  if (job.pause)
+    report_remaining("--break does not end the pause; use --resume when the job may start again");
+  // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
+  if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
+    report_remaining("the slots were not broken; use --break 'NAME#N' for one, or --slots for all");
+  if (config.output.json)
+    inspect::print(inspect::status_json(job).flag("taken_away", exists && code == 0).done() + '\n');
+  return code;
+}
+
+}  // namespace redlock::admin

@@ -1,0 +1,148 @@
+// --forget: removes a job from all listings.
+#include <algorithm>
+
+#include "admin/actions.h"
+#include "admin/confirm.h"
+#include "admin/write_pipeline.h"
+#include "base/printable.h"
+#include "config/exit_code.h"
+#include "inspect/job_json.h"
+#include "inspect/job_text.h"
+#include "inspect/output.h"
+#include "job/read_job.h"
+#include "store/keys.h"
+#include "store/pause.h"
+
+namespace redlock::admin {
+namespace {
+
+class ForgetUpdate : public WritePipeline {
+ public:
+  /// `job` must have been read from this server, and have no running holder.
+  ForgetUpdate(const config::Config& config, const job::Job& job, std::size_t index)
+      : WritePipeline(config) {
+    update(redis::eval_command(store::scripts::kForgetOccurrences,
+                               {job.key.get(), store::occurrence_key(job.key)}),
+           [this, &job, index](store::scripts::Code code) {
+             started = code == store::scripts::Code::held;
+             had_record = code == store::scripts::Code::ok;
+             if (!started) forget_runs(job, index);
+           });
+  }
+
+  /// A run has acquired the lock in the meantime, so nothing was deleted.
+  bool started = false;
+  bool had_record = false;
+
+ private:
+  void forget_runs(const job::Job& job, std::size_t index) {
+    std::uint64_t fence = 0;
+    for (const job::Lock* lock : job.all_locks()) {
+      const store::LockStatus& status = lock->servers[index].status.value();
+      fence = std::max(fence, status.fence);
+      if (status.exists) update(store::delete_command(lock->key, status.holder));
+    }
+    forget_archives(job.key);
+    forget_history(store::history_key(job.key, store::HistoryKey::standard), fence);
+    forget_history(store::history_key(job.key, store::HistoryKey::tagged), 0);
+    update(store::resume_command(store::pause_key(job.key)));
+    update(store::resume_command(job.key.get()));
+  }
+
+  /// One script for each key, so that a slot migration cannot separate them.
+  void forget_archives(const LockKey& key) {
+    for (std::uint32_t number = 0; number < store::kArchives; ++number) {
+      // A user whose ACL lists individual keys has neither written nor read them.
+      update(
+          redis::eval_command(store::scripts::kForgetArchive, {store::archive_key(key, number)}),
+          [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },
+          Access::optional);
+    }
+  }
+
+  void forget_history(const std::string& key, std::uint64_t fence) {
+    update(redis::eval_command(store::scripts::kForgetHistory, {key}, {std::to_string(fence)}));
+  }
+};
+
+/// Returns the exit status: 0 if every server has replied and no run is active or about to be.
+int check_forgettable(const job::Job& job, Log& log) {
+  if (!job.problems.empty()) {
+    for (const job::Problem& problem : job.problems) log.error(problem.text());
+    log.error("nothing was deleted, because --forget must be able to read every server");
+    return job::exit_status_of_any(job.problems, job.server_count());
+  }
+  if (job.is_slot) {
+    log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
+    return config::kExitUsage;
+  }
+  const std::vector<const job::Lock*> locks = job.all_locks();
+  if (std::ranges::any_of(locks, &job::Lock::may_have_command)) {
+    log.error("the lock is held, so nothing was deleted; retry when the job has ended");
+    return config::kExitHeld;
+  }
+  const bool is_retained = std::ranges::any_of(locks, &job::Lock::is_taken);
+  const bool has_queue = std::ranges::any_of(
+      job.lock().servers, [](const job::Lock::Server& server) { return server.status->has_queue; });
+  if (has_queue && (job.pause || is_retained)) {
+    log.error(std::string("runs are waiting and would start without the ") +
+              (job.pause ? "pause" : "cooldown") + ", so nothing was deleted; stop them first");
+    return config::kExitHeld;
+  }
+  return 0;
+}
+
+int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
+  const job::Problems problems = job::problems_of(updates);
+  for (const job::Problem& problem : problems) log.error(problem.text());
+  int code = problems.empty() ? 0 : job::exit_status_of_any(problems, updates.size());
+  for (const ForgetUpdate& update : updates) {
+    if (!update.started) continue;
+    log.error(update.server + ": the job has just started");
+    code = config::kExitHeld;
+  }
+  if (code != 0) log.error("some of the job's data may have been deleted; repeat --forget");
+  return code;
+}
+
+}  // namespace
+
+int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
+  job::Job job = job::read_job(config, client);
+  const std::string label = printable(job.name) + ": ";
+  if (!config.output.json) {
+    inspect::print(inspect::status_text(job));
+    if (const std::string last = inspect::last_run_text(job); !last.empty())
+      inspect::print(label + last + '\n');
+  }
+  int code = check_forgettable(job, log);
+  if (code == 0) {
+    code = confirm(config, "forget the job",
+                   "Delete the history, the occurrences and any cooldown or pause? Completed "
+                   "occurrences can then run again.",
+                   log);
+  }
+  if (code == 0 && !config.inspect.assume_yes) {
+    // A run may have started during the prompt.
+    job = job::read_job(config, client);
+    code = check_forgettable(job, log);
+  }
+  const std::vector<job::Run>& runs = job.history.runs;
+  bool forgotten = false;
+  if (code == 0) {
+    const auto updates = client.query<ForgetUpdate>(client::Scope::update, config, job);
+    code = report_forget_errors(updates, log);
+    forgotten = code == 0 && (!runs.empty() || job.pause ||
+                              std::ranges::any_of(updates, &ForgetUpdate::had_record));
+  }
+  if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
+    log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
+  if (config.output.json) {
+    inspect::print(inspect::job_json(job.name, job.key).flag("forgotten", forgotten).done() + '\n');
+  } else if (code == 0) {
+    inspect::print(label + (forgotten ? "forgotten\n" : "nothing to forget\n"));
+  }
+  return code;
+}
+
+}  // namespace redlock::admin

@@ -1,0 +1,260 @@
+// --forget with --once-for or --schedule: lets one occurrence run again.
+//
+// The starts are read before the lock, so one whose run does not hold the lock is over. Exactly
+// those are then cancelled, key by key. A run that starts in between keeps its start, so no step
+// needs to be atomic with another, and repeating the action completes it.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <list>
+
+#include "admin/actions.h"
+#include "admin/confirm.h"
+#include "admin/write_pipeline.h"
+#include "base/printable.h"
+#include "config/exit_code.h"
+#include "inspect/job_json.h"
+#include "inspect/job_text.h"
+#include "inspect/output.h"
+#include "job/read_job.h"
+#include "report/occurrence_text.h"
+#include "store/keys.h"
+#include "store/occurrences.h"
+
+namespace redlock::admin {
+namespace {
+
+constexpr int kExitUnknownOccurrence = 1;
+
+/// Reads the starts of the configured occurrence from one server.
+class StartsReader : public client::Pipeline {
+ public:
+  StartsReader(const config::LockConfig& lock, std::size_t /*index*/) : Pipeline(Routing::sticky) {
+    read(store::occurrence_key(lock.key), lock.occurrence.id, /*is_archive=*/false);
+    read(store::archive_key(lock.key, lock.occurrence.id), lock.occurrence.id, /*is_archive=*/true);
+  }
+
+  core::Starts recorded;
+  core::Starts archived;
+  bool is_archive_denied = false;
+
+ private:
+  void read(const std::string& key, const std::string& id, bool is_archive) {
+    send(store::record_command(key), [this, key, id, is_archive](const redis::Reply& reply) {
+      const bool denied = redis::is_key_denied(reply.text);
+      if (is_archive) is_archive_denied = denied;
+      if (failure || is_archive_denied) return;
+      const store::OccurrenceRecord record = store::parse_record(reply, key, id);
+      failure = record.error;
+      if (failure && denied) failure->reason += "; see PERMISSIONS in redlock-run-servers(7)";
+      const auto found = std::ranges::find(record.occurrences, id, &store::StoredOccurrence::id);
+      if (found != record.occurrences.end()) (is_archive ? archived : recorded) = found->starts;
+    });
+  }
+};
+
+/// What the servers store about the occurrence and its job.
+struct StoredOccurrence {
+  /// The starts that count in any key of any server, even if another has cancelled them.
+  core::Starts starts = {};
+  /// Some key has a start, which may be cancelled.
+  bool is_known = false;
+  bool is_archive_denied = false;
+  /// Its `problems` include those of reading the starts.
+  job::Job job = {};
+
+  void add(core::Starts more) {
+    is_known = is_known || !more.empty();
+    std::erase_if(more, [](const core::Start& start) { return !start.counts(); });
+    core::merge(starts, more);
+  }
+  /// Whether the key of `server` belongs to one of `starts`, running or retained.
+  bool owns(const job::Lock::Server& server) const {
+    return server.has_key() && std::ranges::any_of(starts, [&server](const core::Start& start) {
+             return server.status->holder.starts_with(start.run + '.');
+           });
+  }
+  bool has_lock() const {
+    return std::ranges::any_of(job.lock().servers,
+                               [this](const job::Lock::Server& server) { return owns(server); });
+  }
+  bool may_be_running() const {
+    return std::ranges::any_of(job.lock().servers, [this](const job::Lock::Server& server) {
+      return owns(server) && server.status->is_running(/*run=*/"");
+    });
+  }
+};
+
+StoredOccurrence read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
+  const auto readers = client.query<StartsReader>(client::Scope::one, config.lock);
+  StoredOccurrence stored{.job = job::read_job(config, client)};
+  // Only the tokens in a record have the details.
+  for (const StartsReader& reader : readers) stored.add(reader.recorded);
+  for (const StartsReader& reader : readers) {
+    stored.add(reader.archived);
+    stored.is_archive_denied = stored.is_archive_denied || reader.is_archive_denied;
+  }
+  job::Problems& problems = stored.job.problems;
+  for (const job::Problem& problem : job::problems_of(readers)) {
+    if (std::ranges::count(problems, problem.server_index, &job::Problem::server_index) == 0)
+      problems.push_back(problem);
+  }
+  return stored;
+}
+
+class CancelUpdate : public WritePipeline {
+ public:
+  /// `stored` must have been read from every server, and outlive the update.
+  CancelUpdate(const config::Config& config, const StoredOccurrence& stored, std::size_t index)
+      : WritePipeline(config), starts_(stored.starts) {
+    const job::Lock::Server& lock = stored.job.lock().servers[index];
+    if (!stored.owns(lock)) {
+      cancel_starts();
+      return;
+    }
+    // The cooldown goes first, because only the starts show whose it is.
+    update(store::delete_command(config.lock.key, lock.status.value().holder),
+           [this](store::scripts::Code) { cancel_starts(); });
+  }
+
+ private:
+  void cancel_starts() {
+    const config::LockConfig& lock = config().lock;
+    cancel_in(store::occurrence_key(lock.key), /*is_archive=*/false);
+    cancel_in(store::archive_key(lock.key, lock.occurrence.id), /*is_archive=*/true);
+  }
+
+  void cancel_in(const std::string& key, bool is_archive) {
+    std::string text;
+    for (core::Start start : starts_) {
+      start.state = core::Start::State::cancelled;
+      if (is_archive) start.token = store::without_note(start.token);
+      text += '\t' + store::format_start(start);
+    }
+    update(
+        redis::eval_command(store::scripts::kCancelStarts, {key},
+                            {store::encode_occurrence(config().lock.occurrence.id), text}),
+        [this, key](store::scripts::Code code) {
+          if (code != store::scripts::Code::ok)
+            failure = redis::failed(store::invalid_record_text(key));
+        },
+        is_archive ? Access::optional : Access::required);
+  }
+
+  const core::Starts& starts_;
+};
+
+std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
+                                    const StoredOccurrence& stored) {
+  std::string text = fmt::format("nothing to forget: no attempt of {} is recorded",
+                                 report::occurrence_name(occurrence.id));
+  if (stored.is_archive_denied) text += " outside the archives, which the ACL denies";
+  text += occurrence.details.schedule.empty() ? "; check NAME and the ID"
+                                              : "; check NAME, the schedule and the time zone";
+  for (const job::Run& run : stored.job.history.runs) {
+    if (run.occurrence.empty()) continue;
+    return fmt::format("{} (the job last ran for '{}')", text,
+                       report::printable_occurrence(run.occurrence));
+  }
+  return text;
+}
+
+/// Returns the exit status: 0 if every server has replied, and the starts can be cancelled.
+int check_cancellable(const config::Config& config, const StoredOccurrence& stored, Log& log) {
+  const job::Job& job = stored.job;
+  if (!job.problems.empty()) {
+    for (const job::Problem& problem : job.problems) log.error(problem.text());
+    log.error("nothing was changed, because --forget must be able to read every server");
+    return job::exit_status_of_any(job.problems, job.server_count());
+  }
+  if (!stored.is_known) {
+    log.error(unknown_occurrence_text(config.lock.occurrence, stored));
+    return kExitUnknownOccurrence;
+  }
+  if (stored.may_be_running()) {
+    log.error(report::occurrence_name(config.lock.occurrence.id) +
+              " holds the lock, so nothing was changed; retry when it has ended");
+    return config::kExitHeld;
+  }
+  const bool has_queue = std::ranges::any_of(
+      job.lock().servers, [](const job::Lock::Server& server) { return server.status->has_queue; });
+  if (has_queue && stored.has_lock()) {
+    log.error(
+        "runs are waiting and would start without the cooldown, so nothing was changed; stop them "
+        "first, or retry when the cooldown has ended");
+    return config::kExitHeld;
+  }
+  return 0;
+}
+
+/// No server shows whether such a run has stopped.
+void warn_about_broken_start(const StoredOccurrence& stored, Log& log) {
+  const auto is_broken = [&stored](const core::Start& start) {
+    const job::Run* const run = stored.job.history.find(start.run);
+    return run != nullptr && run->state == store::RunState::broken;
+  };
+  const auto broken = std::ranges::find_if(stored.starts, is_broken);
+  if (broken == stored.starts.end()) return;
+  log.warning(fmt::format(
+      "the run whose lock was broken, started {}, may still be active; make sure that it has ended "
+      "before the occurrence runs again",
+      report::origin_text(*broken)));
+}
+
+int cancel_on_servers(const config::Config& config, client::BatchClient& client,
+                      const StoredOccurrence& stored, Log& log) {
+  const job::Problems problems =
+      job::problems_of(client.query<CancelUpdate>(client::Scope::update, config, stored));
+  if (problems.empty()) return 0;
+  for (const job::Problem& problem : problems) log.error(problem.text());
+  log.error("the occurrence may be forgotten on only some servers; repeat --forget");
+  return job::exit_status_of_any(problems, stored.job.server_count());
+}
+
+}  // namespace
+
+int forget_occurrence(const config::Config& config, client::BatchClient& client, Log& log) {
+  StoredOccurrence stored = read_stored_occurrence(config, client);
+  const std::string label = printable(stored.job.name) + ": ";
+  const std::string name = report::occurrence_name(config.lock.occurrence.id);
+  if (!config.output.json) {
+    inspect::print(inspect::status_text(stored.job));
+    if (stored.job.occurrence && !stored.starts.empty())
+      inspect::print(label + inspect::occurrence_text(*stored.job.occurrence) + '\n');
+  }
+  int code = check_cancellable(config, stored, log);
+  if (code == 0 && !stored.starts.empty()) {
+    warn_about_broken_start(stored, log);
+    code = confirm(config, "forget the occurrence",
+                   fmt::format("Forget the attempts of {}{}? It can then run again.", name,
+                               stored.has_lock() ? " and end its cooldown" : ""),
+                   log);
+    if (code == 0 && !config.inspect.assume_yes) {
+      // A run may have started during the prompt.
+      stored = read_stored_occurrence(config, client);
+      code = check_cancellable(config, stored, log);
+    }
+  }
+  bool forgotten = false;
+  if (code == 0 && !stored.starts.empty()) {
+    code = cancel_on_servers(config, client, stored, log);
+    forgotten = code == 0;
+  }
+  if (config.output.json) {
+    JsonObject object = inspect::job_json(stored.job.name, stored.job.key);
+    object.text("occurrence", config.lock.occurrence.id).flag("forgotten", forgotten);
+    inspect::print(object.done() + '\n');
+  } else if (code == 0) {
+    inspect::print(label + name +
+                   (forgotten ? " forgotten; it can run again\n" : " can already run again\n"));
+  }
+  if (code != 0) return code;
+  if (stored.job.pause) {
+    log.warning("the job is still paused; use --resume");
+  } else if (stored.job.lock().is_taken() && !stored.has_lock()) {
+    log.warning("another run holds or retains the lock; wait for it, for example with -w");
+  }
+  return 0;
+}
+
+}  // namespace redlock::admin

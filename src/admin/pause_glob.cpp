@@ -1,0 +1,195 @@
+#include "admin/pause_glob.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "admin/pause_update.h"
+#include "base/printable.h"
+#include "inspect/job_json.h"
+#include "inspect/output.h"
+#include "job/find_jobs.h"
+#include "report/holder_text.h"
+#include "store/keys.h"
+
+namespace redlock::admin {
+namespace {
+
+constexpr job::ReadPlan kPausePlan{.history = job::ReadPlan::History::optional, .waiters = false};
+
+/// A name whose data could not be read counts as a job, so that a freeze does not miss it.
+bool is_pausable(const job::Job& job) {
+  if (job.is_slot) return false;
+  if (has_ever_run(job) || !job.pause_spread.with.empty()) return true;
+  return (!job.history.is_complete || job.record_problem) && !store::split_slot(job.key);
+}
+
+struct PauseSelection {
+  /// Sorted by name.
+  std::vector<PauseTarget> targets = {};
+  job::ListingResult listing = {};
+};
+
+PauseSelection select_jobs(const config::Config& config, client::BatchClient& client,
+                           const job::Job& literal, Log& log) {
+  PauseSelection selection;
+  std::vector<PauseTarget>& targets = selection.targets;
+  selection.listing =
+      job::find_jobs(config, client, kPausePlan, log, [&](const job::Job& job, bool) {
+        if (job.name != literal.name && is_pausable(job))
+          targets.push_back(pause_target_of(config, job));
+        return true;
+      });
+  // Version 1.0.0 stores a pause under the glob itself. It can be ended, but is not a job to pause.
+  if (config.action == config::Action::resume && !literal.pause_spread.with.empty()) {
+    targets.insert(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name),
+                   pause_target_of(config, literal));
+  }
+  // A job of that name may have been missed, unless the ACL excludes it anyway.
+  if (!literal.is_complete() && !std::ranges::all_of(literal.problems, &job::Problem::is_denial)) {
+    job::add_new_problems(selection.listing.problems, literal.problems);
+    selection.listing.is_complete = false;
+  }
+  return selection;
+}
+
+/// Whether the update has had its full effect, rather than being overridden by another pause.
+bool has_taken_effect(const config::Config& config, const PauseResult& result) {
+  if (config.action == config::Action::resume) return result.is_changed && !result.pause;
+  return result.pause && result.pause->glob == config.inspect.glob;
+}
+
+std::string pause_result_text(const config::Config& config, const PauseResult& result) {
+  if (!result.is_confirmed) return "not confirmed";
+  if (!result.pause) return "resumed";
+  std::string text = report::pause_text(result.pause->origin, result.pause->remaining);
+  if (has_taken_effect(config, result)) return text;
+  const std::string& glob = result.pause->glob;
+  return fmt::format("the pause set {} remains: {}",
+                     glob.empty() ? "by name" : fmt::format("with '{}'", printable(glob)), text);
+}
+
+std::string pause_result_json(const config::Config& config, const PauseTarget& target,
+                              const PauseResult& result) {
+  JsonObject object = inspect::job_json(target.name, target.key);
+  object.flag(config.action == config::Action::resume ? "resumed" : "changed",
+              has_taken_effect(config, result));
+  if (const std::optional<store::GlobPause>& pause = result.pause) {
+    object.json("pause", report::pause_json(pause->origin, pause->remaining))
+        .json("pause_glob", pause->glob.empty() ? "null" : json_string(pause->glob));
+  }
+  if (!result.is_confirmed) object.flag("incomplete", true);
+  return object.done();
+}
+
+/// Omits the jobs that were not paused and still are not. Returns whether any other is left.
+bool print_pause_results(const config::Config& config, const std::vector<PauseTarget>& targets,
+                         const std::vector<PauseResult>& results, const Log& log) {
+  inspect::JsonArrayPrinter array;
+  bool has_any = false;
+  for (std::size_t i = 0; i < targets.size(); ++i) {
+    const PauseResult& result = results[i];
+    if (result.is_confirmed && !result.is_changed && !result.pause) continue;
+    has_any = true;
+    if (config.output.json) {
+      array.add(pause_result_json(config, targets[i], result));
+    } else if (log.is_enabled(LogLevel::warning)) {
+      inspect::print(printable(targets[i].name) + ": " + pause_result_text(config, result) + '\n');
+    }
+  }
+  if (config.output.json) array.finish();
+  return has_any;
+}
+
+/// Reads the jobs again, because a run may have started between the listing and the pause.
+void warn_about_running_jobs(const config::Config& config, client::BatchClient& client, Log& log) {
+  // The first listing has printed any warnings about the servers.
+  Log silent("", LogLevel::error);
+  const auto warn = [&log](const job::Job& job, bool) {
+    for (const job::Run& run : job.history.runs) {
+      if (!run.is_running() || job.is_slot) continue;
+      log.warning(
+          fmt::format("{} is still running on {} (pid {}); the pause does not stop that run",
+                      printable(job.name), run.origin.host, run.origin.pid));
+    }
+    return job.history.is_complete;
+  };
+  if (!job::find_jobs(config, client, kPausePlan, silent, warn).is_complete)
+    log.warning("cannot determine for all jobs whether they are still running; see --list");
+}
+
+/// "3 of 20 jobs (a, b, c)"; empty if all updates are confirmed.
+std::string unconfirmed_text(const std::vector<PauseTarget>& targets,
+                             const std::vector<PauseResult>& results) {
+  constexpr std::size_t kMaxNames = 5;
+  std::size_t count = 0;
+  std::string names;
+  for (std::size_t i = 0; i < targets.size(); ++i) {
+    if (results[i].is_confirmed || ++count > kMaxNames) continue;
+    names += (count > 1 ? ", " : "") + printable(targets[i].name);
+  }
+  if (count == 0) return "";
+  return fmt::format("{} of {} jobs ({}{})", count, targets.size(), names,
+                     count > kMaxNames ? ", ..." : "");
+}
+
+/// Logs the failures, and returns the exit status.
+int report_pause_failures(const config::Config& config, const PauseSelection& selection,
+                          const std::vector<PauseResult>& results, Log& log) {
+  const job::ListingResult& listing = selection.listing;
+  const std::string unconfirmed = unconfirmed_text(selection.targets, results);
+  const int code = job::report_problems(listing.problems, config.servers.urls.size(),
+                                        listing.is_complete && unconfirmed.empty(), log);
+  const char* const consequence =
+      config.action == config::Action::resume
+          ? "may still be paused; repeat --resume"
+          : "may still start; repeat --pause, or use --resume to undo it";
+  if (!unconfirmed.empty())
+    log.error(
+        fmt::format("the change is not confirmed for {}, which {}", unconfirmed, consequence));
+  if (!listing.is_complete) {
+    log.error(
+        fmt::format("the list of jobs is incomplete, so other matching jobs {}", consequence));
+  }
+  if (code == 0 && config.action == config::Action::resume &&
+      std::ranges::any_of(results, &PauseResult::is_partial)) {
+    log.error(
+        "a server that still has a pause does not count in the quorum; repeat --resume when all "
+        "servers are available");
+  }
+  return code;
+}
+
+}  // namespace
+
+bool has_ever_run(const job::Job& job) {
+  return !job.history.runs.empty() || job.has_record ||
+         std::ranges::any_of(job.all_locks(), &job::Lock::is_taken);
+}
+
+int change_matching_pauses(const config::Config& config, client::BatchClient& client,
+                           const job::Job& literal, const std::optional<store::Holder>& origin,
+                           Log& log) {
+  PauseSelection selection = select_jobs(config, client, literal, log);
+  const std::vector<PauseTarget>& targets = selection.targets;
+  const std::vector<PauseResult> results =
+      update_pauses(config, client, origin, targets, selection.listing.problems);
+  const bool has_output = print_pause_results(config, targets, results, log);
+  if (origin && log.is_enabled(LogLevel::warning) &&
+      std::ranges::any_of(results, &PauseResult::is_confirmed))
+    warn_about_running_jobs(config, client, log);
+  if (const int code = report_pause_failures(config, selection, results, log); code != 0)
+    return code;
+  if (targets.empty()) {
+    log.error(
+        "no job matches this pattern; see --history for the names, or put a backslash before a "
+        "literal * or ?");
+    return 1;
+  }
+  if (!has_output && !config.output.json) log.warning("no matching job was paused");
+  return 0;
+}
+
+}  // namespace redlock::admin

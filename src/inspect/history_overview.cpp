@@ -1,0 +1,109 @@
+#include "inspect/history_overview.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <optional>
+#include <utility>
+
+#include "base/printable.h"
+#include "report/table.h"
+
+namespace redlock::inspect {
+namespace {
+
+enum OverviewColumn : std::size_t { kName, kState, kLastRun, kTook, kNext, kHost, kColumnCount };
+using Widths = std::array<std::size_t, kColumnCount>;
+
+constexpr std::size_t kGap = 2;
+/// Long names do not make these columns narrower than this.
+constexpr std::size_t kMinHostWidth = 12;
+constexpr std::size_t kMinNameWidth = 4;
+
+/// In the largest unit that leaves at least 2, truncated: `90s`, `41m`, `18h`, `25d`.
+std::string rough_duration(Duration duration) {
+  const std::int64_t seconds = std::max<std::int64_t>(duration.ms() / 1000, 0);
+  for (const auto& [length, unit] : {std::pair(86'400LL, 'd'), {3600, 'h'}, {60, 'm'}}) {
+    if (seconds >= 2 * length) return fmt::format("{}{}", seconds / length, unit);
+  }
+  return fmt::format("{}s", seconds);
+}
+
+std::optional<report::Severity> severity_of(job::JobState state) {
+  if (state == job::JobState::missed || state == job::JobState::failed)
+    return report::Severity::bad;
+  if (state == job::JobState::ok || state == job::JobState::running) return std::nullopt;
+  return report::Severity::warning;
+}
+
+/// Drops the domain and then, because generated host names differ at the end, the beginning.
+std::string shortened_host(std::string host, std::size_t width) {
+  if (report::display_width(host) > width) host = host.substr(0, host.find('.', 1));
+  if (report::display_width(host) <= width) return host;
+  constexpr std::string_view kEllipsis = "...";
+  while (report::display_width(host) + kEllipsis.size() > width)
+    host.erase(0, std::max<std::size_t>(first_character(host).bytes, 1));
+  return std::string(kEllipsis) + host;
+}
+
+}  // namespace
+
+void Overview::add(const job::Job& job) {
+  const job::JobState state = job::state_of(job, job::kDefaultTolerance);
+  std::vector<std::string> cells(kColumnCount, "-");
+  cells[kName] = printable(job.name);
+  cells[kState] = job::name_of(state);
+  if (const job::Run* const run = job.last_run()) {
+    cells[kLastRun] = rough_duration(run->age + run->took.value_or(Duration())) + " ago";
+    if (run->took) cells[kTook] = rough_duration(*run->took);
+    if (run->is_running() && state != job::JobState::running) cells[kTook] = "running";
+    if (!run->origin.host.empty()) cells[kHost] = run->origin.host;
+  }
+  if (job.schedule && job.schedule->next) {
+    cells[kNext] = "in " + rough_duration(Duration::seconds(*job.schedule->next - job.now));
+  } else if (job.is_schedule_unknown || (job.schedule && !job.schedule->problem.empty())) {
+    cells[kNext] = "?";
+  }
+  rows_.push_back({state, std::move(cells)});
+}
+
+std::string Overview::text(std::size_t columns, bool is_coloured) const {
+  if (rows_.empty()) return "";
+  const Row headings{job::JobState::ok, {"NAME", "STATE", "LAST RUN", "TOOK", "NEXT", "HOST"}};
+  Widths widths{};
+  const auto widen = [&widths](const Row& row) {
+    for (std::size_t i = 0; i < kColumnCount; ++i)
+      widths.at(i) = std::max(widths.at(i), report::display_width(row.cells[i]));
+  };
+  widen(headings);
+  std::ranges::for_each(rows_, widen);
+
+  std::size_t fixed = kGap * (kColumnCount - 1);
+  for (std::size_t i = kState; i < kHost; ++i) fixed += widths.at(i);
+  const std::size_t room = std::max(columns, fixed + kMinNameWidth + kMinHostWidth) - fixed;
+  const std::size_t max_name = room - std::min(widths[kHost], kMinHostWidth);
+  widths[kName] = kMinNameWidth;
+  for (const Row& row : rows_) {
+    const std::size_t width = report::display_width(row.cells[kName]);
+    if (width <= max_name) widths[kName] = std::max(widths[kName], width);
+  }
+
+  std::string text;
+  const auto add_row = [&](const Row& row) {
+    const std::optional<report::Severity> severity = severity_of(row.state);
+    for (std::size_t i = 0; i < kHost; ++i) {
+      const std::string& cell = row.cells[i];
+      const std::size_t width = report::display_width(cell);
+      text += i == kState && severity ? report::colourize(cell, *severity, is_coloured) : cell;
+      if (width > widths.at(i)) text += '\n';
+      text.append(widths.at(i) + kGap - (width > widths.at(i) ? 0 : width), ' ');
+    }
+    text += shortened_host(row.cells[kHost], room - widths[kName]) + '\n';
+  };
+  add_row(headings);
+  std::ranges::for_each(rows_, add_row);
+  return text;
+}
+
+}  // namespace redlock::inspect

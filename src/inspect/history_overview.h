@@ -1,0 +1,30 @@
+// The table of all jobs that --history prints on a terminal.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "job/job_state.h"
+
+namespace redlock::inspect {
+
+class Overview {
+ public:
+  void add(const job::Job& job);
+  /// The table for a terminal with this many columns; empty if no job was added. Host names are
+  /// shortened to fit. A NAME is not, because commands need it: if it is too long for its column,
+  /// it gets a line of its own.
+  std::string text(std::size_t columns, bool is_coloured) const;
+
+ private:
+  struct Row {
+    job::JobState state;
+    /// Printable, in the order of the columns.
+    std::vector<std::string> cells;
+  };
+
+  std::vector<Row> rows_;
+};
+
+}  // namespace redlock::inspect

@@ -1,0 +1,29 @@
+// Enumerates the jobs that match the glob. All masters are scanned first. The jobs are then read in
+// pages, so that only their names have to fit into memory together.
+#pragma once
+
+#include <functional>
+
+#include "base/log.h"
+#include "job/read_job.h"
+
+namespace redlock::job {
+
+/// `may_miss_jobs` is set if the listing is already known to be incomplete. Returns false if what
+/// the action shows of `job` depends on servers that have failed. No request is pending during a
+/// call, so it may block.
+using OnJob = std::function<bool(Job& job, bool may_miss_jobs)>;
+
+struct ListingResult {
+  /// Without duplicates, and limited in number.
+  Problems problems;
+  /// No job is missing, and a quorum was read for each.
+  bool is_complete = true;
+};
+
+/// Calls `on_job` in the order of the names, also for jobs that turn out to have no data. A `plan`
+/// without the history finds the jobs that are held or paused, and any other plan all jobs.
+ListingResult find_jobs(const config::Config& config, client::BatchClient& client,
+                        const ReadPlan& plan, Log& log, const OnJob& on_job);
+
+}  // namespace redlock::job

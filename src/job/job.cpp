@@ -1,0 +1,90 @@
+#include "job/job.h"
+
+#include <algorithm>
+
+namespace redlock::job {
+
+bool Lock::may_have_command() const {
+  return std::ranges::any_of(servers, [](const Server& server) {
+    if (!server.has_key()) return false;
+    const std::optional<store::Holder> origin = store::parse_holder(server.status->holder);
+    return !origin || !origin->finished;
+  });
+}
+
+std::optional<std::int64_t> Lock::waiting() const {
+  std::optional<std::int64_t> count;
+  for (const Server& server : servers) {
+    if (server.status) count = std::max(count, server.status->waiting);
+  }
+  return count;
+}
+
+bool Lock::is_running(std::string_view run) const {
+  if (state == State::free) return false;
+  if (state == State::held) return holder->is_running(run);
+  return std::ranges::any_of(servers, [run](const Server& server) {
+    return server.status && server.status->is_running(run);
+  });
+}
+
+const Run* RunHistory::find(std::string_view run) const {
+  const auto found = std::ranges::find(runs, run.substr(0, store::kIdDigits), &Run::id);
+  return found == runs.end() ? nullptr : &*found;
+}
+
+const Run* RunHistory::last_ended() const {
+  const auto found = std::ranges::find_if_not(runs, &Run::is_running);
+  return found == runs.end() ? nullptr : &*found;
+}
+
+const Run* RunHistory::running() const {
+  const auto found = std::ranges::find_if(runs, &Run::is_running);
+  return found == runs.end() ? nullptr : &*found;
+}
+
+Answer RunHistory::has_succeeded(Duration span) const {
+  if (success_age && *success_age <= span) return Answer::yes;
+  if (unconfirmed_success_age && *unconfirmed_success_age <= span) return Answer::unknown;
+  const bool is_hidden = std::ranges::any_of(runs, [span](const Run& run) {
+    return run.state == store::RunState::unrecorded && run.age <= span;
+  });
+  return is_hidden ? Answer::unknown : Answer::no;
+}
+
+const Run* Job::last_run() const {
+  if (schedule && schedule->unlisted_run && history.running() == nullptr)
+    return &*schedule->unlisted_run;
+  return history.runs.empty() ? nullptr : &history.runs.front();
+}
+
+const Run* Job::last_ended() const {
+  return schedule && schedule->unlisted_run ? &*schedule->unlisted_run : history.last_ended();
+}
+
+std::optional<std::int64_t> Job::last_success() const {
+  if (!history.success_age) return schedule ? schedule->last_success : std::nullopt;
+  // The time of a listed run does not depend on our clock, so rounding cannot change it between
+  // invocations.
+  for (const Run& run : history.runs) {
+    if (run.is_success() && run.age == history.success_age)
+      return run.started + run.took.value_or(Duration()).ms() / 1000;
+  }
+  return now - history.success_age->ms() / 1000;
+}
+
+void Job::mark_undecided_locks() {
+  if (is_available != Answer::unknown) return;
+  for (Lock& one : locks) one.state = Lock::State::unknown;
+  for (Lock& one : other_slots) one.state = Lock::State::unknown;
+}
+
+std::vector<const Lock*> Job::all_locks() const {
+  std::vector<const Lock*> all;
+  for (const std::vector<Lock>* some : {&locks, &other_slots}) {
+    for (const Lock& one : *some) all.push_back(&one);
+  }
+  return all;
+}
+
+}  // namespace redlock::job

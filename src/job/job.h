@@ -1,0 +1,250 @@
+// What is known about one job, merged from the copies on all servers. Every action prints this
+// model and decides by it, so the actions cannot disagree.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/strong.h"
+#include "base/time.h"
+#include "core/occurrence.h"
+#include "job/problem.h"
+#include "schedule/expression.h"
+#include "store/history.h"
+#include "store/incident_notices.h"
+#include "store/lock_status.h"
+#include "store/start_details.h"
+
+namespace redlock::job {
+
+/// The lock of a job, or one of its slots.
+struct Lock {
+  enum class State {
+    free,     ///< a quorum has no such key
+    held,     ///< a quorum has it, with the same holder
+    split,    ///< a quorum has replied but disagrees, so the lock cannot be acquired now
+    unknown,  ///< it depends on the servers that have failed
+  };
+  struct Server {
+    std::string name;
+    /// nullopt if the server could not be read; `error` is then the printable reason.
+    std::optional<store::LockStatus> status = {};
+    std::string error = {};
+
+    bool has_key() const { return status && status->exists; }
+  };
+
+  /// NAME or NAME#N; not sanitized.
+  std::string name;
+  LockKey key;
+  /// Counted from 1; 0 for the key without a slot suffix.
+  std::uint32_t slot = 0;
+  /// In the order of the URLs.
+  std::vector<Server> servers = {};
+  State state = State::unknown;
+  /// The holder on the most servers, and the number of those; nullopt if no server has the key.
+  std::optional<store::LockStatus> holder = {};
+  std::size_t agreeing = 0;
+  /// The holder's occurrence ID, not sanitized; empty if it has none.
+  std::string occurrence = {};
+
+  bool is_taken() const { return state == State::held || state == State::split; }
+  /// Whether any server has a key that is not known to be retained after its COMMAND has ended.
+  bool may_have_command() const;
+  /// The longest wait queue of any server; nullopt if none could be read.
+  std::optional<std::int64_t> waiting() const;
+  /// Whether COMMAND of `run`, a run ID or its prefix, may be running under this lock. One server
+  /// with its token is enough only if no quorum contradicts it.
+  bool is_running(std::string_view run) const;
+};
+
+/// A run that has acquired the lock. Its state is `unknown` if it has ended without a recorded
+/// result, and `unrecorded` if it did not write a history.
+struct Run : store::HistoryEntry {
+  /// In seconds since the epoch, by the clock of the run's host or, if that is clearly wrong, ours.
+  std::int64_t started = 0;
+  /// Not sanitized. Empty if the run had no occurrence, or no record lists the run.
+  std::string occurrence = {};
+
+  bool is_running() const { return state == store::RunState::running; }
+  bool is_success() const { return state == store::RunState::success; }
+  bool is_failure() const {
+    return !is_running() && !is_success() && state != store::RunState::unrecorded;
+  }
+};
+
+enum class Answer { yes, no, unknown };
+
+struct RunHistory {
+  /// The latest first: 20 at most, unless more are running.
+  std::vector<Run> runs = {};
+  /// The time since the last success, which may no longer be in `runs`.
+  std::optional<Duration> success_age = {};
+  /// The smallest possible time since the last success. Set only if the servers disagree, and too
+  /// few of them have data to decide.
+  std::optional<Duration> unconfirmed_success_age = {};
+  /// The latest run that has ended without a success, which may no longer be in `runs`.
+  std::optional<Run> last_failure = {};
+  /// The notices of dropped occurrences, the latest first.
+  std::vector<store::Notice> skipped = {};
+  /// If false, no quorum could be read, and runs may be missing.
+  bool is_complete = true;
+
+  /// The run with this ID or token; nullptr if it is not listed.
+  const Run* find(std::string_view run) const;
+  /// The latest run that is not running; nullptr if there is none.
+  const Run* last_ended() const;
+  /// The latest run that is running; nullptr if there is none.
+  const Run* running() const;
+  /// Whether a run has ended successfully within the last `span`.
+  Answer has_succeeded(Duration span) const;
+};
+
+/// The state of one occurrence.
+struct Occurrence {
+  enum class State {
+    not_started,
+    running,     ///< a start without an end holds the lock
+    done,        ///< at least one server has a success
+    failed,      ///< the latest start has failed
+    unfinished,  ///< the latest start has no end and no longer holds the lock
+    exhausted,   ///< failed or unfinished, and `max_starts` is reached
+    unknown,     ///< no success was found, and no quorum could be read
+  };
+
+  /// Not sanitized. Empty only if the state is unknown.
+  std::string id;
+  State state = State::unknown;
+  /// The starts that count: the successful or running one first, then the latest first.
+  core::Starts starts = {};
+  /// --attempts of this invocation, because the record stores no limit. 0: no limit.
+  std::uint32_t max_starts = 0;
+  /// Why the state is unknown; printable.
+  std::string problem = {};
+  /// False if nothing indicates that the job has occurrences: none was requested, and the ACL
+  /// denies the record.
+  bool is_relevant = true;
+};
+
+/// How far a host's clock may be ahead. A run that starts earlier than this does not count for its
+/// scheduled time, and what a host has dated further in the future is ignored.
+inline constexpr std::int64_t kMaxEarlySeconds = 15LL * 60;
+
+/// The schedule of a job's latest run with --schedule, and what follows from it. Times are in
+/// seconds since the epoch; merge_schedule.cpp has the rules.
+struct Schedule {
+  /// As in store::StartDetails; not sanitized.
+  std::string expression;
+  std::string zone;
+  schedule::DstRule dst_rule = schedule::DstRule::cron;
+  /// A different schedule or zone, if recent runs alternate between the two.
+  std::optional<store::StartDetails> alternative = {};
+  /// Why this host cannot compute scheduled times; printable. It then has only the stored ones.
+  std::string problem = {};
+
+  /// The scheduled time for which the job still has to succeed. If that is unknown, because of
+  /// `problem` or because a success cannot be confirmed, these are its bounds.
+  std::int64_t due = 0;
+  std::int64_t latest_due = 0;
+  /// Whether a run has started for `due`.
+  bool is_due_started = false;
+  /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
+  std::optional<std::int64_t> next = {};
+  /// Earlier times may have belonged to another schedule or a pause, so they are not missed.
+  std::int64_t valid_after = 0;
+
+  /// The latest start in the occurrence record, if the history lacks it. The record is kept longer,
+  /// as a yearly job requires.
+  std::optional<Run> unlisted_run = {};
+  /// When the last success in the record has ended.
+  std::optional<std::int64_t> last_success = {};
+};
+
+/// The names of the servers that have replied, by whether they store the pause of a job.
+struct PauseSpread {
+  std::vector<std::string> with = {};
+  std::vector<std::string> without = {};
+
+  void add(const std::string& server, bool is_paused) {
+    (is_paused ? with : without).push_back(server);
+  }
+  /// Some servers have missed a --pause or a --resume.
+  bool is_partial() const { return !with.empty() && !without.empty(); }
+};
+
+struct Job {
+  /// Not sanitized.
+  std::string name;
+  LockKey key;
+  /// The name refers to one slot of a job with several.
+  bool is_slot = false;
+
+  /// The lock, or with --slots all of those slots. Never empty.
+  std::vector<Lock> locks = {};
+  /// The other slots that the job has used.
+  std::vector<Lock> other_slots = {};
+  /// Whether a run could start now, as far as the locks and the pause decide that.
+  Answer is_available = Answer::unknown;
+
+  /// Set if the servers without a pause are too few for a quorum. Its remaining time is the time
+  /// until it has expired on enough servers to form one.
+  std::optional<store::Pause> pause = {};
+  PauseSpread pause_spread = {};
+  /// Only the servers that could not be read can tell whether the job is paused.
+  bool is_pause_unknown = false;
+  /// No pause was found, but the ACL of a server denies the pause key.
+  bool is_pause_denied = false;
+
+  RunHistory history = {};
+  /// The requested occurrence, or else that of the holder, or else the most recent one.
+  std::optional<Occurrence> occurrence = {};
+  /// The occurrence record of some server has a start or a schedule. The record outlives the
+  /// history.
+  bool has_record = false;
+  /// Some server has issued a fencing token that its history does not cover, as for a run whose
+  /// history has expired. After --forget, an empty history covers the tokens for 90 days.
+  bool has_unlisted_token = false;
+  /// nullopt if no run with --schedule is recorded.
+  std::optional<Schedule> schedule = {};
+  /// No quorum of the occurrence records could be read, so `schedule` is unreliable.
+  bool is_schedule_unknown = false;
+  /// The time of the merge, in seconds since the epoch.
+  std::int64_t now = 0;
+
+  /// One for each server whose locks, pause, history, record, counters or queue could not be read.
+  Problems problems = {};
+  /// Those servers whose locks or pause could not be read.
+  Problems lock_problems = {};
+  /// The servers whose ACL omits the history, if the action does not require it.
+  Problems history_denials = {};
+  /// One for each server whose occurrence record is invalid or denied.
+  Problems record_problems = {};
+  /// An invalid occurrence record or, failing that, a denied one. An ACL may omit the record of a
+  /// job that has no occurrences, so text output does not report a denial.
+  std::optional<Problem> record_problem = {};
+
+  const Lock& lock() const { return locks.front(); }
+  /// The latest run, and the latest that is not running, from the history or else the record;
+  /// nullptr if there is none.
+  const Run* last_run() const;
+  const Run* last_ended() const;
+  /// When the last success has ended, in seconds since the epoch.
+  std::optional<std::int64_t> last_success() const;
+  /// For the actions that report availability. If that is unknown, sets the state of every lock to
+  /// `unknown`, because `free` or `split` would be misleading.
+  void mark_undecided_locks();
+  /// `locks`, then `other_slots`.
+  std::vector<const Lock*> all_locks() const;
+  /// Whether the pause takes the place of the state "free" of `one`.
+  bool is_only_paused(const Lock& one) const { return pause && one.state == Lock::State::free; }
+  bool has_slots_option() const { return locks.size() > 1; }
+  std::size_t server_count() const { return lock().servers.size(); }
+  /// Whether a quorum has no problem.
+  bool is_complete() const { return has_quorum(problems, server_count()); }
+};
+
+}  // namespace redlock::job

@@ -1,0 +1,35 @@
+// Decides whether a job needs attention.
+#pragma once
+
+#include "base/time.h"
+#include "job/job.h"
+
+namespace redlock::job {
+
+/// The tolerance unless --overdue gives one. The shipped timer delays a start by up to 10
+/// minutes. The alert JobOverdue has the same value.
+inline constexpr Duration kDefaultTolerance = Duration::seconds(15LL * 60);
+
+/// Whether `job` is more than `tolerance` past its due time. A paused job and a job without a
+/// schedule are not.
+Answer is_overdue(const Job& job, Duration tolerance);
+
+/// Whether the due time of `job` has been reached, regardless of a current pause. False if it has
+/// no schedule. A pause by pattern must not hide such a job.
+bool is_behind(const Job& job);
+
+/// A job has the first state that applies.
+enum class JobState {
+  unknown,  ///< no run is recorded, or the data for the other states is incomplete
+  paused,
+  missed,  ///< overdue, and no run has started for the due time
+  failed,  ///< the last run that has ended
+  running,
+  late,  ///< past the due time, but not overdue
+  ok,
+};
+
+JobState state_of(const Job& job, Duration tolerance);
+const char* name_of(JobState state);
+
+}  // namespace redlock::job

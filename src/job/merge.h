@@ -1,0 +1,91 @@
+// Merges the servers' copies of a job, without I/O. Copies differ, because a server may have missed
+// requests, executed them late or lost its data. A minority of such servers, or one wrong clock,
+// must not change the merged job.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "config/config.h"
+#include "job/job.h"
+#include "store/occurrences.h"
+
+namespace redlock::job {
+
+/// What one server stores about one job.
+struct JobCopy {
+  /// Without a slot suffix, unless the job's name has one.
+  LockKey key;
+  /// The name for messages.
+  std::string server = {};
+  /// The keys of possible slots, if a scan has found any.
+  std::set<std::string> scanned_slots = {};
+
+  /// By Lock::slot. A slot that is missing here is free.
+  std::map<std::uint32_t, store::LockStatus> locks = {};
+  /// From the pause key or, failing that, the lock key.
+  std::optional<store::Pause> pause = {};
+  /// Its ages refer to `history_read_at`.
+  store::History history = {};
+  TimePoint history_read_at = {};
+  /// Listings do not keep its occurrences.
+  store::OccurrenceRecord record = {};
+  /// The starts of the record on which the due time depends; see recent_starts().
+  core::Starts starts = {};
+  /// Occurrence IDs by HistoryEntry::id.
+  std::map<std::string, std::string> occurrence_ids = {};
+  /// See Job::is_slot.
+  bool is_slot = false;
+
+  /// Why `locks` and `pause` are unreliable.
+  std::optional<redis::Failure> lock_failure = {};
+  /// Why the history, the record, a counter or the wait queue is unknown.
+  std::optional<redis::Failure> detail_failure = {};
+  /// The ACL does not cover the history, and the action does not require it.
+  std::optional<redis::Failure> history_denial = {};
+  /// The ACL does not cover the pause key, so `pause` comes only from the lock key.
+  bool is_pause_denied = false;
+
+  bool has_history() const { return !lock_failure && !detail_failure && !history_denial; }
+};
+
+/// One for each server, in the order of the URLs.
+using JobCopies = std::vector<JobCopy>;
+
+/// The time of a merge, by the clocks of this host.
+struct Now {
+  TimePoint boot;
+  /// Since the epoch.
+  std::int64_t seconds = 0;
+};
+
+/// `config` supplies --slots and the requested occurrence.
+Job merge(const config::Config& config, std::string name, const JobCopies& copies, const Now& now);
+
+/// The parts of merge() that have their own files. `job` must have its locks, and for the
+/// occurrence and the schedule also its history.
+RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
+std::optional<Occurrence> merge_occurrence(const config::OccurrenceConfig& requested,
+                                           const Job& job, const JobCopies& copies);
+std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
+
+/// The starts of `record` that merge_schedule() needs. For a job that succeeds, these are only a
+/// few.
+core::Starts recent_starts(const store::OccurrenceRecord& record);
+
+/// The occurrence of the run with this ID or token; empty if no record lists the run.
+std::string occurrence_of(const std::string& run, const JobCopies& copies);
+/// Adds the failure of the record in copies[index], if any; see Job::record_problem.
+void add_record_problem(std::optional<Problem>& problem, const JobCopies& copies,
+                        std::size_t index);
+
+/// 1 to N with --slots N, otherwise 0.
+std::set<std::uint32_t> configured_slots(const config::Config& config);
+/// The key that a run with these servers uses for `slot` of the job `key`; `key` itself for 0.
+LockKey key_of_slot(const config::Config& config, const LockKey& key, std::uint32_t slot);
+
+}  // namespace redlock::job

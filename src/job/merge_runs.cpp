@@ -1,0 +1,294 @@
+// Decides which runs have happened and when, and the time of the last success.
+//
+// A server measures ages from the time at which it has executed a request. They are too small if
+// it did so late: after it was frozen, or when the holder restored a lost key. They are wrong in
+// either direction if its clock was stepped. The start time in a run's token is independent of the
+// servers, but only as good as the clocks of that host and of this one. No single source is
+// therefore trusted if there are others.
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <utility>
+
+#include "core/deadlines.h"
+#include "job/merge.h"
+#include "store/token.h"
+
+namespace redlock::job {
+namespace {
+
+using store::RunState;
+
+/// Two sources agree on a time if they differ by at most this. Tokens have whole seconds.
+constexpr Duration kAgreement = Duration::seconds(2);
+/// A start time is shown by the clock of the run's host, unless that differs from the merged time
+/// by more seconds than this. The limits are asymmetric because servers may record a run late.
+constexpr std::int64_t kMaxAhead = 5;
+constexpr std::int64_t kMaxBehind = 60;
+constexpr std::int64_t kDay = 86'400;
+
+/// The servers whose history could be read.
+using Histories = std::vector<const JobCopy*>;
+
+/// The entries of one run on all servers.
+struct RunEntries {
+  /// One that has the result, if any has.
+  store::HistoryEntry entry;
+  /// The time since the start, according to each server that lists the run.
+  std::vector<Duration> start_ages;
+  /// How many of those servers have a full history.
+  std::size_t in_full_histories = 0;
+};
+
+Duration start_age(const store::HistoryEntry& run) {
+  return run.age + run.took.value_or(Duration());
+}
+
+/// `since` is in seconds since the epoch. The result is negative if that is in the future.
+Duration age_of(std::int64_t since, const Now& now) {
+  constexpr std::int64_t kLimit = 1LL << 32;
+  return Duration::seconds(std::clamp(now.seconds - since, -kLimit, kLimit));
+}
+
+void keep_latest(std::optional<Duration>& latest, Duration age) {
+  latest = std::min(latest.value_or(age), age);
+}
+
+/// By HistoryEntry::id.
+std::map<std::string, RunEntries> collect_entries(const Histories& copies, const Now& now) {
+  std::map<std::string, RunEntries> runs;
+  for (const JobCopy* copy : copies) {
+    for (const store::HistoryEntry& entry : copy->history.runs) {
+      RunEntries& run = runs[entry.id];
+      // Some servers may have missed the end, or a --break.
+      const bool adds_result = entry.took || entry.state == RunState::broken;
+      const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
+      if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
+        run.entry = entry;
+      run.start_ages.push_back(start_age(entry) + (now.boot - copy->history_read_at));
+      if (copy->history.is_full) ++run.in_full_histories;
+    }
+  }
+  return runs;
+}
+
+bool agree(Duration a, Duration b) {
+  return std::max(a, b) - std::min(a, b) <= kAgreement;
+}
+
+/// The number of servers that agree with `age` as the time since the start of `run`.
+std::ptrdiff_t count_agreeing(const RunEntries& run, Duration age) {
+  return std::ranges::count_if(run.start_ages, [age](Duration other) { return agree(age, other); });
+}
+
+/// The time since the start of a run: the largest that two sources agree on, because any number of
+/// servers may have recorded it late. nullopt if no two agree.
+std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host) {
+  std::optional<Duration> agreed;
+  for (const Duration age : run.start_ages) {
+    if (agree(age, by_host) || count_agreeing(run, age) > 1)
+      agreed = std::max(agreed.value_or(age), age);
+  }
+  return agreed;
+}
+
+/// `run` has the age of its end or, if none is recorded, of its start.
+void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
+  const std::int64_t estimated = now.seconds - start_age(run).ms() / 1000;
+  const std::int64_t ahead = run.origin.since - estimated;
+  const bool is_plausible = ahead <= kMaxAhead && ahead >= -kMaxBehind;
+  const std::int64_t started = is_plausible ? run.origin.since : estimated;
+  runs.push_back({std::move(run), started});
+}
+
+bool holds_a_lock(const Job& job, const std::string& run) {
+  return std::ranges::any_of(job.all_locks(),
+                             [&run](const Lock* lock) { return lock->is_running(run); });
+}
+
+/// `min_servers` is the least number of `copies` that have granted the lock to a run.
+void add_recorded_runs(RunHistory& history, const Job& job, const Histories& copies,
+                       std::size_t min_servers, const Now& now) {
+  const auto full = static_cast<std::size_t>(
+      std::ranges::count_if(copies, [](const JobCopy* copy) { return copy->history.is_full; }));
+  for (auto& [id, run] : collect_entries(copies, now)) {
+    store::HistoryEntry& entry = run.entry;
+    // An attempt that got the lock on a minority of the servers never ran anything.
+    if (!entry.took && run.start_ages.size() < min_servers) continue;
+    if (!entry.took && entry.state != RunState::broken)
+      entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
+    const Duration took = entry.took.value_or(Duration());
+    const Duration by_host = age_of(entry.origin.since, now);
+    // Each run is recorded on a quorum. If every quorum includes a history that is near its size
+    // limit and lacks the run, the run was trimmed from one of them. It is then older than the
+    // listed runs, even if a server has recorded it late. The exception is a run whose host's clock
+    // confirms its time, which shows that those histories are out of date.
+    const std::size_t lacking = full - run.in_full_histories;
+    if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
+      continue;
+    std::optional<Duration> age = agreed_start_age(run, by_host);
+    // One server that no other contradicts is more reliable than two wall clocks.
+    if (!age && run.start_ages.size() == 1 && lacking == 0) age = run.start_ages.front();
+    if (!age) {
+      // The oldest time cannot make a job look healthier than it is.
+      age = std::max(std::ranges::max(run.start_ages), by_host);
+      if (entry.state == RunState::success)
+        keep_latest(history.unconfirmed_success_age, std::ranges::min(run.start_ages) - took);
+    }
+    entry.age = std::max(*age - took, Duration());
+    add_run(history.runs, std::move(entry), now);
+  }
+}
+
+/// Adds a run that has no entry and has started after the recorded runs of its slot. Its age comes
+/// only from its host's clock, so it is capped at the age of the latest of those runs.
+void add_latest_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
+  run.age = age_of(run.origin.since, now);
+  for (const Run& earlier : runs) {
+    if (earlier.slot == run.slot)
+      run.age = std::min(run.age, start_age(earlier) - Duration::nanoseconds(1));
+  }
+  run.age = std::max(run.age, Duration());
+  add_run(runs, std::move(run), now);
+}
+
+/// Adds the holders that no history lists. Returns whether there was one.
+bool add_unlisted_holders(RunHistory& history, const Job& job, std::size_t min_servers,
+                          const Now& now) {
+  bool added = false;
+  for (const Lock* lock : job.all_locks()) {
+    if (lock->agreeing < min_servers) continue;
+    const std::string& token = lock->holder->holder;
+    const std::optional<store::Holder> origin = store::parse_holder(token);
+    if (!origin || history.find(token) != nullptr) continue;
+    add_latest_run(history.runs,
+                   {.id = token.substr(0, store::kIdDigits),
+                    .slot = lock->slot,
+                    .origin = *origin,
+                    .state = origin->finished ? RunState::unrecorded : RunState::running},
+                   now);
+    added = true;
+  }
+  return added;
+}
+
+/// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
+void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::size_t min_servers,
+                        std::size_t servers, const Now& now) {
+  std::uint64_t recorded = 0;
+  std::size_t recording = 0;
+  for (const JobCopy* copy : copies) {
+    if (copy->history.fence > 0) ++recording;
+    recorded = std::max(recorded, copy->history.fence);
+    // A history that was lost and recreated has no fencing token to compare.
+    if (!copy->history.runs.empty() && copy->history.fence == 0) return;
+  }
+  // A run raises the counters to the largest value in its quorum, which may be the time of another
+  // run's failed attempt. Only one server has recorded that value. So unless all histories are
+  // available, a counter indicates another run only if it is well after the last start.
+  if (recording < servers) {
+    for (const Run& run : runs)
+      recorded = std::max(recorded, static_cast<std::uint64_t>(run.started) * 1000);
+    recorded += kMaxAhead * 1000;
+  }
+  std::size_t issuing = 0;
+  std::uint64_t last = 0;
+  for (const JobCopy* copy : copies) {
+    std::uint64_t issued = 0;
+    for (const auto& [slot, lock] : copy->locks) issued = std::max(issued, lock.fence);
+    if (issued > recorded) ++issuing;
+    last = std::max(last, issued);
+  }
+  const auto since = static_cast<std::int64_t>(last / 1000);
+  if (issuing < min_servers || since > now.seconds + kDay) return;
+  if (age_of(since, now) > store::kHistoryTtl) return;
+  add_latest_run(runs, {.origin = {.host = "", .since = since}, .state = RunState::unrecorded},
+                 now);
+}
+
+/// One entry of a success is enough, because its time has been checked against the other sources.
+/// After that entry is trimmed, a server keeps only an age, which a quorum must confirm.
+void set_last_success(RunHistory& history, const Histories& copies, std::size_t servers,
+                      const Now& now) {
+  std::optional<Duration> listed;
+  for (const Run& run : history.runs) {
+    if (run.is_success()) keep_latest(listed, run.age);
+  }
+  std::vector<Duration> ages;
+  for (const JobCopy* copy : copies) {
+    const store::History& own = copy->history;
+    const auto successes =
+        std::ranges::count(own.runs, RunState::success, &store::HistoryEntry::state);
+    if (listed && successes > 0) {
+      ages.push_back(*listed);
+    } else if (own.success_age) {
+      ages.push_back(*own.success_age + (now.boot - copy->history_read_at));
+    }
+  }
+  if (ages.empty()) return;
+  std::ranges::sort(ages);
+  const std::size_t quorum = core::quorum_of(servers);
+  const Duration confirmed = ages[std::min(quorum, ages.size()) - 1];
+  history.success_age = std::min(listed.value_or(confirmed), confirmed);
+  // Servers that have failed or have lost their data might have had the most recent age.
+  const Duration best_case = ages[quorum - 1 - std::min(servers - ages.size(), quorum - 1)];
+  if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
+}
+
+void set_last_failure(RunHistory& history, const Histories& copies, const Now& now) {
+  std::vector<Run> failures;
+  for (const JobCopy* copy : copies) {
+    const std::optional<store::HistoryEntry>& trimmed = copy->history.trimmed_failure;
+    if (trimmed) add_run(failures, *trimmed, now);
+  }
+  std::ranges::copy_if(history.runs, std::back_inserter(failures), &Run::is_failure);
+  if (!failures.empty()) history.last_failure = std::ranges::max(failures, {}, &Run::started);
+}
+
+/// Removes the runs that ended first, so that a long run outlasts the short ones that it overlaps.
+void limit_runs(std::vector<Run>& runs) {
+  const auto rank = [](const Run& run) { return std::pair(!run.is_running(), run.age); };
+  while (runs.size() > store::kMaxHistoryEntries) {
+    const auto oldest = std::ranges::max_element(runs, {}, rank);
+    if (oldest->is_running()) return;
+    runs.erase(oldest);
+  }
+}
+
+void add_skipped(std::vector<store::Notice>& skipped, const store::Notice& notice) {
+  const auto is_same = [&notice](const store::Notice& known) {
+    return known.subject == notice.subject && known.cause == notice.cause;
+  };
+  if (notice.kind == store::Notice::Kind::other || std::ranges::any_of(skipped, is_same)) return;
+  skipped.insert(
+      std::ranges::upper_bound(skipped, notice.time, std::greater(), &store::Notice::time), notice);
+}
+
+}  // namespace
+
+RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
+  Histories readable;
+  for (const JobCopy& copy : copies) {
+    if (copy.has_history()) readable.push_back(&copy);
+  }
+  if (readable.empty()) return {.is_complete = false};
+  const std::size_t quorum = core::quorum_of(copies.size());
+  // The failed servers may have been part of a run's quorum.
+  const std::size_t min_servers = quorum - std::min(copies.size() - readable.size(), quorum - 1);
+  RunHistory history{.is_complete = readable.size() >= quorum};
+  add_recorded_runs(history, job, readable, min_servers, now);
+  // An unlisted holder explains a counter that exceeds the recorded fencing tokens.
+  if (!add_unlisted_holders(history, job, min_servers, now))
+    add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
+  std::ranges::sort(history.runs, {}, start_age);
+  set_last_success(history, readable, copies.size(), now);
+  set_last_failure(history, readable, now);
+  limit_runs(history.runs);
+  for (Run& run : history.runs) run.occurrence = occurrence_of(run.id, copies);
+  for (const JobCopy* copy : readable) {
+    for (const store::Notice& notice : copy->record.notices) add_skipped(history.skipped, notice);
+  }
+  return history;
+}
+
+}  // namespace redlock::job

@@ -1,0 +1,53 @@
+#include "job/problem.h"
+
+#include <algorithm>
+#include <set>
+
+#include "config/exit_code.h"
+#include "core/deadlines.h"
+
+namespace redlock::job {
+
+void add_new_problems(Problems& known, const Problems& problems) {
+  constexpr std::ptrdiff_t kMaxProblems = 20;
+  for (const Problem& problem : problems) {
+    if (std::ranges::count(known, problem.server_index, &Problem::server_index) < kMaxProblems &&
+        std::ranges::count(known, problem.text(), &Problem::text) == 0)
+      known.push_back(problem);
+  }
+}
+
+std::size_t blocking_count(std::size_t servers) {
+  return servers - core::quorum_of(servers) + 1;
+}
+
+bool has_quorum(const Problems& problems, std::size_t servers) {
+  std::set<std::size_t> failed;
+  for (const Problem& problem : problems) failed.insert(problem.server_index);
+  return failed.size() < blocking_count(servers);
+}
+
+int exit_status(const Problems& problems, std::size_t blocking) {
+  const auto count_servers = [&problems](redis::Failure::Kind kind) {
+    std::set<std::size_t> servers;
+    for (const Problem& problem : problems) {
+      if (problem.failure.kind == kind) servers.insert(problem.server_index);
+    }
+    return servers.size();
+  };
+  using enum redis::Failure::Kind;
+  if (count_servers(misconfigured) >= blocking) return config::kExitConfig;
+  return count_servers(refused) >= blocking ? config::kExitDenied : config::kExitUnavailable;
+}
+
+int exit_status_of_any(const Problems& problems, std::size_t servers) {
+  return exit_status(problems, std::min(problems.size(), blocking_count(servers)));
+}
+
+int report_problems(const Problems& problems, std::size_t servers, bool succeeded, Log& log) {
+  for (const Problem& problem : problems)
+    log.write(succeeded ? LogLevel::warning : LogLevel::error, problem.text());
+  return succeeded ? 0 : exit_status(problems, blocking_count(servers));
+}
+
+}  // namespace redlock::job

@@ -1,0 +1,362 @@
+#include "job/read_job.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/printable.h"
+#include "os/clock.h"
+#include "store/keys.h"
+#include "store/scripts.h"
+
+namespace redlock::job {
+namespace {
+
+/// Keeps the first failure. `content` is what `key` should hold.
+void set_read_failure(std::optional<redis::Failure>& failure, const std::string& key,
+                      const char* content, const redis::Reply& reply) {
+  if (failure) return;
+  failure = redis::classify_unexpected(reply);
+  failure->reason = fmt::format("cannot read '{}': {}", printable(key), failure->reason);
+  if (!redis::is_wrong_type(reply.text) && reply.elements.empty()) return;
+  failure = redis::failed(fmt::format(
+      "the key '{}' does not contain a valid {}; delete or rename it", printable(key), content));
+}
+
+bool has_slot_runs(const store::History& history) {
+  return std::ranges::any_of(history.runs,
+                             [](const store::HistoryEntry& run) { return run.slot > 0; });
+}
+
+/// `run` is a run ID, a token or a HistoryEntry::id.
+bool has_run(const store::History& history, const std::string& run) {
+  const std::string id = run.substr(0, store::kIdDigits);
+  return std::ranges::count(history.runs, id, &store::HistoryEntry::id) > 0;
+}
+
+bool holds_lock(const JobCopy& copy, const std::string& run) {
+  return std::ranges::any_of(copy.locks,
+                             [&run](const auto& lock) { return lock.second.is_running(run); });
+}
+
+/// Whether the history and the record agree with the locks.
+bool is_consistent(const JobCopy& copy) {
+  for (const store::HistoryEntry& run : copy.history.runs) {
+    if (!run.took && !holds_lock(copy, run.id)) return false;
+  }
+  for (const store::StoredOccurrence& occurrence : copy.record.occurrences) {
+    for (const core::Start& start : occurrence.starts) {
+      if (start.state == core::Start::State::running && !holds_lock(copy, start.run)) return false;
+    }
+  }
+  return std::ranges::all_of(
+      copy.locks, [&copy](const auto& lock) { return lock.second.fence <= copy.history.fence; });
+}
+
+/// A listing reads many records, so it keeps only the latest run and those that it can show.
+void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
+  for (const store::StoredOccurrence& occurrence : record.occurrences) {
+    for (const core::Start& start : occurrence.starts) {
+      if (keeps_all || copy.occurrence_ids.empty() || has_run(copy.history, start.run) ||
+          holds_lock(copy, start.run))
+        copy.occurrence_ids.emplace(start.run.substr(0, store::kIdDigits), occurrence.id);
+    }
+  }
+}
+
+/// Reads jobs from one node. Failed requests are stored in the copies.
+class JobReader : public client::Pipeline {
+ public:
+  JobReader(const config::Config& config, const ReadPlan& plan, SelectCopies select,
+            bool is_listing, std::size_t /*index*/)
+      : Pipeline(is_listing ? Routing::follow : Routing::sticky),
+        config_(config),
+        plan_(plan),
+        select_(std::move(select)),
+        is_listing_(is_listing) {}
+
+ private:
+  enum class Step { records, locks, recheck, done };
+  using OnHistory = std::function<void(store::History)>;
+
+  /// Redirects reorder the commands of a batch, so a step starts only when the previous one has
+  /// ended.
+  void finish_batch() override {
+    if (has_commands()) return;
+    switch (next_step_) {
+      case Step::records:
+        copies_ = select_(*this);
+        for (JobCopy* copy : copies_) read_records(*copy);
+        next_step_ = plan_.history == ReadPlan::History::none ? Step::done : Step::locks;
+        break;
+      case Step::locks:
+        for (JobCopy* copy : copies_) read_locks(*copy);
+        next_step_ = Step::recheck;
+        break;
+      case Step::recheck:
+        for (JobCopy* copy : copies_) recheck(*copy);
+        next_step_ = Step::done;
+        break;
+      case Step::done:
+        break;
+    }
+  }
+
+  void read_records(JobCopy& copy) {
+    if (plan_.history == ReadPlan::History::none) {
+      // Without a history, the order does not matter.
+      read_lock(copy, copy.key, 0, [this, &copy] {
+        store::LockStatus& lock = copy.locks[0];
+        if (store::parse_holder(lock.holder)) return read_occurrences(copy, false);
+        // Without a prefix every key matches, so one without an expiry needs a token to be a lock.
+        if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
+      });
+    } else {
+      read_runs(copy, [&copy](store::History history) { copy.history = std::move(history); });
+      read_occurrences(copy, false);
+    }
+    read_pause(copy, copy.key);
+  }
+
+  /// The runs of NAME#N are in the history of NAME, unless it has one of its own.
+  void read_runs(JobCopy& copy, const OnHistory& on_history) {
+    read_history(copy, copy.key, [this, &copy, on_history](store::History own) {
+      copy.history_read_at = os::boot_now();
+      const auto slot = store::split_slot(copy.key);
+      if (!own.runs.empty() || !slot) return on_history(std::move(own));
+      read_history(copy, slot->first, [&copy, on_history, own, slot](const store::History& all) {
+        store::History history = own;
+        history.is_full = all.is_full;
+        copy.is_slot = has_slot_runs(all);
+        // The history of a forgotten job has no runs, and its token covers all slots.
+        if (copy.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
+        // `success_age` is not copied, because it may be that of another slot.
+        for (const store::HistoryEntry& run : all.runs) {
+          if (run.slot == slot->second) history.runs.push_back(run);
+        }
+        on_history(std::move(history));
+      });
+    });
+  }
+
+  /// `on_history` receives what could be read.
+  void read_history(JobCopy& copy, const LockKey& key, const OnHistory& on_history) {
+    const auto merged = std::make_shared<store::History>();
+    for (const store::HistoryKey which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
+      send(store::history_command(key, which), [=, this, &copy](const redis::Reply& reply) {
+        const bool denied = redis::is_key_denied(reply.text);
+        // Without permission for one of the other keys, runs cannot have written it either.
+        const bool is_primary = which == store::HistoryKey::standard && key == copy.key;
+        if (const std::optional<store::History> history = store::parse_history(reply)) {
+          merged->merge(*history);
+        } else if (!denied || is_primary) {
+          const bool tolerated = denied && plan_.history == ReadPlan::History::optional;
+          set_read_failure(tolerated ? copy.history_denial : copy.detail_failure,
+                           store::history_key(key, which), "history", reply);
+        }
+        if (which == store::HistoryKey::tagged) on_history(std::move(*merged));
+      });
+    }
+  }
+
+  void read_occurrences(JobCopy& copy, bool is_recheck) {
+    if (!plan_.occurrences || config_.lock.slot_keys.size() > 1) return;
+    const std::string key = store::occurrence_key(copy.key);
+    send(store::record_command(key), [this, &copy, key, is_recheck](const redis::Reply& reply) {
+      store::OccurrenceRecord record = store::parse_record(reply, key, config_.lock.occurrence.id);
+      // An invalid or denied record is reported as such, and does not affect the rest.
+      if (record.error && !record.is_invalid && !redis::is_key_denied(reply.text))
+        set_read_failure(copy.detail_failure, key, "occurrence record", reply);
+      index_occurrences(copy, record, !is_listing_);
+      if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record);
+      if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
+      // A run that has started after step 2 would appear to have died.
+      for (store::StoredOccurrence& occurrence : record.occurrences) {
+        std::erase_if(occurrence.starts, [&](const core::Start& start) {
+          return is_recheck && start.state == core::Start::State::running &&
+                 !holds_lock(copy, start.run) && copy.record.id_of_run(start.run).empty();
+        });
+      }
+      copy.record = std::move(record);
+    });
+    if (config_.lock.occurrence.exists()) read_archive(copy);
+  }
+
+  /// Adds the archived starts of the requested occurrence to the record, which is read first.
+  void read_archive(JobCopy& copy) {
+    const std::string& id = config_.lock.occurrence.id;
+    const std::string key = store::archive_key(copy.key, id);
+    send(store::record_command(key), [&copy, &id, key](const redis::Reply& reply) {
+      // Runs of this user do not use the archive either.
+      if (copy.record.error || redis::is_key_denied(reply.text)) return;
+      const store::OccurrenceRecord archive = store::parse_record(reply, key, id);
+      copy.record.error = archive.error;
+      if (archive.error && !archive.is_invalid)
+        set_read_failure(copy.detail_failure, key, "occurrence record", reply);
+      const auto archived =
+          std::ranges::find(archive.occurrences, id, &store::StoredOccurrence::id);
+      if (archived == archive.occurrences.end()) return;
+      std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
+      const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
+      if (recent == known.end()) return known.push_back(*archived);
+      // A start without a result may have been added since the record and the lock were read.
+      core::Starts ended = archived->starts;
+      std::erase_if(ended,
+                    [](const auto& start) { return start.state == core::Start::State::running; });
+      core::merge(recent->starts, ended);
+    });
+  }
+
+  void read_pause(JobCopy& copy, const LockKey& job) {
+    const std::string key = store::pause_key(job);
+    send(store::single_key_status_command(key), [&copy, key](const redis::Reply& reply) {
+      if (const std::optional<store::LockStatus> status = store::parse_lock_status(reply)) {
+        if (status->pause) copy.pause = status->pause;
+      } else if (redis::is_key_denied(reply.text)) {
+        copy.is_pause_denied = true;
+      } else {
+        set_read_failure(copy.lock_failure, key, "pause", reply);
+      }
+    });
+  }
+
+  void read_locks(JobCopy& copy) {
+    if (copy.is_slot && !is_listing_) read_pause(copy, store::split_slot(copy.key).value().first);
+    std::set<std::uint32_t> slots = configured_slots(config_);
+    for (const store::HistoryEntry& run : copy.history.runs) {
+      if (!run.took && !copy.is_slot) slots.insert(run.slot);
+    }
+    // A long run may have been dropped from the history, and older versions do not write one.
+    // After an error the result is unknown anyway. A server that requires a password would close
+    // the connection on this large request, which would hide that cause.
+    if (!is_listing_ && !copy.lock_failure) find_slots(copy);
+    for (const std::uint32_t slot : slots)
+      read_lock(copy, key_of_slot(config_, copy.key, slot), slot);
+    if (!has_slot_runs(copy.history)) return;
+    for (const std::string& key : copy.scanned_slots) read_possible_slot(copy, LockKey(key));
+  }
+
+  /// Calls `then` unless the lock could not be read.
+  void read_lock(JobCopy& copy, const LockKey& key, std::uint32_t slot,
+                 const std::function<void()>& then = {}) {
+    copy.locks.try_emplace(slot);
+    const auto queue = plan_.waiters ? std::optional(copy.key) : std::nullopt;
+    read_status(store::status_command(key, queue), [=, &copy](const redis::Reply& reply) {
+      std::optional<store::LockStatus> status = store::parse_lock_status(reply);
+      if (!status) return set_read_failure(copy.lock_failure, key.get(), "lock", reply);
+      if (!status->has_valid_counter)
+        set_read_failure(copy.detail_failure, store::fence_key(key), "counter", reply);
+      // Permissions for the wait queue are optional.
+      const redis::Reply error{.kind = redis::Reply::Kind::error, .text = status->queue_error};
+      if (queue && !status->waiting &&
+          redis::classify_unexpected(error).kind != redis::Failure::Kind::refused)
+        set_read_failure(copy.detail_failure, store::waiters_key(copy.key), "wait queue", error);
+      if (slot == 0 && !copy.pause) copy.pause = status->pause;
+      copy.locks[slot] = std::move(*status);
+      if (then) then();
+    });
+  }
+
+  /// Runs choose a slot at random and do not store the number of slots, but every slot that was
+  /// ever used has a counter.
+  void find_slots(JobCopy& copy) {
+    std::vector<std::string> counters;
+    for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot)
+      counters.push_back(store::fence_key(key_of_slot(config_, copy.key, slot)));
+    const auto on_reply = [this, &copy](const redis::Reply& reply) {
+      for (const redis::Reply& position : reply.elements) {
+        const auto slot = static_cast<std::uint32_t>(position.integer);
+        read_possible_slot(copy, key_of_slot(config_, copy.key, slot));
+      }
+      if (reply.kind == redis::Reply::Kind::array) return;
+      // These errors also prevent runs with slots, unless the history shows otherwise.
+      const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
+                            redis::is_script_rejected(reply.text);
+      if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(copy.history)))
+        return probe_slots(copy);
+      if (!rejected && !copy.lock_failure) copy.lock_failure = redis::classify_unexpected(reply);
+    };
+    send(redis::eval_command(store::scripts::kFindKeys, counters), on_reply);
+  }
+
+  /// Like find_slots(), with one command for each slot.
+  void probe_slots(JobCopy& copy) {
+    for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot) {
+      const LockKey key = key_of_slot(config_, copy.key, slot);
+      send({"PTTL", store::fence_key(key)}, [this, &copy, key](const redis::Reply& reply) {
+        if (reply.integer != store::scripts::kPttlNoKey && !redis::is_key_denied(reply.text))
+          read_possible_slot(copy, key);
+      });
+    }
+  }
+
+  /// Reads KEY#N, and discards it if it is the lock of a separate job with the name NAME#N.
+  void read_possible_slot(JobCopy& copy, const LockKey& key) {
+    const auto parts = store::split_slot(key);
+    if (!parts || copy.locks.contains(parts->second)) return;
+    const std::uint32_t slot = parts->second;
+    read_lock(copy, key, slot, [this, &copy, key, slot] {
+      read_history(copy, key, [&copy, slot](const store::History& own) {
+        const store::LockStatus& lock = copy.locks.at(slot);
+        if (lock.exists ? has_run(own, lock.holder) : own.fence > 0) copy.locks.erase(slot);
+      });
+    });
+  }
+
+  void recheck(JobCopy& copy) {
+    if (copy.lock_failure || is_consistent(copy)) return;
+    read_runs(copy, [&copy](store::History history) {
+      // A run that has started after step 2 would appear to have died.
+      std::erase_if(history.runs, [&copy](const store::HistoryEntry& run) {
+        return !run.took && !holds_lock(copy, run.id) && !has_run(copy.history, run.id);
+      });
+      copy.history = std::move(history);
+    });
+    read_occurrences(copy, true);
+  }
+
+  const config::Config& config_;
+  const ReadPlan plan_;
+  const SelectCopies select_;
+  const bool is_listing_;
+  std::vector<JobCopy*> copies_;
+  Step next_step_ = Step::records;
+};
+
+}  // namespace
+
+Job read_job(const config::Config& config, client::BatchClient& client, const ReadPlan& plan) {
+  JobCopies copies(config.servers.urls.size(), {.key = config.lock.key});
+  const SelectCopies select = [&copies](const client::ServerResult& node) {
+    return std::vector{&copies[node.server_index]};
+  };
+  for (const JobReader& reader :
+       client.query<JobReader>(client::Scope::one, config, plan, select, /*is_listing=*/false)) {
+    copies[reader.server_index].server = reader.server;
+    if (reader.failure) copies[reader.server_index].lock_failure = reader.failure;
+  }
+  return merge(config, config.lock.name.get(), copies, current_time());
+}
+
+std::vector<client::ServerResult> read_copies(const config::Config& config,
+                                              client::BatchClient& client, const ReadPlan& plan,
+                                              std::size_t server_index,
+                                              const std::vector<redis::Endpoint>& nodes,
+                                              const SelectCopies& select) {
+  std::vector<client::ServerResult> failed;
+  for (const client::ServerResult& node : client.query_nodes<JobReader>(
+           server_index, nodes, config, plan, select, /*is_listing=*/true)) {
+    if (!node.failure) continue;
+    for (JobCopy* copy : select(node)) copy->lock_failure = node.failure;
+    failed.push_back(node);
+  }
+  return failed;
+}
+
+Now current_time() {
+  return {.boot = os::boot_now(), .seconds = os::wall_ms() / 1000};
+}
+
+}  // namespace redlock::job
