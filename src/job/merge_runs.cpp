@@ -44,6 +44,10 @@ Duration start_age(const store::HistoryEntry& run) {
   return run.age + run.took.value_or(Duration());
 }
 
+std::int64_t start_by_our_clock(const store::HistoryEntry& run, const Now& now) {
+  return now.seconds - start_age(run).ms() / 1000;
+}
+
 /// `since` is in seconds since the epoch. The result is negative if that is in the future.
 Duration age_of(std::int64_t since, const Now& now) {
   constexpr std::int64_t kLimit = 1LL << 32;
@@ -94,7 +98,7 @@ std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host
 
 /// `run` has the age of its end or, if none is recorded, of its start.
 void add_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& now) {
-  const std::int64_t estimated = now.seconds - start_age(run).ms() / 1000;
+  const std::int64_t estimated = start_by_our_clock(run, now);
   const std::int64_t ahead = run.origin.since - estimated;
   const bool is_plausible = ahead <= kMaxAhead && ahead >= -kMaxBehind;
   const std::int64_t started = is_plausible ? run.origin.since : estimated;
@@ -187,8 +191,11 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
   // run's failed attempt. Only one server has recorded that value. So unless all histories are
   // available, a counter indicates another run only if it is well after the last start.
   if (recording < servers) {
-    for (const Run& run : runs)
-      recorded = std::max(recorded, static_cast<std::uint64_t>(run.started) * 1000);
+    for (const Run& run : runs) {
+      // Run::started alone is not enough: it can come from a clock that is kMaxBehind slow.
+      const std::int64_t started = std::max(run.started, start_by_our_clock(run, now));
+      recorded = std::max(recorded, static_cast<std::uint64_t>(started) * 1000);
+    }
     recorded += kMaxAhead * 1000;
   }
   std::size_t issuing = 0;

@@ -195,6 +195,17 @@ TEST_CASE("an unrecorded run is inferred from its lock or its fencing token") {
     const JobCopy one = record({before}, free_lock(counter), counter - 9);
     CHECK(shown(history_of({one, other, other})) == "aaaaaaaa success;");
   }
+  SUBCASE("not from a contender's token, if the clock of the run's host is slightly behind") {
+    store::HistoryEntry run = run_of("bbbbbbbb", 60, 10);
+    run.origin.since -= 30;
+    // Only the failed server has recorded the contender's token.
+    JobCopy copy = record({run, before}, free_lock(counter + 300), counter - 30'000);
+    CHECK(shown(history_of({copy, copy, test::failed_copy()})) ==
+          "bbbbbbbb success;aaaaaaaa success;");
+    copy.locks[0].fence = counter + 20'000;
+    CHECK(shown(history_of({copy, copy, test::failed_copy()})) ==
+          " unrecorded;bbbbbbbb success;aaaaaaaa success;");
+  }
   SUBCASE("not if the history was lost and recreated") {
     CHECK(shown(history_of({record({before}, free_lock(counter), 0)})) == "aaaaaaaa success;");
   }
