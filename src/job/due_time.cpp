@@ -1,0 +1,206 @@
+#include "job/due_time.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "core/deadlines.h"
+
+namespace redlock::job {
+namespace {
+
+using schedule::kLookAheadSeconds;
+
+/// A record with this many starts may have lost older ones.
+constexpr std::size_t kFullRecord = 60;
+
+/// The latest time to which the start of `event` can belong.
+Time own_time(const Event& event) {
+  if (event.has_schedule())
+    return event.details.due <= event.end() + kMaxEarlySeconds ? event.details.due : event.time;
+  // The ID was derived from the host's clock.
+  const Time by_host = event.run->origin.since;
+  return (by_host <= event.end() + kMaxEarlySeconds ? by_host : event.time) + kLookAheadSeconds;
+}
+
+/// The scheduled time of `event`, if that is known.
+Time scheduled_time(const Event& event, ScheduledTimes& times) {
+  const Time own = own_time(event);
+  return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
+}
+
+std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
+  std::optional<Time> covered;
+  if (job.history.success_age) covered = job.now - job.history.success_age->ms() / 1000;
+  for (const Event& event : events) {
+    if (!event.is_success()) continue;
+    covered = std::max<std::optional<Time>>(covered, own_time(event));
+    if (!event.is_listed) covered = std::max(*covered, std::min(event.end(), job.now));
+  }
+  return covered;
+}
+
+/// A refused run shows only that its schedule applies from then on. Its own time may precede the
+/// deployment, or have been done under the previous schedule.
+Time covered_by_refusal(const Event& mark) {
+  return mark.time + kLookAheadSeconds;
+}
+
+/// For a job that has never succeeded.
+Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
+                          ScheduledTimes& times) {
+  const Event& first = events.back();
+  Time time = first.run ? scheduled_time(first, times) : covered_by_refusal(first) + 1;
+  for (const Event& event : events) {
+    if (event.counts) time = std::min(time, scheduled_time(event, times));
+  }
+  for (const JobCopy& copy : copies) {
+    if (copy.starts.size() < kFullRecord || copy.history.runs.empty()) continue;
+    time = std::min(time, times.occurrence_at(job.now - copy.history.age.ms() / 1000));
+  }
+  return time - 1;
+}
+
+/// Extends `before` to the first later run, unless the schedule is known to have been the same.
+Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time before) {
+  const auto is_later = [before](const Event& event) {
+    return event.time > before && !event.is_success();
+  };
+  const auto last = std::ranges::find_if(events, [&](const Event& event) {
+    if (is_later(event)) return event.has_schedule() && !times.includes(event.details);
+    return event.has_schedule() || event.is_success();
+  });
+  if (last != events.end() && times.includes(last->details)) return before;
+  Time covered = kUnknownTime;
+  std::size_t starts = 0;
+  for (const Event& event : events) {
+    if (!is_later(event)) continue;
+    // A failed exec uses no attempt, but is a failure for its own time.
+    if (event.counts || (event.run && event.run->state == store::RunState::not_started)) {
+      covered = std::min(covered, scheduled_time(event, times) - 1);
+      ++starts;
+    } else if (times.includes(event.details)) {
+      covered = std::min(covered, covered_by_refusal(event));
+    }
+  }
+  return covered == kUnknownTime || starts >= kFullRecord ? before : std::max(before, covered);
+}
+
+/// The latest of the servers' `marks` that enough of them have reached. A pause that only a
+/// minority has stored has not prevented anything.
+template <class Mark, class Rank>
+std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, const Rank& rank) {
+  const std::size_t quorum = core::quorum_of(job.server_count());
+  const std::size_t unread = job.problems.size() + job.record_problems.size();
+  const std::size_t needed = quorum - std::min(unread, quorum - 1);
+  if (marks.size() < needed) return std::nullopt;
+  std::ranges::sort(marks, std::greater(), rank);
+  return marks[needed - 1];
+}
+
+std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& copies) {
+  std::vector<store::PauseEnd> marks;
+  for (const JobCopy& copy : copies) {
+    const std::optional<store::PauseEnd>& mark = copy.record.marks.pause_end;
+    if (mark && mark->time <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
+  }
+  // Of two marks from the same second, the earlier end is that of --resume.
+  return confirmed_mark(job, std::move(marks), [](const store::PauseEnd& pause) {
+    return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
+  });
+}
+
+/// The latest time that is known to have been in a pause; 0 if there is none.
+Time paused_until(const Job& job, const JobCopies& copies) {
+  std::vector<Time> refused;
+  for (const JobCopy& copy : copies) {
+    const std::optional<store::RefusedRun>& mark = copy.record.marks.paused;
+    if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
+      refused.push_back(mark->details.due);
+  }
+  const Time time = confirmed_mark(job, std::move(refused), std::identity()).value_or(0);
+  const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
+  if (!last) return time;
+  if (job.pause) return std::max(time, last->end.value_or(job.now));
+  // Otherwise an older version has ended the pause early, at an unknown time.
+  const bool has_expired = last->end && *last->end <= job.now + kMaxEarlySeconds;
+  return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
+}
+
+/// The failures that ended until this time are acknowledged. A minority is not sufficient, because
+/// it may have lacked the lock of a current run.
+Time acknowledged_until(const Job& job, const JobCopies& copies) {
+  std::vector<Time> marks;
+  for (const JobCopy& copy : copies) {
+    const std::optional<Time>& mark = copy.record.marks.acknowledged;
+    if (mark && *mark <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
+  }
+  return confirmed_mark(job, std::move(marks), std::identity()).value_or(0);
+}
+
+/// `by_runs` is the time until which the runs cover the schedule.
+Time covered_by_pauses(const Job& job, const JobCopies& copies, const Events& events,
+                       ScheduledTimes& times, Time by_runs) {
+  Time covered = paused_until(job, copies);
+  if (covered <= by_runs) return by_runs;
+  const Time acknowledged = acknowledged_until(job, copies);
+  for (const Event& event : events) {
+    if (!event.counts || !event.run->is_failure() || event.end() <= acknowledged) continue;
+    const Time failed = scheduled_time(event, times);
+    if (failed > by_runs) covered = std::min(covered, failed - 1);
+  }
+  return covered;
+}
+
+/// The latest time until which the job may have succeeded without that being certain.
+Time possibly_covered(const Job& job, const Schedule& schedule) {
+  const RunHistory& history = job.history;
+  Time time = 0;
+  if (history.unconfirmed_success_age)
+    time = job.now - history.unconfirmed_success_age->ms() / 1000;
+  for (const Run& run : history.runs) {
+    if (run.state == store::RunState::unrecorded && !schedule.unlisted_run)
+      time = std::max(time, run.started + kLookAheadSeconds);
+  }
+  return time;
+}
+
+/// The scheduled time to which `run` belongs is not after the result.
+Time latest_own_time(const Run& run, const Events& events) {
+  const auto event = std::ranges::find_if(
+      events, [&run](const Event& each) { return each.run && each.run->id == run.id; });
+  return event == events.end() ? run.started : own_time(*event);
+}
+
+}  // namespace
+
+void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
+                  ScheduledTimes& times) {
+  const std::optional<Time> success = covered_by_successes(job, events);
+  const Time by_runs = covered_by_new_schedule(
+      events, times, success ? *success : covered_by_first_run(job, copies, events, times));
+  Time covered = covered_by_pauses(job, copies, events, times, by_runs);
+  if (covered > by_runs) covered = covered_by_new_schedule(events, times, covered);
+  Time due = times.first_after(covered);
+  const Run* const running = job.history.running();
+  // If each pause gave a hung run another period, frequent pauses would hide it.
+  if (running != nullptr && due != kUnknownTime &&
+      (running->started >= covered || times.first_after(by_runs) == due)) {
+    const Time following = times.first_after(due);
+    if (latest_own_time(*running, events) < following) covered = std::exchange(due, following);
+  }
+  schedule.due = due == kUnknownTime ? covered : due;
+  const Time possible = possibly_covered(job, schedule);
+  schedule.latest_due = possible > covered ? times.first_after(possible) : due;
+  schedule.valid_after = std::max(schedule.valid_after, paused_until(job, copies));
+  if (due > job.now + kLookAheadSeconds) return;
+  const Time following = times.first_after(due);
+  const auto is_for_due = [&](Time time) { return time >= due && time < following; };
+  schedule.is_due_started =
+      std::ranges::any_of(
+          events,
+          [&](const Event& event) { return event.counts && is_for_due(own_time(event)); }) ||
+      std::ranges::any_of(job.history.runs, is_for_due, &Run::started);
+}
+
+}  // namespace redlock::job

@@ -1,0 +1,103 @@
+// The runs that have stored a schedule, and the scheduled times that follow from them.
+#pragma once
+
+#include <limits>
+#include <map>
+
+#include "job/job.h"
+#include "schedule/occurrence.h"
+#include "schedule/syntax.h"
+#include "schedule/timetable.h"
+
+namespace redlock::job {
+
+using Time = std::int64_t;
+inline constexpr Time kUnknownTime = std::numeric_limits<Time>::max();
+
+/// A start, or the mark of a run that was refused.
+struct Event {
+  /// By the history or else by the host's clock, corrected by its offset if that is known.
+  Time time = 0;
+  store::StartDetails details = {};
+  /// Not set for a mark. The state and the duration are those of the history, if it lists the run.
+  std::optional<Run> run = {};
+  bool is_listed = false;
+  /// False for a mark and for a cancelled start.
+  bool counts = false;
+
+  bool has_schedule() const { return !details.schedule.empty(); }
+  bool is_success() const { return run && run->is_success(); }
+  Time end() const { return time + (run && run->took ? run->took->ms() / 1000 : 0); }
+};
+/// The latest first.
+using Events = std::vector<Event>;
+
+inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
+  return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
+}
+
+/// The times of the current schedule. Those that runs have stored take precedence: they are
+/// cheaper, and do not require this host to have the time zone.
+class ScheduledTimes {
+ public:
+  /// Both must outlive this object.
+  ScheduledTimes(const store::StartDetails& current, const Events& events)
+      : current_(current), events_(events) {}
+
+  /// kUnknownTime if it is neither stored nor computable.
+  Time first_after(Time time) {
+    for (const Event& event : events_) {
+      const store::StartDetails& stored = event.details;
+      if (time < stored.due - 1 || time >= stored.next_due || !is_identical(stored)) continue;
+      return time < stored.due ? stored.due : stored.next_due;
+    }
+    return timetable() != nullptr ? timetable()->first_after(time) : kUnknownTime;
+  }
+
+  /// The scheduled time to which a start at `time` belongs; `time` itself if that is unknown.
+  Time occurrence_at(Time time) {
+    return timetable() != nullptr ? timetable()->last_until(time + schedule::kLookAheadSeconds)
+                                  : time;
+  }
+
+  /// Whether a run with `other` belongs to this schedule. A zone can have several names, and the
+  /// times of some schedules are the same in most zones.
+  bool includes(const store::StartDetails& other) {
+    if (is_identical(other)) return true;
+    return has_same_times(other.schedule) && timetable() != nullptr &&
+           timetable()->last_until(other.due) == other.due &&
+           timetable()->first_after(other.due) == other.next_due;
+  }
+
+  /// Why a time was unknown; empty if none was.
+  std::string problem() const {
+    return timetable_ && !timetable_->ok() ? timetable_->error().message : "";
+  }
+
+ private:
+  bool has_same_times(const std::string& text) {
+    if (text == current_.schedule) return true;
+    const auto [known, is_new] = comparisons_.try_emplace(text);
+    if (is_new) known->second = schedule::compare_schedules(text, current_.schedule);
+    return known->second == schedule::Comparison::same_times;
+  }
+
+  bool is_identical(const store::StartDetails& other) {
+    return other.zone == current_.zone && has_same_times(other.schedule);
+  }
+
+  const schedule::Timetable* timetable() {
+    if (!timetable_)
+      timetable_ =
+          schedule::Timetable::parse(current_.schedule, current_.zone, dst_rule_of(current_));
+    return timetable_->ok() ? &timetable_->value() : nullptr;
+  }
+
+  const store::StartDetails& current_;
+  const Events& events_;
+  std::optional<Result<schedule::Timetable>> timetable_;
+  /// The results of comparing other texts with that of `current_`.
+  std::map<std::string, schedule::Comparison> comparisons_;
+};
+
+}  // namespace redlock::job
