@@ -2,94 +2,24 @@
 #include <fmt/format.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "admin/actions.h"
 #include "admin/pause_glob.h"
-#include "admin/write_pipeline.h"
-#include "base/printable.h"
+#include "admin/pause_update.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "os/clock.h"
 #include "os/identity.h"
-#include "redis/errors.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
-#include "store/pause.h"
-#include "store/schedule_marks.h"
 
 namespace redlock::admin {
 namespace {
-
-using store::scripts::Code;
-
-/// Each script has one key, so that it also works during a hash slot migration.
-class PauseUpdate : public WritePipeline {
- public:
-  PauseUpdate(const config::Config& config, const store::Holder& origin, std::size_t /*index*/)
-      : WritePipeline(config) {
-    const std::string key = store::pause_key(config.lock.key);
-    const redis::Command copy =
-        store::pause_command(config.lock.key.get(), origin, config.inspect.pause);
-    update(store::pause_command(key, origin, config.inspect.pause),
-           [this, key, copy, time = origin.since](Code code) {
-             replaced = code == Code::ok;
-             if (code == Code::held) {
-               failure = redis::misconfigured(store::invalid_pause_text(key));
-               return;
-             }
-             update(copy);
-             store_pause_end(this->config().lock.key, this->config().inspect.pause);
-             acknowledge_failures(time);
-           });
-  }
-
-  bool replaced = false;
-
- private:
-  /// The lock is read right after the pause is stored, so that a slow server cannot delay this
-  /// until the current run has failed. After an error, a failed job remains overdue.
-  void acknowledge_failures(std::int64_t time) {
-    const LockKey& key = config().lock.key;
-    send(store::single_key_status_command(key.get()),
-         [this, &key, time](const redis::Reply& reply) {
-           const std::optional<store::LockStatus> lock = store::parse_lock_status(reply);
-           if (!lock) return;
-           send(store::acknowledge_command(key, store::acknowledged_time(time, lock->holder)),
-                [](const redis::Reply&) {});
-         });
-  }
-};
-
-class ResumeUpdate : public WritePipeline {
- public:
-  ResumeUpdate(const config::Config& config, std::size_t /*index*/) : WritePipeline(config) {
-    const LockKey& key = config.lock.key;
-    update(store::resume_command(store::pause_key(key)), [this, &key](Code pause) {
-      update(store::resume_command(key.get()), [this, &key, pause](Code copy) {
-        was_paused = pause == Code::ok || copy == Code::ok;
-        if (!was_paused) return;
-        store_pause_end(key, Duration());
-        // If this fails, the waiters find out by polling.
-        send(store::notify_command(key), [](const redis::Reply&) {});
-      });
-    });
-  }
-
-  bool was_paused = false;
-};
-
-/// Logs each failed server. Returns the exit status, which is 0 if a quorum has succeeded.
-int require_quorum(const job::Problems& problems, const config::Config& config, Log& log) {
-  const std::size_t servers = config.servers.urls.size();
-  return job::report_problems(problems, servers, job::has_quorum(problems, servers), log);
-}
 
 /// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
 bool reject_slot_name(const config::Config& config, client::BatchClient& client, Log& log) {
@@ -112,7 +42,9 @@ void warn_about_paused_job(const config::Config& config, client::BatchClient& cl
   }
 }
 
-store::Holder pause_origin(const config::Config& config) {
+/// The user and host to store with the pause; nullopt for --resume.
+std::optional<store::Holder> pause_origin(const config::Config& config) {
+  if (config.action != config::Action::pause) return std::nullopt;
   // Parsing yields the escaped and truncated text that other hosts will see.
   return store::parse_origin(store::format_origin({.host = os::host_name(),
                                                    .pid = ::getpid(),
@@ -122,53 +54,56 @@ store::Holder pause_origin(const config::Config& config) {
       .value();
 }
 
-int pause_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
-  if (reject_slot_name(config, client, log)) return config::kExitUsage;
-  const store::Holder origin = pause_origin(config);
-  const auto updates = client.query<PauseUpdate>(client::Scope::update, config, origin);
-  if (const int code = require_quorum(job::problems_of(updates), config, log); code != 0) {
-    log.error(
-        "the pause is not confirmed, so the job may still start; repeat --pause, or use --resume "
-        "to undo it");
-    return code;
-  }
+/// Prints and logs the `result` of a confirmed --pause NAME.
+void report_pause(const config::Config& config, client::BatchClient& client,
+                  const store::Holder& origin, const PauseResult& result, Log& log) {
+  const std::string& name = config.lock.name.get();
   const Duration duration = config.inspect.pause;
   if (config.output.json) {
-    inspect::print(inspect::job_json(config.lock.name.get(), config.lock.key)
-                       .json("pause", report::pause_json(origin, duration))
-                       .done() +
-                   '\n');
+    inspect::print_json(inspect::job_json(name, config.lock.key)
+                            .json("pause", report::pause_json(origin, duration)));
   } else if (log.is_enabled(LogLevel::warning)) {
-    inspect::print(printable(config.lock.name.get()) + ": " + report::pause_text(origin, duration) +
-                   '\n');
+    inspect::print_line(name, report::pause_text(origin, duration));
   }
-  if (std::ranges::any_of(updates, &PauseUpdate::replaced))
-    log.warning("this replaces an earlier pause");
+  if (result.is_changed) log.warning("this replaces an earlier pause");
   if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
-  return 0;
 }
 
-int resume_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
-  const auto updates = client.query<ResumeUpdate>(client::Scope::update, config);
-  if (const int code = require_quorum(job::problems_of(updates), config, log); code != 0) {
-    log.error("the job may still be paused; repeat --resume");
-    return code;
-  }
-  if (!job::problems_of(updates).empty())
+/// The same for --resume NAME. Returns the exit status.
+int report_resume(const config::Config& config, client::BatchClient& client,
+                  const PauseResult& result, Log& log) {
+  const std::string& name = config.lock.name.get();
+  if (result.is_partial)
     log.error(
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
-  const bool was_paused = std::ranges::any_of(updates, &ResumeUpdate::was_paused);
-  if (!was_paused && reject_slot_name(config, client, log)) return config::kExitUsage;
+  if (!result.is_changed && reject_slot_name(config, client, log)) return config::kExitUsage;
   if (config.output.json) {
-    inspect::print(inspect::job_json(config.lock.name.get(), config.lock.key)
-                       .flag("resumed", was_paused)
-                       .done() +
-                   '\n');
+    inspect::print_json(
+        inspect::job_json(name, config.lock.key).flag("resumed", result.is_changed));
   } else if (log.is_enabled(LogLevel::warning)) {
-    inspect::print(printable(config.lock.name.get()) +
-                   (was_paused ? ": resumed\n" : ": not paused\n"));
+    inspect::print_line(name, result.is_changed ? "resumed" : "not paused");
   }
+  return 0;
+}
+
+int change_pause_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
+  const bool pauses = config.action == config::Action::pause;
+  if (pauses && reject_slot_name(config, client, log)) return config::kExitUsage;
+  const std::optional<store::Holder> origin = pause_origin(config);
+  const PauseTarget target{.key = config.lock.key, .is_named = true, .stores_end = true};
+  job::Problems problems;
+  const PauseResult result = update_pauses(config, client, {origin}, {target}, problems).front();
+  const int code =
+      job::report_problems(problems, config.servers.urls.size(), result.is_confirmed, log);
+  if (code != 0) {
+    log.error(pauses ? "the pause is not confirmed, so the job may still start; repeat --pause, or "
+                       "use --resume to undo it"
+                     : "the job may still be paused; repeat --resume");
+    return code;
+  }
+  if (!pauses) return report_resume(config, client, result, log);
+  report_pause(config, client, *origin, result, log);
   return 0;
 }
 
@@ -186,9 +121,9 @@ std::optional<std::string> escaped_name(std::string_view glob) {
 
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log) {
   const bool pauses = config.action == config::Action::pause;
-  const auto by_name = pauses ? pause_by_name : resume_by_name;
   const std::string& operand = config.lock.name.get();
-  if (operand.find_first_of("*?") == std::string::npos) return by_name(config, client, log);
+  if (operand.find_first_of("*?") == std::string::npos)
+    return change_pause_by_name(config, client, log);
 
   // A pause applies to all slots, whatever --slots says.
   config::Config resolved = config;
@@ -197,13 +132,12 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   // Version 1.0.0 takes every operand as a name, so a job that has run under it has precedence.
   if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
-    return by_name(config, client, log);
+    return change_pause_by_name(config, client, log);
   }
   const std::optional<std::string> name = escaped_name(operand);
   if (!name || (!pauses && !literal.pause_spread.with.empty())) {
     resolved.inspect.glob = operand;
-    const auto origin = pauses ? std::optional(pause_origin(config)) : std::nullopt;
-    return change_matching_pauses(resolved, client, literal, origin, log);
+    return change_matching_pauses(resolved, client, literal, pause_origin(config), log);
   }
   resolved.lock.name = LockName(*name);
   const Result<LockKey> key = store::make_lock_key(config.lock.prefix, resolved.lock.name);
@@ -213,7 +147,7 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   }
   resolved.lock.key =
       config.servers.has_cluster() ? store::key_in_cluster(key.value()) : key.value();
-  return by_name(resolved, client, log);
+  return change_pause_by_name(resolved, client, log);
 }
 
 }  // namespace

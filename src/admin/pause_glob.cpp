@@ -11,6 +11,7 @@
 #include "inspect/job_json.h"
 #include "inspect/output.h"
 #include "job/find_jobs.h"
+#include "job/job_state.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
 
@@ -24,6 +25,20 @@ bool is_pausable(const job::Job& job) {
   if (job.is_slot) return false;
   if (has_ever_run(job) || !job.pause_spread.with.empty()) return true;
   return (!job.history.is_complete || job.record_problem) && !store::split_slot(job.key);
+}
+
+/// The end of the pause is not stored for a job that is already behind. It would also excuse the
+/// earlier scheduled times, so frequent deployment freezes would hide that the job has stopped.
+PauseTarget pause_target_of(const config::Config& config, const job::Job& job) {
+  PauseTarget target{.name = job.name,
+                     .key = job.key,
+                     .is_named = job.name == config.inspect.glob,
+                     .stores_end = job.has_record && !job::is_behind(job)};
+  for (std::size_t i = 0; i < job.server_count(); ++i) {
+    if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
+      target.nodes += job.lock().servers[i].name + ' ';
+  }
+  return target;
 }
 
 struct PauseSelection {
@@ -96,7 +111,7 @@ bool print_pause_results(const config::Config& config, const std::vector<PauseTa
     if (config.output.json) {
       array.add(pause_result_json(config, targets[i], result));
     } else if (log.is_enabled(LogLevel::warning)) {
-      inspect::print(printable(targets[i].name) + ": " + pause_result_text(config, result) + '\n');
+      inspect::print_line(targets[i].name, pause_result_text(config, result));
     }
   }
   if (config.output.json) array.finish();
@@ -174,8 +189,8 @@ int change_matching_pauses(const config::Config& config, client::BatchClient& cl
                            Log& log) {
   PauseSelection selection = select_jobs(config, client, literal, log);
   const std::vector<PauseTarget>& targets = selection.targets;
-  const std::vector<PauseResult> results =
-      update_pauses(config, client, origin, targets, selection.listing.problems);
+  const std::vector<PauseResult> results = update_pauses(
+      config, client, {origin, config.inspect.glob}, targets, selection.listing.problems);
   const bool has_output = print_pause_results(config, targets, results, log);
   if (origin && log.is_enabled(LogLevel::warning) &&
       std::ranges::any_of(results, &PauseResult::is_confirmed))

@@ -1,4 +1,5 @@
-// Pauses or resumes the jobs that a glob has selected, many with each request.
+// Sends the requests that pause or resume jobs. A page is the jobs that share a connection and its
+// round trips: up to 500 for a glob, and one for a name.
 #pragma once
 
 #include <optional>
@@ -7,43 +8,46 @@
 
 #include "client/batch_client.h"
 #include "config/config.h"
-#include "job/job.h"
+#include "job/problem.h"
 #include "store/pause.h"
 
 namespace redlock::admin {
 
-/// What the update needs of a Job, as it was before the change.
+struct PauseChange {
+  /// Who pauses the jobs, for the duration of --pause; nullopt to resume them.
+  std::optional<store::Holder> origin = {};
+  /// The glob that has selected the jobs; empty if the user has given a name.
+  std::string glob = {};
+};
+
+/// A job to pause or resume.
 struct PauseTarget {
   /// Not sanitized.
   std::string name = {};
   LockKey key = {};
   /// The cluster nodes that store the job; empty without a cluster.
   std::string nodes = {};
-  /// The glob is the job's name, so --resume also ends a pause that was set by name.
+  /// The user has given the job's exact name, so --resume also ends a pause that was set by name.
   bool is_named = false;
-  /// Whether to store the end of the pause. That would also excuse the earlier times of a job that
-  /// is already behind, and frequent deployment freezes would hide that it has stopped.
+  /// Whether to record when the pause ends, which excuses all scheduled times until then.
   bool stores_end = false;
 };
-
-PauseTarget pause_target_of(const config::Config& config, const job::Job& job);
 
 struct PauseResult {
   /// A quorum has executed the update. If false, the other members are not set.
   bool is_confirmed = false;
   /// Some servers have failed.
   bool is_partial = false;
-  /// A pause was stored or ended.
+  /// The update has stored or ended a pause. For --pause NAME: it has replaced an earlier one.
   bool is_changed = false;
-  /// The pause that ends last, as of the return of update_pauses(); nullopt if there is none.
+  /// For a glob: the job's pause that ends last, as of the return of update_pauses(), if any.
   std::optional<store::GlobPause> pause = {};
 };
 
-/// Stores the pause of `config.inspect.glob` by `origin`, or ends it if there is no `origin`.
-/// Returns one result for each target, and adds the failures to `problems`. A failure of one job
-/// does not affect the others.
+/// Applies `change` on all servers. Returns one result for each target, and adds the failures to
+/// `problems`. A failure of one job does not affect the others.
 std::vector<PauseResult> update_pauses(const config::Config& config, client::BatchClient& client,
-                                       const std::optional<store::Holder>& origin,
+                                       const PauseChange& change,
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
 

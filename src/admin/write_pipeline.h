@@ -1,7 +1,7 @@
-// A query handler for the scripts that modify a job.
+// The base class of the query handlers that change a job: it checks the reply to each script, and
+// applies --wait-replicas.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <optional>
 
@@ -17,18 +17,15 @@ class WritePipeline : public client::Pipeline {
       : Pipeline(Routing::sticky), config_(config) {}
 
   using OnCode = std::function<void(store::scripts::Code)>;
-  /// With `optional`, a script whose key the ACL denies is ignored.
+  /// With `optional`, it is not an error if the ACL denies the script's key.
   enum class Access { required, optional };
-  /// Sends a script whose reply is {CODE}. Any other reply sets `failure`, and `on_code` is not
-  /// called. With --wait-replicas, too few acknowledgements set it as well.
+  /// Sends a script whose reply is {CODE, ...}. Any other reply is stored in `error`, which must
+  /// outlive the query. `on_reply` is not called once `error` is set. With --wait-replicas, too few
+  /// acknowledgements set `failure`.
+  void update(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply,
+              Access access = Access::required);
+  /// The same with `failure` as the error, so that the whole server counts as failed.
   void update(redis::Command script, OnCode on_code = {}, Access access = Access::required);
-  /// Like update(), for one of several jobs and a reply of {CODE, ...}. Any other reply sets
-  /// `error`, which must outlive the query, instead of `failure`.
-  void update_one(redis::Command script, std::optional<redis::Failure>& error, OnReply on_reply);
-
-  /// Records that the pause of the lock `key` ends after `remaining`, which excuses the scheduled
-  /// times until then. An error is ignored, because an ACL may omit the occurrence record.
-  void store_pause_end(const LockKey& key, Duration remaining);
 
   const config::Config& config() const { return config_; }
 

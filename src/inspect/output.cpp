@@ -3,12 +3,21 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "base/printable.h"
 #include "report/table.h"
 
 namespace redlock::inspect {
 
 void print(const std::string& text) {
   std::fwrite(text.data(), 1, text.size(), stdout);
+}
+
+void print_line(const std::string& name, const std::string& text) {
+  if (!text.empty()) print(printable(name) + ": " + text + '\n');
+}
+
+void print_json(const JsonObject& object) {
+  print(object.done() + '\n');
 }
 
 int report_result(const config::Config& config, const job::Problems& problems, bool is_complete,

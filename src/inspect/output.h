@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/json.h"
 #include "base/log.h"
 #include "config/config.h"
 #include "job/problem.h"
@@ -14,6 +15,9 @@ namespace redlock::inspect {
 
 /// Writes `text` to stdout; errors are detected when stdout is flushed.
 void print(const std::string& text);
+/// Prints the line `NAME: TEXT`, unless `text` is empty. Sanitizes only `name`.
+void print_line(const std::string& name, const std::string& text);
+void print_json(const JsonObject& object);
 
 /// Logs the `problems` of a result that has been printed. Returns 0 if it is complete in spite of
 /// them, otherwise the exit_status().
