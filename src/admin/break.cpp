@@ -171,7 +171,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
     report_remaining("the slots were not broken; use --break 'NAME#N' for one, or --slots for all");
   if (config.output.json)
-    inspect::print(inspect::status_json(job).flag("taken_away", exists && code == 0).done() + '\n');
+    inspect::print_json(inspect::status_json(job).flag("taken_away", exists && code == 0));
   return code;
 }
 

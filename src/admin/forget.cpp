@@ -4,7 +4,6 @@
 #include "admin/actions.h"
 #include "admin/confirm.h"
 #include "admin/write_pipeline.h"
-#include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
@@ -67,10 +66,9 @@ class ForgetUpdate : public WritePipeline {
 
 /// Returns the exit status: 0 if every server has replied and no run is active or about to be.
 int check_forgettable(const job::Job& job, Log& log) {
-  if (!job.problems.empty()) {
-    for (const job::Problem& problem : job.problems) log.error(problem.text());
+  if (const int code = job::require_all_servers(job.problems, job.server_count(), log); code != 0) {
     log.error("nothing was deleted, because --forget must be able to read every server");
-    return job::exit_status_of_any(job.problems, job.server_count());
+    return code;
   }
   if (job.is_slot) {
     log.error("NAME is one slot of a job; omit the slot number to forget the whole job");
@@ -82,9 +80,7 @@ int check_forgettable(const job::Job& job, Log& log) {
     return config::kExitHeld;
   }
   const bool is_retained = std::ranges::any_of(locks, &job::Lock::is_taken);
-  const bool has_queue = std::ranges::any_of(
-      job.lock().servers, [](const job::Lock::Server& server) { return server.status->has_queue; });
-  if (has_queue && (job.pause || is_retained)) {
+  if (job.lock().has_queue() && (job.pause || is_retained)) {
     log.error(std::string("runs are waiting and would start without the ") +
               (job.pause ? "pause" : "cooldown") + ", so nothing was deleted; stop them first");
     return config::kExitHeld;
@@ -93,9 +89,7 @@ int check_forgettable(const job::Job& job, Log& log) {
 }
 
 int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
-  const job::Problems problems = job::problems_of(updates);
-  for (const job::Problem& problem : problems) log.error(problem.text());
-  int code = problems.empty() ? 0 : job::exit_status_of_any(problems, updates.size());
+  int code = job::require_all_servers(job::problems_of(updates), updates.size(), log);
   for (const ForgetUpdate& update : updates) {
     if (!update.started) continue;
     log.error(update.server + ": the job has just started");
@@ -109,11 +103,9 @@ int report_forget_errors(const std::list<ForgetUpdate>& updates, Log& log) {
 
 int forget_job(const config::Config& config, client::BatchClient& client, Log& log) {
   job::Job job = job::read_job(config, client);
-  const std::string label = printable(job.name) + ": ";
   if (!config.output.json) {
     inspect::print(inspect::status_text(job));
-    if (const std::string last = inspect::last_run_text(job); !last.empty())
-      inspect::print(label + last + '\n');
+    inspect::print_line(job.name, inspect::last_run_text(job));
   }
   int code = check_forgettable(job, log);
   if (code == 0) {
@@ -138,9 +130,9 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
   if (config.output.json) {
-    inspect::print(inspect::job_json(job.name, job.key).flag("forgotten", forgotten).done() + '\n');
+    inspect::print_json(inspect::job_json(job.name, job.key).flag("forgotten", forgotten));
   } else if (code == 0) {
-    inspect::print(label + (forgotten ? "forgotten\n" : "nothing to forget\n"));
+    inspect::print_line(job.name, forgotten ? "forgotten" : "nothing to forget");
   }
   return code;
 }

@@ -11,7 +11,6 @@
 #include "admin/actions.h"
 #include "admin/confirm.h"
 #include "admin/write_pipeline.h"
-#include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/job_text.h"
@@ -54,7 +53,7 @@ class StartsReader : public client::Pipeline {
 };
 
 /// What the servers store about the occurrence and its job.
-struct StoredOccurrence {
+struct ForgetTarget {
   /// The starts that count in any key of any server, even if another has cancelled them.
   core::Starts starts = {};
   /// Some key has a start, which may be cancelled.
@@ -85,9 +84,9 @@ struct StoredOccurrence {
   }
 };
 
-StoredOccurrence read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
+ForgetTarget read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
   const auto readers = client.query<StartsReader>(client::Scope::one, config.lock);
-  StoredOccurrence stored{.job = job::read_job(config, client)};
+  ForgetTarget stored{.job = job::read_job(config, client)};
   // Only the tokens in a record have the details.
   for (const StartsReader& reader : readers) stored.add(reader.recorded);
   for (const StartsReader& reader : readers) {
@@ -105,7 +104,7 @@ StoredOccurrence read_stored_occurrence(const config::Config& config, client::Ba
 class CancelUpdate : public WritePipeline {
  public:
   /// `stored` must have been read from every server, and outlive the update.
-  CancelUpdate(const config::Config& config, const StoredOccurrence& stored, std::size_t index)
+  CancelUpdate(const config::Config& config, const ForgetTarget& stored, std::size_t index)
       : WritePipeline(config), starts_(stored.starts) {
     const job::Lock::Server& lock = stored.job.lock().servers[index];
     if (!stored.owns(lock)) {
@@ -145,7 +144,7 @@ class CancelUpdate : public WritePipeline {
 };
 
 std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
-                                    const StoredOccurrence& stored) {
+                                    const ForgetTarget& stored) {
   std::string text = fmt::format("nothing to forget: no attempt of {} is recorded",
                                  report::occurrence_name(occurrence.id));
   if (stored.is_archive_denied) text += " outside the archives, which the ACL denies";
@@ -160,12 +159,11 @@ std::string unknown_occurrence_text(const config::OccurrenceConfig& occurrence,
 }
 
 /// Returns the exit status: 0 if every server has replied, and the starts can be cancelled.
-int check_cancellable(const config::Config& config, const StoredOccurrence& stored, Log& log) {
+int check_cancellable(const config::Config& config, const ForgetTarget& stored, Log& log) {
   const job::Job& job = stored.job;
-  if (!job.problems.empty()) {
-    for (const job::Problem& problem : job.problems) log.error(problem.text());
+  if (const int code = job::require_all_servers(job.problems, job.server_count(), log); code != 0) {
     log.error("nothing was changed, because --forget must be able to read every server");
-    return job::exit_status_of_any(job.problems, job.server_count());
+    return code;
   }
   if (!stored.is_known) {
     log.error(unknown_occurrence_text(config.lock.occurrence, stored));
@@ -176,9 +174,7 @@ int check_cancellable(const config::Config& config, const StoredOccurrence& stor
               " holds the lock, so nothing was changed; retry when it has ended");
     return config::kExitHeld;
   }
-  const bool has_queue = std::ranges::any_of(
-      job.lock().servers, [](const job::Lock::Server& server) { return server.status->has_queue; });
-  if (has_queue && stored.has_lock()) {
+  if (job.lock().has_queue() && stored.has_lock()) {
     log.error(
         "runs are waiting and would start without the cooldown, so nothing was changed; stop them "
         "first, or retry when the cooldown has ended");
@@ -188,7 +184,7 @@ int check_cancellable(const config::Config& config, const StoredOccurrence& stor
 }
 
 /// No server shows whether such a run has stopped.
-void warn_about_broken_start(const StoredOccurrence& stored, Log& log) {
+void warn_about_broken_start(const ForgetTarget& stored, Log& log) {
   const auto is_broken = [&stored](const core::Start& start) {
     const job::Run* const run = stored.job.history.find(start.run);
     return run != nullptr && run->state == store::RunState::broken;
@@ -202,25 +198,23 @@ void warn_about_broken_start(const StoredOccurrence& stored, Log& log) {
 }
 
 int cancel_on_servers(const config::Config& config, client::BatchClient& client,
-                      const StoredOccurrence& stored, Log& log) {
-  const job::Problems problems =
-      job::problems_of(client.query<CancelUpdate>(client::Scope::update, config, stored));
-  if (problems.empty()) return 0;
-  for (const job::Problem& problem : problems) log.error(problem.text());
-  log.error("the occurrence may be forgotten on only some servers; repeat --forget");
-  return job::exit_status_of_any(problems, stored.job.server_count());
+                      const ForgetTarget& stored, Log& log) {
+  const auto updates = client.query<CancelUpdate>(client::Scope::update, config, stored);
+  const int code =
+      job::require_all_servers(job::problems_of(updates), stored.job.server_count(), log);
+  if (code != 0) log.error("the occurrence may be forgotten on only some servers; repeat --forget");
+  return code;
 }
 
 }  // namespace
 
 int forget_occurrence(const config::Config& config, client::BatchClient& client, Log& log) {
-  StoredOccurrence stored = read_stored_occurrence(config, client);
-  const std::string label = printable(stored.job.name) + ": ";
+  ForgetTarget stored = read_stored_occurrence(config, client);
   const std::string name = report::occurrence_name(config.lock.occurrence.id);
   if (!config.output.json) {
     inspect::print(inspect::status_text(stored.job));
     if (stored.job.occurrence && !stored.starts.empty())
-      inspect::print(label + inspect::occurrence_text(*stored.job.occurrence) + '\n');
+      inspect::print_line(stored.job.name, inspect::occurrence_text(*stored.job.occurrence));
   }
   int code = check_cancellable(config, stored, log);
   if (code == 0 && !stored.starts.empty()) {
@@ -243,10 +237,10 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
   if (config.output.json) {
     JsonObject object = inspect::job_json(stored.job.name, stored.job.key);
     object.text("occurrence", config.lock.occurrence.id).flag("forgotten", forgotten);
-    inspect::print(object.done() + '\n');
+    inspect::print_json(object);
   } else if (code == 0) {
-    inspect::print(label + name +
-                   (forgotten ? " forgotten; it can run again\n" : " can already run again\n"));
+    inspect::print_line(stored.job.name, name + (forgotten ? " forgotten; it can run again"
+                                                           : " can already run again"));
   }
   if (code != 0) return code;
   if (stored.job.pause) {

@@ -1,4 +1,6 @@
 // --pause and --resume: decides whether the operand is a name or a glob, and handles a name.
+#include "admin/pause.h"
+
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -7,8 +9,6 @@
 #include <string_view>
 
 #include "admin/actions.h"
-#include "admin/pause_glob.h"
-#include "admin/pause_update.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"

@@ -1,12 +1,11 @@
-#include "admin/pause_glob.h"
-
+// --pause and --resume with a glob: selects the jobs, and reports the result for each.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <string>
 #include <vector>
 
-#include "admin/pause_update.h"
+#include "admin/pause.h"
 #include "base/printable.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
@@ -93,7 +92,7 @@ std::string pause_result_json(const config::Config& config, const PauseTarget& t
               has_taken_effect(config, result));
   if (const std::optional<store::GlobPause>& pause = result.pause) {
     object.json("pause", report::pause_json(pause->origin, pause->remaining))
-        .json("pause_glob", pause->glob.empty() ? "null" : json_string(pause->glob));
+        .json("pause_glob", inspect::text_or_null(pause->glob));
   }
   if (!result.is_confirmed) object.flag("incomplete", true);
   return object.done();

@@ -1,10 +1,11 @@
-#include "admin/pause_update.h"
-
+// Sends the requests that pause or resume jobs. The jobs of one page share a connection and its
+// round trips. A name is a page of one job.
 #include <algorithm>
 #include <functional>
 #include <list>
 #include <map>
 
+#include "admin/pause.h"
 #include "admin/write_pipeline.h"
 #include "base/text.h"
 #include "os/clock.h"

@@ -36,5 +36,12 @@ class JsonObject {
 
 /// Each element must be serialized JSON.
 std::string json_array(const std::vector<std::string>& elements);
+/// The array of `to_json(item)`, which returns serialized JSON, for each of the `items`.
+template <class Item, class ToJson>
+std::string json_array(const std::vector<Item>& items, const ToJson& to_json) {
+  std::vector<std::string> elements(items.size());
+  for (std::size_t i = 0; i < items.size(); ++i) elements[i] = to_json(items[i]);
+  return json_array(elements);
+}
 
 }  // namespace redlock

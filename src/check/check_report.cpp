@@ -5,13 +5,13 @@
 #include <array>
 #include <climits>
 #include <cstdint>
-#include <cstdio>
 #include <string_view>
 #include <utility>
 
 #include "base/json.h"
 #include "base/printable.h"
 #include "check/check.h"
+#include "inspect/output.h"
 #include "report/table.h"
 
 namespace redlock::check {
@@ -33,24 +33,19 @@ std::string text_of(const std::vector<Finding>& findings) {
   return text;
 }
 
-std::string json_of(const std::vector<Finding>& findings) {
-  std::vector<std::string> all;
-  all.reserve(findings.size());
-  for (const Finding& finding : findings) {
-    all.push_back(JsonObject()
-                      .text("grade", kGrades[static_cast<std::size_t>(finding.severity)])
-                      .text("about", finding.category)
-                      .text("text", finding.text)
-                      .done());
-  }
-  return json_array(all);
+std::string finding_json(const Finding& finding) {
+  return JsonObject()
+      .text("grade", kGrades[static_cast<std::size_t>(finding.severity)])
+      .text("about", finding.category)
+      .text("text", finding.text)
+      .done();
 }
 
-std::string json_of(const ServerFindings& one) {
+std::string server_json(const ServerFindings& one) {
   return JsonObject()
       .text("server", one.server)
       .text("summary", one.summary)
-      .json("findings", json_of(one.findings))
+      .json("findings", json_array(one.findings, finding_json))
       .done();
 }
 
@@ -71,12 +66,8 @@ std::string sharing_text(const config::Config& config) {
   return text + fmt::format("  prefix '{}'\n", printable(config.lock.prefix, SIZE_MAX));
 }
 
-std::string databases_json(const config::Config& config) {
-  std::vector<std::string> all;
-  all.reserve(config.servers.urls.size());
-  for (const auto& [address, db] : databases_of(config))
-    all.push_back(JsonObject().text("url", address).number("database", db).done());
-  return json_array(all);
+std::string database_json(const std::pair<std::string, std::uint32_t>& database) {
+  return JsonObject().text("url", database.first).number("database", database.second).done();
 }
 
 std::string sources_text(const config::Sources& sources) {
@@ -88,26 +79,19 @@ std::string sources_text(const config::Sources& sources) {
                      sources.servers);
 }
 
-std::string path_json(const std::string& path) {
-  return path.empty() ? "null" : json_string(path);
-}
-
 }  // namespace
 
 void print_findings(const config::Config& config, const std::vector<ServerFindings>& servers,
                     const std::vector<Finding>& list) {
   std::string text;
   if (config.output.json) {
-    std::vector<std::string> all;
-    all.reserve(servers.size());
-    for (const ServerFindings& one : servers) all.push_back(json_of(one));
     text = JsonObject()
-               .json("servers", json_array(all))
-               .json("findings", json_of(list))
-               .json("databases", databases_json(config))
+               .json("servers", json_array(servers, server_json))
+               .json("findings", json_array(list, finding_json))
+               .json("databases", json_array(databases_of(config), database_json))
                .text("prefix", config.lock.prefix)
-               .json("config_file", path_json(config.sources.file))
-               .json("hidden_config_file", path_json(config.sources.hidden_file))
+               .json("config_file", inspect::text_or_null(config.sources.file))
+               .json("hidden_config_file", inspect::text_or_null(config.sources.hidden_file))
                .text("server_source", config.sources.servers)
                .done() +
            '\n';
@@ -119,7 +103,7 @@ void print_findings(const config::Config& config, const std::vector<ServerFindin
     if (!list.empty()) text += "all servers\n" + text_of(list);
     text += sharing_text(config) + sources_text(config.sources);
   }
-  std::fwrite(text.data(), 1, text.size(), stdout);
+  inspect::print(text);
 }
 
 }  // namespace redlock::check

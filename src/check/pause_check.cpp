@@ -25,8 +25,7 @@ using PauseKeys = std::map<std::string, std::string>;
 class PauseScan : public job::KeyScan {
  public:
   PauseScan(const config::Config& config, job::Progress* progress, std::size_t index)
-      : KeyScan("*:pause{*}:fence", "--check",
-                config.servers.urls[index].kind == redis::Url::Kind::cluster, *progress),
+      : KeyScan("*:pause{*}:fence", "--check", config.servers.urls[index], *progress),
         prefix_(config.lock.prefix) {
     limit_scans(kMaxPauseScans);
   }

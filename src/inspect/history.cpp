@@ -139,7 +139,7 @@ class HistoryOutput {
     JsonObject object = history_json(job, tolerance, is_complete);
     if (is_listing()) return array_.add(object.done());
     add_missed_times(object, job, tolerance);
-    print(object.done() + '\n');
+    print_json(object);
   }
 
   /// Without its due time a job would silently drop out of the alert, so an unreadable record makes

@@ -1,6 +1,9 @@
 #include "inspect/job_json.h"
 
+#include <functional>
+
 #include "inspect/job_text.h"
+#include "inspect/output.h"
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "job/missed_times.h"
@@ -39,10 +42,8 @@ std::string server_json(const job::Job& job, const job::Lock::Server& server) {
 JsonObject lock_json_with_servers(const job::Job& job, const job::Lock& lock) {
   JsonObject object = lock_json(job, lock);
   if (job.pause && !lock.holder) object.number("waiting", lock.waiting());
-  std::vector<std::string> servers;
-  servers.reserve(lock.servers.size());
-  for (const job::Lock::Server& server : lock.servers) servers.push_back(server_json(job, server));
-  return object.json("servers", json_array(servers));
+  return object.json("servers",
+                     json_array(lock.servers, std::bind_front(server_json, std::cref(job))));
 }
 
 std::string notice_json(const store::Notice& notice) {
@@ -59,8 +60,12 @@ std::string time_json(std::optional<std::int64_t> time) {
   return time ? json_string(report::utc_time(*time)) : "null";
 }
 
-std::string text_or_null(const std::string& text) {
-  return text.empty() ? "null" : json_string(text);
+std::string gap_json(const job::MissedTimes& gap) {
+  return JsonObject()
+      .json("first", time_json(gap.first))
+      .json("last", time_json(gap.last))
+      .number("count", gap.count)
+      .done();
 }
 
 }  // namespace
@@ -94,17 +99,15 @@ JsonObject status_json(const job::Job& job) {
     summary.key = job.key;
     object = lock_json_with_servers(job, summary);
   }
-  std::vector<std::string> all;
-  all.reserve(slots.size());
-  for (const job::Lock* slot : slots) all.push_back(lock_json_with_servers(job, *slot).done());
-  if (!all.empty()) object.json("slots", json_array(all));
+  const auto slot_json = [&job](auto* slot) { return lock_json_with_servers(job, *slot).done(); };
+  if (!slots.empty()) object.json("slots", json_array(slots, slot_json));
   add_pause(object, job);
   if (job.pause_spread.is_partial())
     object.text("partial_pause", partial_pause_text(job.pause_spread));
   return object;
 }
 
-JsonObject run_json(const job::Run& run) {
+std::string run_json(const job::Run& run) {
   using enum store::RunState;
   const auto value_if = [&run](bool matters) {
     return matters ? std::optional<std::int64_t>(run.value.value_or(0)) : std::nullopt;
@@ -124,7 +127,8 @@ JsonObject run_json(const job::Run& run) {
       .text("outcome", run.state_name())
       .number("exit_status", value_if(run.state == success || run.state == failure))
       .number("signal", value_if(run.state == killed))
-      .flag("lost_lock", run.lost_lock || run.state == lost || run.state == broken);
+      .flag("lost_lock", run.lost_lock || run.state == lost || run.state == broken)
+      .done();
 }
 
 void add_pause(JsonObject& object, const job::Job& job) {
@@ -147,34 +151,22 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
   } else {
     object.flag("overdue", overdue == job::Answer::yes);
   }
-  object.json("last_failure", failure ? run_json(*failure).done() : "null");
+  object.json("last_failure", failure ? run_json(*failure) : "null");
   const std::string problem = schedule.problem.empty() ? alternation_text(job) : schedule.problem;
   if (!problem.empty()) object.text("schedule_problem", problem);
 }
 
 void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance) {
-  std::vector<std::string> gaps;
-  for (const job::MissedTimes& gap : job::missed_times(job, tolerance)) {
-    gaps.push_back(JsonObject()
-                       .json("first", time_json(gap.first))
-                       .json("last", time_json(gap.last))
-                       .number("count", gap.count)
-                       .done());
-  }
-  if (!gaps.empty()) object.json("missed", json_array(gaps));
+  const std::vector<job::MissedTimes> gaps = job::missed_times(job, tolerance);
+  if (!gaps.empty()) object.json("missed", json_array(gaps, gap_json));
 }
 
 JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete) {
   const job::RunHistory& history = job.history;
-  std::vector<std::string> runs;
-  runs.reserve(history.runs.size());
-  for (const job::Run& run : history.runs) runs.push_back(run_json(run).done());
-  std::vector<std::string> skipped;
-  skipped.reserve(history.skipped.size());
-  for (const store::Notice& notice : history.skipped) skipped.push_back(notice_json(notice));
   JsonObject object = job_json(job.name, job.key);
-  object.json("last_success", time_json(job.last_success())).json("runs", json_array(runs));
-  if (!skipped.empty()) object.json("skipped", json_array(skipped));
+  object.json("last_success", time_json(job.last_success()));
+  object.json("runs", json_array(history.runs, run_json));
+  if (!history.skipped.empty()) object.json("skipped", json_array(history.skipped, notice_json));
   if (job.record_problem) object.text("occurrence_problem", job.record_problem->text());
   add_pause(object, job);
   add_job_state(object, job, tolerance);

@@ -13,7 +13,7 @@ JsonObject job_json(const std::string& name, const LockKey& key);
 JsonObject lock_json(const job::Job& job, const job::Lock& lock);
 /// The data of status_text().
 JsonObject status_json(const job::Job& job);
-JsonObject run_json(const job::Run& run);
+std::string run_json(const job::Run& run);
 
 /// Adds `pause` if the job is paused.
 void add_pause(JsonObject& object, const job::Job& job);

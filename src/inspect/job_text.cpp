@@ -69,14 +69,14 @@ std::string slots_text(const job::Job& job, const std::vector<const job::Lock*>&
 }
 
 /// Describes the first of the starts, which must exist.
-std::string attempt_text(const job::Occurrence& occurrence) {
+std::string attempt_text(const job::OccurrenceStatus& occurrence) {
   const std::size_t count = occurrence.starts.size();
   std::string text = fmt::format("attempt {}", count);
   if (count <= occurrence.max_starts) text += fmt::format(" of {}", occurrence.max_starts);
   // Older starts have been dropped from the record.
   if (count > core::kMaxStarts) text += " or later";
   text += " started " + report::origin_text(occurrence.starts.front());
-  if (occurrence.state == job::Occurrence::State::running) return text;
+  if (occurrence.state == job::OccurrenceStatus::State::running) return text;
   return text + " and " + report::ending_text(occurrence.starts.front());
 }
 
@@ -205,12 +205,13 @@ std::string skip_reason_text(const store::Notice& notice) {
   RR_UNREACHABLE();
 }
 
-std::string occurrence_text(const job::Occurrence& occurrence) {
+std::string occurrence_text(const job::OccurrenceStatus& occurrence) {
   static constexpr const char* kStates[] = {"not started", "running",          "done",   "failed",
                                             "unfinished",  "no attempts left", "unknown"};
   std::string text = occurrence.id.empty() ? "occurrence" : report::occurrence_name(occurrence.id);
   text += fmt::format(": {}", kStates[static_cast<std::size_t>(occurrence.state)]);
-  if (occurrence.state == job::Occurrence::State::unknown) return text + "; " + occurrence.problem;
+  if (occurrence.state == job::OccurrenceStatus::State::unknown)
+    return text + "; " + occurrence.problem;
   return occurrence.starts.empty() ? text : text + "; " + attempt_text(occurrence);
 }
 

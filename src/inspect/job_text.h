@@ -34,7 +34,7 @@ std::string running_text(const job::Job& job);
 std::string skip_reason_text(const store::Notice& notice);
 
 /// `occurrence 'v2': done; attempt 1 started on web-07 at ... and succeeded`.
-std::string occurrence_text(const job::Occurrence& occurrence);
+std::string occurrence_text(const job::OccurrenceStatus& occurrence);
 /// Logs a warning if an occurrence record is unreadable, unless the ACL is the cause.
 void warn_about_record(const job::Job& job, Log& log);
 

@@ -20,6 +20,10 @@ void print_json(const JsonObject& object) {
   print(object.done() + '\n');
 }
 
+std::string text_or_null(const std::string& text) {
+  return text.empty() ? "null" : json_string(text);
+}
+
 int report_result(const config::Config& config, const job::Problems& problems, bool is_complete,
                   Log& log) {
   const int code = job::report_problems(problems, config.servers.urls.size(), is_complete, log);

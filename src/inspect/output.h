@@ -18,6 +18,8 @@ void print(const std::string& text);
 /// Prints the line `NAME: TEXT`, unless `text` is empty. Sanitizes only `name`.
 void print_line(const std::string& name, const std::string& text);
 void print_json(const JsonObject& object);
+/// `text` as a JSON string, or null if it is empty.
+std::string text_or_null(const std::string& text);
 
 /// Logs the `problems` of a result that has been printed. Returns 0 if it is complete in spite of
 /// them, otherwise the exit_status().

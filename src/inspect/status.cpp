@@ -1,5 +1,4 @@
 // --status: the state, the holder and the occurrence of a lock.
-#include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/actions.h"
 #include "inspect/job_json.h"
@@ -26,53 +25,48 @@ std::string history_problem(const job::Job& job) {
   return text;
 }
 
-void add_occurrence(JsonObject& object, const job::Occurrence& occurrence) {
+void add_occurrence(JsonObject& object, const job::OccurrenceStatus& occurrence) {
   static constexpr const char* kStates[] = {"not_started", "running",   "done",   "failed",
                                             "unfinished",  "exhausted", "unknown"};
   if (!occurrence.id.empty()) object.text("occurrence", occurrence.id);
   object.text("occurrence_state", kStates[static_cast<std::size_t>(occurrence.state)]);
-  if (occurrence.state == job::Occurrence::State::unknown) {
+  if (occurrence.state == job::OccurrenceStatus::State::unknown) {
     object.text("occurrence_problem", occurrence.problem);
     return;
   }
-  std::vector<std::string> attempts;
-  attempts.reserve(occurrence.starts.size());
-  for (const core::Start& start : occurrence.starts) attempts.push_back(report::start_json(start));
-  object.json("attempts", json_array(attempts));
+  object.json("attempts", json_array(occurrence.starts, report::start_json));
 }
 
 void print_status_json(const job::Job& job) {
   JsonObject object = status_json(job);
   if (job.occurrence) add_occurrence(object, *job.occurrence);
   const job::Run* const last = job.last_ended();
-  object.json("last_run", last == nullptr ? "null" : run_json(*last).done());
+  object.json("last_run", last == nullptr ? "null" : run_json(*last));
   add_job_state(object, job, job::kDefaultTolerance);
   add_missed_times(object, job, job::kDefaultTolerance);
   if (!job.history.is_complete) object.text("history_problem", history_problem(job));
   if (job.is_pause_denied) object.text("pause_problem", kPauseDenied);
   if (!job.is_complete()) object.flag("incomplete", true);
-  print(object.done() + '\n');
+  print_json(object);
 }
 
 void print_status_text(const job::Job& job) {
-  const auto print_line = [&job](const std::string& text) {
-    if (!text.empty()) print(printable(job.name) + ": " + text + '\n');
-  };
+  const auto line = [&job](const std::string& text) { print_line(job.name, text); };
   print(status_text(job));
-  if (job.pause_spread.is_partial()) print_line(partial_pause_text(job.pause_spread));
-  if (job.is_pause_denied) print_line(std::string("pause unknown: ") + kPauseDenied);
-  if (job.occurrence && job.occurrence->is_relevant) print_line(occurrence_text(*job.occurrence));
+  if (job.pause_spread.is_partial()) line(partial_pause_text(job.pause_spread));
+  if (job.is_pause_denied) line(std::string("pause unknown: ") + kPauseDenied);
+  if (job.occurrence && job.occurrence->is_relevant) line(occurrence_text(*job.occurrence));
   if (job.history.is_complete) {
-    print_line(last_run_text(job));
+    line(last_run_text(job));
     const job::Run* const last = job.last_ended();
-    if (last == nullptr || !last->is_failure()) print_line(last_failure_text(job));
-    for (const std::string& line : schedule_lines(job, /*max_gaps=*/1)) print_line(line);
+    if (last == nullptr || !last->is_failure()) line(last_failure_text(job));
+    for (const std::string& text : schedule_lines(job, /*max_gaps=*/1)) line(text);
     return;
   }
   // In that case the table of servers has the errors.
   if (job.is_available == job::Answer::unknown) return;
-  print_line("last run unknown; " + history_problem(job));
-  if (!job.is_complete()) print_line("the result is incomplete");
+  line("last run unknown; " + history_problem(job));
+  if (!job.is_complete()) line("the result is incomplete");
 }
 
 }  // namespace

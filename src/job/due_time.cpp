@@ -4,8 +4,6 @@
 #include <functional>
 #include <utility>
 
-#include "core/deadlines.h"
-
 namespace redlock::job {
 namespace {
 
@@ -88,13 +86,12 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time b
 
 /// The latest of the servers' `marks` that enough of them have reached. A pause that only a
 /// minority has stored has not prevented anything.
-template <class Mark, class Rank>
-std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, const Rank& rank) {
-  const std::size_t quorum = core::quorum_of(job.server_count());
+template <class Mark, class IsLater = std::greater<>>
+std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, IsLater is_later = {}) {
   const std::size_t unread = job.problems.size() + job.record_problems.size();
-  const std::size_t needed = quorum - std::min(unread, quorum - 1);
+  const std::size_t needed = min_confirming(job.server_count(), unread);
   if (marks.size() < needed) return std::nullopt;
-  std::ranges::sort(marks, std::greater(), rank);
+  std::ranges::sort(marks, is_later);
   return marks[needed - 1];
 }
 
@@ -104,9 +101,10 @@ std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& c
     const std::optional<store::PauseEnd>& mark = copy.record.marks.pause_end;
     if (mark && mark->time <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
   }
-  // Of two marks from the same second, the earlier end is that of --resume.
-  return confirmed_mark(job, std::move(marks), [](const store::PauseEnd& pause) {
-    return std::pair(pause.time, ~pause.end.value_or(kUnknownTime));
+  return confirmed_mark(job, std::move(marks), [](const auto& a, const auto& b) {
+    if (a.time != b.time) return a.time > b.time;
+    // Of two marks from the same second, the one that ends earlier is from --resume, and so later.
+    return a.end.value_or(kUnknownTime) < b.end.value_or(kUnknownTime);
   });
 }
 
@@ -118,7 +116,7 @@ Time paused_until(const Job& job, const JobCopies& copies) {
     if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
       refused.push_back(mark->details.due);
   }
-  const Time time = confirmed_mark(job, std::move(refused), std::identity()).value_or(0);
+  const Time time = confirmed_mark(job, std::move(refused)).value_or(0);
   const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
   if (!last) return time;
   if (job.pause) return std::max(time, last->end.value_or(job.now));
@@ -135,7 +133,7 @@ Time acknowledged_until(const Job& job, const JobCopies& copies) {
     const std::optional<Time>& mark = copy.record.marks.acknowledged;
     if (mark && *mark <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
   }
-  return confirmed_mark(job, std::move(marks), std::identity()).value_or(0);
+  return confirmed_mark(job, std::move(marks)).value_or(0);
 }
 
 /// `by_runs` is the time until which the runs cover the schedule.
@@ -177,8 +175,8 @@ Time latest_own_time(const Run& run, const Events& events) {
 void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
                   ScheduledTimes& times) {
   const std::optional<Time> success = covered_by_successes(job, events);
-  const Time by_runs = covered_by_new_schedule(
-      events, times, success ? *success : covered_by_first_run(job, copies, events, times));
+  const Time initial = success ? *success : covered_by_first_run(job, copies, events, times);
+  const Time by_runs = covered_by_new_schedule(events, times, initial);
   Time covered = covered_by_pauses(job, copies, events, times, by_runs);
   if (covered > by_runs) covered = covered_by_new_schedule(events, times, covered);
   Time due = times.first_after(covered);
@@ -187,7 +185,10 @@ void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, c
   if (running != nullptr && due != kUnknownTime &&
       (running->started >= covered || times.first_after(by_runs) == due)) {
     const Time following = times.first_after(due);
-    if (latest_own_time(*running, events) < following) covered = std::exchange(due, following);
+    if (latest_own_time(*running, events) < following) {
+      covered = due;
+      due = following;
+    }
   }
   schedule.due = due == kUnknownTime ? covered : due;
   const Time possible = possibly_covered(job, schedule);
@@ -196,11 +197,9 @@ void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, c
   if (due > job.now + kLookAheadSeconds) return;
   const Time following = times.first_after(due);
   const auto is_for_due = [&](Time time) { return time >= due && time < following; };
-  schedule.is_due_started =
-      std::ranges::any_of(
-          events,
-          [&](const Event& event) { return event.counts && is_for_due(own_time(event)); }) ||
-      std::ranges::any_of(job.history.runs, is_for_due, &Run::started);
+  const auto is_due_start = [&](const Event& e) { return e.counts && is_for_due(own_time(e)); };
+  schedule.is_due_started = std::ranges::any_of(events, is_due_start) ||
+                            std::ranges::any_of(job.history.runs, is_for_due, &Run::started);
 }
 
 }  // namespace redlock::job

@@ -60,7 +60,7 @@ class JobScan : public KeyScan {
   /// Without `finds_all`, only the jobs that may be held or paused are found.
   JobScan(const config::Config& config, bool finds_all, Progress* progress, std::size_t index)
       : KeyScan(scan_pattern(config, finds_all), option_of(config.action),
-                config.servers.urls[index].kind == redis::Url::Kind::cluster, *progress),
+                config.servers.urls[index], *progress),
         config_(config),
         finds_all_(finds_all) {}
 

@@ -20,6 +20,11 @@ std::optional<std::int64_t> Lock::waiting() const {
   return count;
 }
 
+bool Lock::has_queue() const {
+  return std::ranges::any_of(servers,
+                             [](auto& one) { return one.status && one.status->has_queue; });
+}
+
 bool Lock::is_running(std::string_view run) const {
   if (state == State::free) return false;
   if (state == State::held) return holder->is_running(run);

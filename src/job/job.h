@@ -57,6 +57,8 @@ struct Lock {
   bool may_have_command() const;
   /// The longest wait queue of any server; nullopt if none could be read.
   std::optional<std::int64_t> waiting() const;
+  /// Whether any server has a wait queue.
+  bool has_queue() const;
   /// Whether COMMAND of `run`, a run ID or its prefix, may be running under this lock. One server
   /// with its token is enough only if no quorum contradicts it.
   bool is_running(std::string_view run) const;
@@ -105,7 +107,7 @@ struct RunHistory {
 };
 
 /// The state of one occurrence.
-struct Occurrence {
+struct OccurrenceStatus {
   enum class State {
     not_started,
     running,     ///< a start without an end holds the lock
@@ -201,7 +203,7 @@ struct Job {
 
   RunHistory history = {};
   /// The requested occurrence, or else that of the holder, or else the most recent one.
-  std::optional<Occurrence> occurrence = {};
+  std::optional<OccurrenceStatus> occurrence = {};
   /// The occurrence record of some server has a start or a schedule. The record outlives the
   /// history.
   bool has_record = false;

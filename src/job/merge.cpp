@@ -62,8 +62,10 @@ void count_votes(Lock& lock) {
   for (const Lock::Server& server : lock.servers) {
     if (server.status) ++replied;
     if (server.status && !server.has_key()) ++free;
-    if (!server.has_key() || ++holders[server.status->holder] <= lock.agreeing) continue;
-    lock.agreeing = holders[server.status->holder];
+    if (!server.has_key()) continue;
+    const std::size_t votes = ++holders[server.status->holder];
+    if (votes <= lock.agreeing) continue;
+    lock.agreeing = votes;
     lock.holder = server.status;
   }
   // Servers with the same holder may differ in the other fields; use the maximum.

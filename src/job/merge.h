@@ -36,7 +36,7 @@ struct JobCopy {
   store::OccurrenceRecord record = {};
   /// The starts of the record on which the due time depends; see recent_starts().
   core::Starts starts = {};
-  /// Occurrence IDs by HistoryEntry::id.
+  /// OccurrenceStatus IDs by HistoryEntry::id.
   std::map<std::string, std::string> occurrence_ids = {};
   /// See Job::is_slot.
   bool is_slot = false;
@@ -69,8 +69,8 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
 /// The parts of merge() that have their own files. `job` must have its locks, and for the
 /// occurrence and the schedule also its history.
 RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
-std::optional<Occurrence> merge_occurrence(const config::OccurrenceConfig& requested,
-                                           const Job& job, const JobCopies& copies);
+std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig& requested,
+                                                 const Job& job, const JobCopies& copies);
 std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
 
 /// The starts of `record` that merge_schedule() needs. For a job that succeeds, these are only a

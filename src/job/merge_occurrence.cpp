@@ -59,7 +59,7 @@ std::string current_id(const Job& job, const JobCopies& copies) {
 }
 
 /// Sets `problem` and `is_relevant` unless a quorum has returned both the lock and the record.
-void check_quorum(Occurrence& occurrence, const JobCopies& copies) {
+void check_quorum(OccurrenceStatus& occurrence, const JobCopies& copies) {
   std::size_t readable = 0;
   std::optional<Problem> problem;
   for (std::size_t i = 0; i < copies.size(); ++i) {
@@ -72,8 +72,8 @@ void check_quorum(Occurrence& occurrence, const JobCopies& copies) {
   occurrence.is_relevant = !occurrence.id.empty() || (problem && !problem->is_denial());
 }
 
-Occurrence::State state_of(const Occurrence& occurrence, const Job& job) {
-  using enum Occurrence::State;
+OccurrenceStatus::State state_of(const OccurrenceStatus& occurrence, const Job& job) {
+  using enum OccurrenceStatus::State;
   const core::Starts& starts = occurrence.starts;
   if (core::find_success(starts) != nullptr) return done;
   if (!occurrence.problem.empty()) return unknown;
@@ -85,10 +85,10 @@ Occurrence::State state_of(const Occurrence& occurrence, const Job& job) {
 
 }  // namespace
 
-std::optional<Occurrence> merge_occurrence(const config::OccurrenceConfig& requested,
-                                           const Job& job, const JobCopies& copies) {
-  Occurrence occurrence{.id = requested.exists() ? requested.id : current_id(job, copies),
-                        .max_starts = requested.max_starts};
+std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig& requested,
+                                                 const Job& job, const JobCopies& copies) {
+  OccurrenceStatus occurrence{.id = requested.exists() ? requested.id : current_id(job, copies),
+                              .max_starts = requested.max_starts};
   // Starts of equal rank keep the order of the record.
   std::multimap<std::tuple<bool, bool, Recency>, core::Start, std::greater<>> ranked;
   for (const core::Start& start : counted_starts(copies, occurrence.id)) {

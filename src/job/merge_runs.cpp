@@ -238,7 +238,7 @@ void set_last_success(RunHistory& history, const Histories& copies, std::size_t 
   const Duration confirmed = ages[std::min(quorum, ages.size()) - 1];
   history.success_age = std::min(listed.value_or(confirmed), confirmed);
   // Servers that have failed or have lost their data might have had the most recent age.
-  const Duration best_case = ages[quorum - 1 - std::min(servers - ages.size(), quorum - 1)];
+  const Duration best_case = ages[min_confirming(servers, servers - ages.size()) - 1];
   if (best_case + kAgreement < confirmed) keep_latest(history.unconfirmed_success_age, best_case);
 }
 
@@ -279,10 +279,8 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
     if (copy.has_history()) readable.push_back(&copy);
   }
   if (readable.empty()) return {.is_complete = false};
-  const std::size_t quorum = core::quorum_of(copies.size());
-  // The failed servers may have been part of a run's quorum.
-  const std::size_t min_servers = quorum - std::min(copies.size() - readable.size(), quorum - 1);
-  RunHistory history{.is_complete = readable.size() >= quorum};
+  const std::size_t min_servers = min_confirming(copies.size(), copies.size() - readable.size());
+  RunHistory history{.is_complete = readable.size() >= core::quorum_of(copies.size())};
   add_recorded_runs(history, job, readable, min_servers, now);
   // An unlisted holder explains a counter that exceeds the recorded fencing tokens.
   if (!add_unlisted_holders(history, job, min_servers, now))

@@ -62,7 +62,8 @@ void compare_schedules(Schedule& schedule, const Events& events, ScheduledTimes&
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
     const bool is_current = times.includes(event.details);
-    if (other == nullptr) (is_current ? first : other) = &event;
+    if (other == nullptr && is_current) first = &event;
+    if (other == nullptr && !is_current) other = &event;
     if (other != nullptr && is_current) schedule.alternative = other->details;
     if (++compared == kComparedStarts) break;
   }

@@ -21,6 +21,11 @@ std::size_t blocking_count(std::size_t servers) {
   return servers - core::quorum_of(servers) + 1;
 }
 
+std::size_t min_confirming(std::size_t servers, std::size_t unread) {
+  const std::size_t quorum = core::quorum_of(servers);
+  return unread < quorum ? quorum - unread : 1;
+}
+
 bool has_quorum(const Problems& problems, std::size_t servers) {
   std::set<std::size_t> failed;
   for (const Problem& problem : problems) failed.insert(problem.server_index);
@@ -40,7 +45,9 @@ int exit_status(const Problems& problems, std::size_t blocking) {
   return count_servers(refused) >= blocking ? config::kExitDenied : config::kExitUnavailable;
 }
 
-int exit_status_of_any(const Problems& problems, std::size_t servers) {
+int require_all_servers(const Problems& problems, std::size_t servers, Log& log) {
+  if (problems.empty()) return 0;
+  for (const Problem& problem : problems) log.error(problem.text());
   return exit_status(problems, std::min(problems.size(), blocking_count(servers)));
 }
 

@@ -42,6 +42,9 @@ void add_new_problems(Problems& known, const Problems& problems);
 
 /// The smallest number of `servers` without which the others are not a quorum.
 std::size_t blocking_count(std::size_t servers);
+/// How many of the other servers must have something that a quorum has stored, if `unread` of the
+/// `servers` could not be read; at least 1. For example, 2 if one of five is unread.
+std::size_t min_confirming(std::size_t servers, std::size_t unread);
 /// Whether a quorum of the `servers` has no problem.
 bool has_quorum(const Problems& problems, std::size_t servers);
 
@@ -51,7 +54,7 @@ bool has_quorum(const Problems& problems, std::size_t servers);
 int exit_status(const Problems& problems, std::size_t blocking);
 /// The same for an action that needs all `servers`. If a quorum is left, a run would not fail, and
 /// the cause that all `problems` share decides.
-int exit_status_of_any(const Problems& problems, std::size_t servers);
+int require_all_servers(const Problems& problems, std::size_t servers, Log& log);
 
 /// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as
 /// errors. Returns 0 or the exit_status().

@@ -67,12 +67,12 @@ void Progress::show(std::string_view text) {
   if (os::is_foreground(STDERR_FILENO)) log_.show_status(text);
 }
 
-KeyScan::KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress)
+KeyScan::KeyScan(std::string pattern, const char* option, const redis::Url& url, Progress& progress)
     : Pipeline(Routing::follow),
       pattern_(std::move(pattern)),
       option_(option),
       progress_(progress) {
-  if (!in_cluster) {
+  if (url.kind != redis::Url::Kind::cluster) {
     detect_cluster();
     return;
   }

@@ -70,7 +70,7 @@ class KeyScan : public client::Pipeline {
  protected:
   /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. `in_cluster` is set if the
   /// other masters of a cluster are scanned too.
-  KeyScan(std::string pattern, const char* option, bool in_cluster, Progress& progress);
+  KeyScan(std::string pattern, const char* option, const redis::Url& url, Progress& progress);
 
   /// May be called repeatedly for a key, and may send commands. Not called for the scratch keys of
   /// --check, which belong to no job.

@@ -55,7 +55,7 @@ constexpr const char* kFail = "";
 std::string resolve_exec_error(const config::Config& config, const job::Job& job,
                                client::BatchClient& client) {
   const bool is_done = config.lock.occurrence.exists() && job.occurrence &&
-                       job.occurrence->state == job::Occurrence::State::done;
+                       job.occurrence->state == job::OccurrenceStatus::State::done;
   if (is_done) return report::origin_text(job.occurrence->starts.front());
   // A deployment may be replacing the program, while it holds the lock or pauses the job.
   if (config.lock.wait > Duration() && job.is_available == job::Answer::no) return kProceed;

@@ -121,7 +121,7 @@ void check_runs(const Job& job, const JobCopies& copies) {
       });
     }));
   }
-  if (job.occurrence && job.occurrence->state == job::Occurrence::State::done)
+  if (job.occurrence && job.occurrence->state == job::OccurrenceStatus::State::done)
     RR_ASSERT(has_success(copies, job.occurrence->id));
   if (job.schedule && job.schedule->next) RR_ASSERT(*job.schedule->next > kNow);
 }

@@ -36,7 +36,7 @@ std::string occurrence_line(const std::vector<store::OccurrenceRecord>& records,
   }
   config::Config config;
   config.lock.occurrence = requested;
-  const std::optional<Occurrence> occurrence = test::merged(copies, config).occurrence;
+  const std::optional<OccurrenceStatus> occurrence = test::merged(copies, config).occurrence;
   return occurrence ? inspect::occurrence_text(*occurrence) : "";
 }
 
@@ -115,7 +115,7 @@ TEST_CASE("the history orders the starts, not the clocks of their hosts") {
       core::merge(copies[i].record.occurrences[0].starts, one_start(id, "failure:2", '2').starts);
   }
   for (const std::size_t i : {0U, 1U}) copies[i].history.runs.push_back(entry('2', 10));
-  const Occurrence occurrence = test::merged(copies).occurrence.value();
+  const OccurrenceStatus occurrence = test::merged(copies).occurrence.value();
   CHECK(occurrence.id == id);
   CHECK(occurrence.starts.front().value == 2);
 }

@@ -1,5 +1,4 @@
-// Sends the requests that pause or resume jobs. A page is the jobs that share a connection and its
-// round trips: up to 500 for a glob, and one for a name.
+// What the files for --pause and --resume share.
 #pragma once
 
 #include <optional>
@@ -8,7 +7,7 @@
 
 #include "client/batch_client.h"
 #include "config/config.h"
-#include "job/problem.h"
+#include "job/job.h"
 #include "store/pause.h"
 
 namespace redlock::admin {
@@ -50,5 +49,15 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const PauseChange& change,
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
+
+/// Whether the servers prove that `job` has run. A pause does not, and a forgotten job has not.
+bool has_ever_run(const job::Job& job);
+
+/// Pauses the jobs that match the glob as `origin`, or resumes them if there is no `origin`.
+/// `literal` is the job whose name is the glob, and has not run. Returns the exit status: 0 if all
+/// jobs were found and a quorum has confirmed each update, 1 if no job matches.
+int change_matching_pauses(const config::Config& config, client::BatchClient& client,
+                           const job::Job& literal, const std::optional<store::Holder>& origin,
+                           Log& log);
 
 }  // namespace redlock::admin
