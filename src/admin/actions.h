@@ -13,7 +13,7 @@ namespace redlock::admin {
 /// only a pause or a slot that was not specified; 64 without a terminal for the prompt.
 int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --pause: stores a pause, replacing any other; for a glob see pause_glob.h. 0 if a quorum has
+/// --pause: stores a pause, replacing any other; for a glob see pause_glob.cpp. 0 if a quorum has
 /// stored it; 64 for the name of a single slot; 1 if no job matches the glob.
 int pause_job(const config::Config& config, client::BatchClient& client, Log& log);
 

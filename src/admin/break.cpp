@@ -21,7 +21,7 @@ bool has_holder(const job::Lock& lock) {
   return lock.holder.has_value();
 }
 
-/// Whether the script was not executed, but may be accepted without the wait queue.
+/// Whether the server has rejected the script, but may accept one that omits the wait queue.
 bool rejects_notification(const redis::Reply& reply) {
   return redis::needs_fewer_keys(reply) || redis::is_key_denied(reply.text) ||
          redis::is_cross_slot(reply.text) || redis::is_script_rejected(reply.text);
@@ -55,7 +55,7 @@ class BreakQuery : public client::Pipeline {
   void send_break(const redis::Command& command, const job::Lock& lock, const std::string& token) {
     send(command, [this, &lock, &token](const redis::Reply& reply) {
       if (!rejects_notification(reply)) return on_break_reply(reply, lock, token);
-      // The waiters find out by polling.
+      // Deletes the key without a notification. The waiters find out by polling.
       send(store::delete_command(lock.key, token),
            [this, &lock, &token](const redis::Reply& next) { on_break_reply(next, lock, token); });
     });
@@ -67,7 +67,7 @@ class BreakQuery : public client::Pipeline {
     if (result == store::BreakResult::changed) changed.insert(lock.slot);
     const std::optional<store::Holder> holder = store::parse_holder(token);
     if (result != store::BreakResult::removed || !holder || holder->finished) return;
-    // NAME#N is either a slot of NAME or a lock with its own history.
+    // Records it under both NAME#N and NAME, because the key may be a job or a slot.
     record_break(lock.key, token);
     if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);
   }
@@ -136,7 +136,7 @@ int break_if_confirmed(const config::Config& config, client::BatchClient& client
                        const job::Job& job, Log& log) {
   bool may_be_running = false;
   for (const job::Lock& lock : job.locks) {
-    // A truncated value cannot be compared.
+    // Refuses a value that is not a string or was truncated, because the script must compare it.
     const std::size_t size = lock.holder ? lock.holder->holder.size() : 1;
     if (size == 0 || size >= store::kMaxHolderBytes) {
       log.error("the key does not hold a lock: inspect it, and delete it with redis-cli");
@@ -164,7 +164,7 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
     log.write(exists ? LogLevel::warning : LogLevel::error, message);
     if (!exists) code = config::kExitHeld;
   };
-  // The pause may be what keeps other hosts from starting until the holder has stopped.
+  // The pause stays, because it may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause; use --resume when the job may start again");
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.

@@ -48,10 +48,10 @@ class ForgetUpdate : public WritePipeline {
     update(store::resume_command(job.key.get()));
   }
 
-  /// One script for each key, so that a slot migration cannot separate them.
+  /// Uses one script for each key, because a hash slot migration can put them on different nodes.
   void forget_archives(const LockKey& key) {
     for (std::uint32_t number = 0; number < store::kArchives; ++number) {
-      // A user whose ACL lists individual keys has neither written nor read them.
+      // A denial is ignored, because runs with that ACL do not use the archives either.
       update(
           redis::eval_command(store::scripts::kForgetArchive, {store::archive_key(key, number)}),
           [this](store::scripts::Code code) { had_record |= code == store::scripts::Code::ok; },
@@ -115,7 +115,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
                    log);
   }
   if (code == 0 && !config.inspect.assume_yes) {
-    // A run may have started during the prompt.
+    // Reads again, because a run may have started during the prompt.
     job = job::read_job(config, client);
     code = check_forgettable(job, log);
   }

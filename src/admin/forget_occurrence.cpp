@@ -87,7 +87,7 @@ struct ForgetTarget {
 ForgetTarget read_stored_occurrence(const config::Config& config, client::BatchClient& client) {
   const auto readers = client.query<StartsReader>(client::Scope::one, config.lock);
   ForgetTarget stored{.job = job::read_job(config, client)};
-  // Only the tokens in a record have the details.
+  // Adds the records before the archives, whose starts lack the details.
   for (const StartsReader& reader : readers) stored.add(reader.recorded);
   for (const StartsReader& reader : readers) {
     stored.add(reader.archived);
@@ -111,7 +111,8 @@ class CancelUpdate : public WritePipeline {
       cancel_starts();
       return;
     }
-    // The cooldown goes first, because only the starts show whose it is.
+    // Deletes the retained lock first. After the starts are cancelled, a repeated --forget could no
+    // longer tell that it belongs to this occurrence.
     update(store::delete_command(config.lock.key, lock.status.value().holder),
            [this](store::scripts::Code) { cancel_starts(); });
   }
@@ -183,7 +184,7 @@ int check_cancellable(const config::Config& config, const ForgetTarget& stored, 
   return 0;
 }
 
-/// No server shows whether such a run has stopped.
+/// Warns about a start whose lock was broken, because no server shows whether that run has stopped.
 void warn_about_broken_start(const ForgetTarget& stored, Log& log) {
   const auto is_broken = [&stored](const core::Start& start) {
     const job::Run* const run = stored.job.history.find(start.run);
@@ -224,7 +225,7 @@ int forget_occurrence(const config::Config& config, client::BatchClient& client,
                                stored.has_lock() ? " and end its cooldown" : ""),
                    log);
     if (code == 0 && !config.inspect.assume_yes) {
-      // A run may have started during the prompt.
+      // Reads again, because a run may have started during the prompt.
       stored = read_stored_occurrence(config, client);
       code = check_cancellable(config, stored, log);
     }

@@ -21,7 +21,7 @@
 namespace redlock::admin {
 namespace {
 
-/// Runs with --slots read only the pause of the whole job. Returns whether it has logged an error.
+/// Logs an error and returns true if NAME is a slot, because runs read only the pause of the job.
 bool reject_slot_name(const config::Config& config, client::BatchClient& client, Log& log) {
   if (!store::split_slot(config.lock.key) || !job::read_job(config, client).is_slot) return false;
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
@@ -129,7 +129,7 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   config::Config resolved = config;
   resolved.lock.slot_keys.clear();
   const job::Job literal = job::read_job(resolved, client, {.waiters = false});
-  // Version 1.0.0 takes every operand as a name, so a job that has run under it has precedence.
+  // A job that has run under this exact name takes precedence; version 1.0.0 accepts such names.
   if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
     return change_pause_by_name(config, client, log);

@@ -50,7 +50,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
 
-/// Whether the servers prove that `job` has run. A pause does not, and a forgotten job has not.
+/// Whether the servers show that `job` has run. False if it was only paused, or was forgotten.
 bool has_ever_run(const job::Job& job);
 
 /// Pauses the jobs that match the glob as `origin`, or resumes them if there is no `origin`.

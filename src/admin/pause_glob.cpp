@@ -19,7 +19,7 @@ namespace {
 
 constexpr job::ReadPlan kPausePlan{.history = job::ReadPlan::History::optional, .waiters = false};
 
-/// A name whose data could not be read counts as a job, so that a freeze does not miss it.
+/// Whether `job` exists and is not a slot. An unreadable one counts, so that none escapes a pause.
 bool is_pausable(const job::Job& job) {
   if (job.is_slot) return false;
   if (has_ever_run(job) || !job.pause_spread.with.empty()) return true;
@@ -56,12 +56,12 @@ PauseSelection select_jobs(const config::Config& config, client::BatchClient& cl
           targets.push_back(pause_target_of(config, job));
         return true;
       });
-  // Version 1.0.0 stores a pause under the glob itself. It can be ended, but is not a job to pause.
+  // --resume also ends a pause that version 1.0.0 has stored with the glob as its name.
   if (config.action == config::Action::resume && !literal.pause_spread.with.empty()) {
     targets.insert(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name),
                    pause_target_of(config, literal));
   }
-  // A job of that name may have been missed, unless the ACL excludes it anyway.
+  // If the glob could not be read as a name, such a job may be missed, unless the ACL denies it.
   if (!literal.is_complete() && !std::ranges::all_of(literal.problems, &job::Problem::is_denial)) {
     job::add_new_problems(selection.listing.problems, literal.problems);
     selection.listing.is_complete = false;
@@ -98,7 +98,7 @@ std::string pause_result_json(const config::Config& config, const PauseTarget& t
   return object.done();
 }
 
-/// Omits the jobs that were not paused and still are not. Returns whether any other is left.
+/// Prints each job that was or is paused, or is not confirmed. Returns whether there was one.
 bool print_pause_results(const config::Config& config, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, const Log& log) {
   inspect::JsonArrayPrinter array;

@@ -141,7 +141,7 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
   job::add_new_problems(problems, failed);
   if (!job::has_quorum(failed, updates.size())) return {};
   PauseResult result{.is_confirmed = true, .is_partial = !failed.empty(), .is_changed = is_changed};
-  // As in Job::pause, except that the failed servers may have a pause that others have too.
+  // The job is paused if enough servers have a pause to prevent a quorum, counting the failed ones.
   const std::size_t needed = job::blocking_count(updates.size());
   if (pauses.size() + failed.size() < needed) return result;
   std::ranges::sort(pauses, std::greater(), &store::GlobPause::remaining);

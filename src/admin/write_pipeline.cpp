@@ -30,7 +30,8 @@ void WritePipeline::update(redis::Command script, OnCode on_code, Access access)
   update(std::move(script), failure, on_reply, access);
 }
 
-/// WAIT has no key and is never redirected, so it follows a batch that has found the right node.
+/// Sends WAIT in the batch after a script has succeeded. WAIT has no key and is never redirected,
+/// so the script must have found the right node first.
 void WritePipeline::finish_batch() {
   if (!std::exchange(needs_wait_, false)) return;
   const std::int64_t replicas = config_.servers.wait_replicas;

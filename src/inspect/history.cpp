@@ -94,7 +94,7 @@ class HistoryOutput {
     const bool is_listed = check_ ? check_->applies_to(job) : exists || !job.history.is_complete;
     if (is_listed || !is_listing()) show(job, may_miss_jobs);
     if (metrics_ && !check_schedule_for_export(job)) return false;
-    // A pause does not affect --within, and --overdue reports an unknown one if it matters.
+    // An unknown pause is ignored for a check: --within does not use it, and --overdue reports it.
     return job.history.is_complete && ((check_ && !metrics_) || !job.is_pause_unknown);
   }
 
@@ -124,7 +124,7 @@ class HistoryOutput {
     if (!config_.inspect.overdue || !job.is_schedule_unknown) warn_about_record(job, log_);
     if (check_) check_->add(job);
     if (config_.output.json) return show_json(job, job.history.is_complete && !may_miss_jobs);
-    // An export runs under cron, where a table would be a mail.
+    // A check or an export prints no table, because cron would mail it.
     if (check_ || metrics_) return;
     if (!is_listing()) return print(runs_text(job));
     columns_ ? overview_.add(job) : table_.add(cells_of(job));
@@ -142,8 +142,8 @@ class HistoryOutput {
     print_json(object);
   }
 
-  /// Without its due time a job would silently drop out of the alert, so an unreadable record makes
-  /// the export incomplete. Returns false in that case.
+  /// Returns false if the record is unreadable, which makes the export incomplete. Otherwise the
+  /// job would have no due time, and silently drop out of the alert.
   bool check_schedule_for_export(const job::Job& job) {
     if (job.is_schedule_unknown && record_problems_.empty()) record_problems_ = job.record_problems;
     if (job.schedule && job.schedule->due != job.schedule->latest_due && !check_)
@@ -169,7 +169,7 @@ class HistoryOutput {
   JsonArrayPrinter array_;
   Overview overview_;
   SparseTable table_{{"NAME", "STARTED", "HOST", "TOOK", "OCCURRENCE", "RESULT"}};
-  /// Those of the first job that has prevented the export.
+  /// The unreadable records of the first job that has made the export incomplete.
   job::Problems record_problems_;
   bool has_runs_ = false;
 };

@@ -42,8 +42,8 @@ std::string_view glob_label_of(std::string_view line) {
   return {};
 }
 
-/// A job without a success is exported with the time 0, which raises an alert. That is premature
-/// during the first day of its first run, and for a job that only a pause has made known.
+/// Whether to export a missing success as the time 0, which raises an alert. Not during the first
+/// day of the first run, and not for a job that has only been paused.
 bool is_success_expected(const job::Job& job) {
   const auto is_overlong = [](const job::Run& run) { return run.age > Duration::seconds(86'400); };
   return job.last_ended() != nullptr || std::ranges::any_of(job.history.runs, is_overlong);
@@ -65,7 +65,7 @@ void HistoryMetrics::add(const job::Job& job) {
   };
   if (job.last_success() || is_success_expected(job))
     add_series(kSuccessMetric, job.last_success().value_or(0));
-  // If the due time is unknown, its lower bound cannot hide a missed run.
+  // Exports the lower bound of an unknown due time, which cannot hide a missed run.
   if (job.schedule) add_series(kDueMetric, job.schedule->due);
   add_series(kPausedMetric, job.pause ? 1 : 0);
 }

@@ -37,7 +37,7 @@ std::optional<report::Severity> severity_of(job::JobState state) {
   return report::Severity::warning;
 }
 
-/// Drops the domain and then, because generated host names differ at the end, the beginning.
+/// Drops the domain and then the start of `host`, because generated names differ at the end.
 std::string shortened_host(std::string host, std::size_t width) {
   if (report::display_width(host) > width) host = host.substr(0, host.find('.', 1));
   if (report::display_width(host) <= width) return host;

@@ -7,7 +7,7 @@
 
 namespace redlock::inspect {
 
-/// The name and the key.
+/// An object with the members `name` and `key`.
 JsonObject job_json(const std::string& name, const LockKey& key);
 /// The name, the key, the state and any holder of `lock`, which belongs to `job`.
 JsonObject lock_json(const job::Job& job, const job::Lock& lock);
@@ -19,7 +19,7 @@ std::string run_json(const job::Run& run);
 void add_pause(JsonObject& object, const job::Job& job);
 /// Adds the state, the schedule with its times, and the last failure.
 void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance);
-/// Adds the missed times. Finding them is too slow for a listing.
+/// Adds `missed` if there are missed times. Finding them is too slow for a listing.
 void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance);
 
 /// The object of --history. `is_complete` is false if runs or, in a listing, jobs may be missing.

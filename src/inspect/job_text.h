@@ -11,14 +11,14 @@ namespace redlock::inspect {
 /// Lines with the pause, the state of the lock and, with several servers, its state on each. For
 /// several slots, a summary and one line per slot.
 std::string status_text(const job::Job& job);
-/// The slots that the status of a job consists of: all of --slots, or else those that are taken.
+/// The slots that --status shows: all of --slots, or else those that are taken.
 std::vector<const job::Lock*> shown_slots(const job::Job& job);
 /// The holder in `status` as recorded in its token, with the start time of the job's history.
 std::optional<store::Holder> holder_of(const job::Job& job, const store::LockStatus& status);
 
 /// Who has paused `job`, which must have a pause, and until when.
 std::string pause_text(const job::Job& job);
-/// The servers of a partial pause, and the remedy.
+/// Which servers have the pause and which do not, and how to repair that.
 std::string partial_pause_text(const job::PauseSpread& spread);
 
 /// "ok", "exit status 3", "running".

@@ -47,7 +47,7 @@ void add_lock_rows(SparseTable& table, const job::Job& job) {
 JsonObject list_json(const job::Job& job) {
   JsonObject object = lock_json(job, job.lock());
   if (!job.lock().holder) {
-    // Every element has these members.
+    // A job that is only paused gets the members of a holder too, so that all elements have them.
     for (const char* member : {"holder", "ends_in_ms", "token", "fencing_token", "waiting"})
       object.json(member, "null");
   }

@@ -45,7 +45,7 @@ bool MonitoringCheck::applies_to(const job::Job& job) const {
 
 void MonitoringCheck::add(const job::Job& job) {
   has_jobs_ = true;
-  // A server error must not be presented as a job that has not run.
+  // An unreadable job gets no line, because a server error must not look like a missed run.
   if (!job.history.is_complete) return;
   config_.inspect.within ? add_within(job) : add_overdue(job);
 }

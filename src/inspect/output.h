@@ -1,5 +1,4 @@
-// How the actions write their results: text, tables and JSON arrays on stdout, and the failed
-// servers on stderr.
+// Writes the results of an action to stdout, and its failed servers to stderr.
 #pragma once
 
 #include <string>

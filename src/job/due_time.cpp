@@ -12,16 +12,17 @@ using schedule::kLookAheadSeconds;
 /// A record with this many starts may have lost older ones.
 constexpr std::size_t kFullRecord = 60;
 
-/// The latest time to which the start of `event` can belong.
+/// The scheduled time that `event` has stored, or an upper bound if it has stored none. The time of
+/// the event replaces a value that is too far in the future.
 Time own_time(const Event& event) {
   if (event.has_schedule())
     return event.details.due <= event.end() + kMaxEarlySeconds ? event.details.due : event.time;
-  // The ID was derived from the host's clock.
+  // The host has chosen the occurrence by its own clock.
   const Time by_host = event.run->origin.since;
   return (by_host <= event.end() + kMaxEarlySeconds ? by_host : event.time) + kLookAheadSeconds;
 }
 
-/// The scheduled time of `event`, if that is known.
+/// The scheduled time of `event`; its start time if the schedule cannot be computed.
 Time scheduled_time(const Event& event, ScheduledTimes& times) {
   const Time own = own_time(event);
   return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
@@ -38,13 +39,14 @@ std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
   return covered;
 }
 
-/// A refused run shows only that its schedule applies from then on. Its own time may precede the
-/// deployment, or have been done under the previous schedule.
+/// A run that did not get the lock covers the times up to and including its own. That time may
+/// precede the deployment of its schedule, or have been done under the previous one.
 Time covered_by_refusal(const Event& mark) {
   return mark.time + kLookAheadSeconds;
 }
 
-/// For a job that has never succeeded.
+/// Covers the times before the first run of a job that has never succeeded. If a full record may
+/// have lost that run, the age of the history tells when it was.
 Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
                           ScheduledTimes& times) {
   const Event& first = events.back();
@@ -59,7 +61,8 @@ Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events&
   return time - 1;
 }
 
-/// Extends `before` to the first later run, unless the schedule is known to have been the same.
+/// Returns `before` if the schedule has been the same since then. Otherwise, or if that is unknown,
+/// also covers the times between `before` and the first run after it.
 Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time before) {
   const auto is_later = [before](const Event& event) {
     return event.time > before && !event.is_success();
@@ -73,7 +76,7 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time b
   std::size_t starts = 0;
   for (const Event& event : events) {
     if (!is_later(event)) continue;
-    // A failed exec uses no attempt, but is a failure for its own time.
+    // A run that could not execute COMMAND has a cancelled start, but has failed for its time.
     if (event.counts || (event.run && event.run->state == store::RunState::not_started)) {
       covered = std::min(covered, scheduled_time(event, times) - 1);
       ++starts;
@@ -84,8 +87,8 @@ Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time b
   return covered == kUnknownTime || starts >= kFullRecord ? before : std::max(before, covered);
 }
 
-/// The latest of the servers' `marks` that enough of them have reached. A pause that only a
-/// minority has stored has not prevented anything.
+/// Returns the latest of the servers' `marks` that a quorum may have reached: of three, the middle
+/// one. A pause that only a minority has stored has not prevented any run.
 template <class Mark, class IsLater = std::greater<>>
 std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, IsLater is_later = {}) {
   const std::size_t unread = job.problems.size() + job.record_problems.size();
@@ -103,7 +106,7 @@ std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& c
   }
   return confirmed_mark(job, std::move(marks), [](const auto& a, const auto& b) {
     if (a.time != b.time) return a.time > b.time;
-    // Of two marks from the same second, the one that ends earlier is from --resume, and so later.
+    // Within one second, the mark with the earlier end is the later one: --resume has written it.
     return a.end.value_or(kUnknownTime) < b.end.value_or(kUnknownTime);
   });
 }
@@ -120,13 +123,14 @@ Time paused_until(const Job& job, const JobCopies& copies) {
   const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
   if (!last) return time;
   if (job.pause) return std::max(time, last->end.value_or(job.now));
-  // Otherwise an older version has ended the pause early, at an unknown time.
+  // The pause is over. If its stored end is still to come, an older version has ended it at an
+  // unknown time, so only the time of --pause is certain.
   const bool has_expired = last->end && *last->end <= job.now + kMaxEarlySeconds;
   return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
 }
 
-/// The failures that ended until this time are acknowledged. A minority is not sufficient, because
-/// it may have lacked the lock of a current run.
+/// The time until which failures are acknowledged; 0 if none is. This needs a quorum, because a
+/// server that lacks the lock key of the current run would acknowledge that run too.
 Time acknowledged_until(const Job& job, const JobCopies& copies) {
   std::vector<Time> marks;
   for (const JobCopy& copy : copies) {
@@ -136,7 +140,8 @@ Time acknowledged_until(const Job& job, const JobCopies& copies) {
   return confirmed_mark(job, std::move(marks)).value_or(0);
 }
 
-/// `by_runs` is the time until which the runs cover the schedule.
+/// Extends `by_runs`, which the runs cover, to the end of the last pause. Stops before the time of
+/// any failed run that is not acknowledged.
 Time covered_by_pauses(const Job& job, const JobCopies& copies, const Events& events,
                        ScheduledTimes& times, Time by_runs) {
   Time covered = paused_until(job, copies);
@@ -163,7 +168,7 @@ Time possibly_covered(const Job& job, const Schedule& schedule) {
   return time;
 }
 
-/// The scheduled time to which `run` belongs is not after the result.
+/// An upper bound of the scheduled time of `run`.
 Time latest_own_time(const Run& run, const Events& events) {
   const auto event = std::ranges::find_if(
       events, [&run](const Event& each) { return each.run && each.run->id == run.id; });
@@ -181,7 +186,8 @@ void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, c
   if (covered > by_runs) covered = covered_by_new_schedule(events, times, covered);
   Time due = times.first_after(covered);
   const Run* const running = job.history.running();
-  // If each pause gave a hung run another period, frequent pauses would hide it.
+  // The running run covers one more time, unless it started before a pause that has already moved
+  // the due time. Otherwise frequent pauses would hide a hung run.
   if (running != nullptr && due != kUnknownTime &&
       (running->started >= covered || times.first_after(by_runs) == due)) {
     const Time following = times.first_after(due);

@@ -26,9 +26,9 @@ constexpr std::int64_t kClockToleranceMs = 5000;
 constexpr std::size_t kHistoriesPerPage = 500;
 constexpr std::size_t kLocksPerPage = 4000;
 
-/// Matches the keys that start with HEAD or {HEAD, and a few others. HEAD is the prefix and the
+/// The SCAN pattern for the keys that start with HEAD or {HEAD, where HEAD is the prefix and the
 /// literal start of the glob. SCAN takes a single pattern, and a leading * would slow each call, so
-/// position i of the pattern accepts character i of either string.
+/// each position accepts the character of either string: "ab" gives [{a][ab]*.
 std::string scan_pattern(const config::Config& config, bool finds_all) {
   const std::string& glob = config.inspect.glob;
   const std::string head = config.lock.prefix + glob.substr(0, glob.find_first_of("*?[\\"));
@@ -46,15 +46,14 @@ std::string scan_pattern(const config::Config& config, bool finds_all) {
   return pattern + (finds_all ? "*:fence" : "*");
 }
 
-/// For messages.
 const char* option_of(config::Action action) {
   if (action == config::Action::pause) return "--pause with a pattern";
   if (action == config::Action::resume) return "--resume with a pattern";
   return action == config::Action::list ? "--list" : "--history";
 }
 
-/// Finds the jobs on one master that have to be read. A server may have millions of other keys, and
-/// the counters of all names ever used, so these cost no script call and no memory.
+/// Finds the jobs on one master that have to be read. Other keys, and the counters of jobs that no
+/// longer run, cause no script call and take no memory, because there may be millions of them.
 class JobScan : public KeyScan {
  public:
   /// Without `finds_all`, only the jobs that may be held or paused are found.
@@ -93,15 +92,15 @@ class JobScan : public KeyScan {
     const LockKey lock =
         store::lock_of_auxiliary_key(key, config_.lock.prefix).value_or(LockKey(key));
     if (!matches(lock)) return;
-    // Without a prefix every key matches, so one without an expiry counts only if it has a counter.
+    // Without a prefix any key could be a lock, so it counts only with an expiry or a counter.
     const bool has_prefix = !config_.lock.prefix.empty();
     if (key == lock.get()) return has_prefix ? add(lock) : add_if_exists(lock, key, /*min_pttl=*/0);
     if (key == store::pause_key(lock)) return add(lock);
     if (!has_prefix && key == store::fence_key(lock)) add_if_exists(lock, lock.get());
   }
 
-  /// GET would return a value of any size, and an oversized reply would end the scan. The
-  /// permission for GETRANGE is optional, so a script is the fallback.
+  /// Reads the start of a counter with GETRANGE, or with a script if the ACL denies that. GET would
+  /// return a value of any size, and an oversized reply would end the scan.
   void read_counter(const LockKey& lock, const std::string& key) {
     send({"GETRANGE", key, "0", "31"}, [this, lock, key](const redis::Reply& range) {
       if (range.kind != redis::Reply::Kind::error) return on_counter(lock, range.text);
@@ -112,21 +111,21 @@ class JobScan : public KeyScan {
     });
   }
 
-  /// A counter is also the time of the last run, in ms since the epoch.
+  /// Adds the job unless its counter, the time of its last run in ms, is older than any history.
   void on_counter(const LockKey& lock, std::string_view text) {
     const auto counter = parse_integer<std::int64_t>(text);
     if (!counter) return add(lock);
     if (*counter < started_ms_ - store::kHistoryTtl.ms()) return;
-    // The runs of a slot are in the history of its job.
+    // A slot is always read, because its runs are in the history of its job.
     add(lock, {.needs_read = store::split_slot(lock).has_value(),
                .counter = static_cast<std::uint64_t>(*counter)});
     if (*counter < started_ms_ - kClockToleranceMs) return;
-    // SCAN can miss a history that is created meanwhile.
+    // The job has run during the scan, so SCAN may have missed its new history.
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::standard));
     add_if_exists(lock, store::history_key(lock, store::HistoryKey::tagged));
   }
 
-  /// After an error the lock is added too, so that reading it either succeeds or reports the error.
+  /// Adds `lock` if `key` exists. Also adds it after an error, which the read will then report.
   void add_if_exists(const LockKey& lock, const std::string& key,
                      std::int64_t min_pttl = store::scripts::kPttlNoExpiry) {
     send({"PTTL", key}, [this, lock, min_pttl](const redis::Reply& reply) {
@@ -159,7 +158,8 @@ class JobScan : public KeyScan {
 
 using JobScans = std::list<JobScan>;
 
-/// A migrated key can be missed on both nodes, so the target is scanned again after the source.
+/// Scans all masters, and then again those that may have received keys by a migration meanwhile.
+/// Such a key can be missed on both the source and the target.
 JobScans scan_masters(const config::Config& config, client::BatchClient& client, bool finds_all,
                       Progress& progress) {
   JobScans scans = client.query<JobScan>(client::Scope::masters, config, finds_all, &progress);
@@ -247,7 +247,7 @@ void read_page(const config::Config& config, client::BatchClient& client, const 
     return by_node.at(node.endpoint.display());
   };
   for (const auto& failed : read_copies(config, client, plan, server_index, nodes, select)) {
-    // Later pages do not wait for this node again.
+    // Marks the node as failed, so that later pages do not wait for it again.
     for (JobScan& scan : scans) {
       if (scan.endpoint == failed.endpoint) scan.failure = failed.failure;
     }

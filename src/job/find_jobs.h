@@ -21,8 +21,8 @@ struct ListingResult {
   bool is_complete = true;
 };
 
-/// Calls `on_job` in the order of the names, also for jobs that turn out to have no data. A `plan`
-/// without the history finds the jobs that are held or paused, and any other plan all jobs.
+/// Calls `on_job` in the order of the names, also for jobs that turn out to have no data. With
+/// History::none, only the jobs that may be held or paused are found.
 ListingResult find_jobs(const config::Config& config, client::BatchClient& client,
                         const ReadPlan& plan, Log& log, const OnJob& on_job);
 

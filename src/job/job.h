@@ -46,14 +46,14 @@ struct Lock {
   /// In the order of the URLs.
   std::vector<Server> servers = {};
   State state = State::unknown;
-  /// The holder on the most servers, and the number of those; nullopt if no server has the key.
+  /// The holder that most servers have, or nullopt if none has the key, and how many have it.
   std::optional<store::LockStatus> holder = {};
   std::size_t agreeing = 0;
   /// The holder's occurrence ID, not sanitized; empty if it has none.
   std::string occurrence = {};
 
   bool is_taken() const { return state == State::held || state == State::split; }
-  /// Whether any server has a key that is not known to be retained after its COMMAND has ended.
+  /// Whether COMMAND may be running: some server has a key that is not marked as finished.
   bool may_have_command() const;
   /// The longest wait queue of any server; nullopt if none could be read.
   std::optional<std::int64_t> waiting() const;
@@ -106,7 +106,6 @@ struct RunHistory {
   Answer has_succeeded(Duration span) const;
 };
 
-/// The state of one occurrence.
 struct OccurrenceStatus {
   enum class State {
     not_started,
@@ -132,12 +131,12 @@ struct OccurrenceStatus {
   bool is_relevant = true;
 };
 
-/// How far a host's clock may be ahead. A run that starts earlier than this does not count for its
-/// scheduled time, and what a host has dated further in the future is ignored.
+/// How far a host's clock may be ahead. A run that ends longer than this before its scheduled time
+/// does not count for it, and stored times that are further in the future are ignored.
 inline constexpr std::int64_t kMaxEarlySeconds = 15LL * 60;
 
 /// The schedule of a job's latest run with --schedule, and what follows from it. Times are in
-/// seconds since the epoch; merge_schedule.cpp has the rules.
+/// seconds since the epoch; due_time.h has the rules.
 struct Schedule {
   /// As in store::StartDetails; not sanitized.
   std::string expression;
@@ -156,11 +155,11 @@ struct Schedule {
   bool is_due_started = false;
   /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
   std::optional<std::int64_t> next = {};
-  /// Earlier times may have belonged to another schedule or a pause, so they are not missed.
+  /// Times until this one are not reported as missed: they precede a pause or a schedule change.
   std::int64_t valid_after = 0;
 
-  /// The latest start in the occurrence record, if the history lacks it. The record is kept longer,
-  /// as a yearly job requires.
+  /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
+  /// days, so only the record has the last run of a yearly job.
   std::optional<Run> unlisted_run = {};
   /// When the last success in the record has ended.
   std::optional<std::int64_t> last_success = {};
@@ -192,8 +191,8 @@ struct Job {
   /// Whether a run could start now, as far as the locks and the pause decide that.
   Answer is_available = Answer::unknown;
 
-  /// Set if the servers without a pause are too few for a quorum. Its remaining time is the time
-  /// until it has expired on enough servers to form one.
+  /// Set if so many servers have a pause that no run can get a quorum. Its remaining time is the
+  /// time until one can.
   std::optional<store::Pause> pause = {};
   PauseSpread pause_spread = {};
   /// Only the servers that could not be read can tell whether the job is paused.
@@ -207,8 +206,8 @@ struct Job {
   /// The occurrence record of some server has a start or a schedule. The record outlives the
   /// history.
   bool has_record = false;
-  /// Some server has issued a fencing token that its history does not cover, as for a run whose
-  /// history has expired. After --forget, an empty history covers the tokens for 90 days.
+  /// Some fencing counter exceeds the last token in its history, so the job has had a run that is
+  /// not listed. This is false for 90 days after --forget, which leaves the token in the history.
   bool has_unlisted_token = false;
   /// nullopt if no run with --schedule is recorded.
   std::optional<Schedule> schedule = {};
@@ -225,8 +224,8 @@ struct Job {
   Problems history_denials = {};
   /// One for each server whose occurrence record is invalid or denied.
   Problems record_problems = {};
-  /// An invalid occurrence record or, failing that, a denied one. An ACL may omit the record of a
-  /// job that has no occurrences, so text output does not report a denial.
+  /// The one of `record_problems` to report: an invalid record, or else a denied one. Text output
+  /// omits a denial, because an ACL need not cover the record of a job without occurrences.
   std::optional<Problem> record_problem = {};
 
   const Lock& lock() const { return locks.front(); }
@@ -236,16 +235,16 @@ struct Job {
   const Run* last_ended() const;
   /// When the last success has ended, in seconds since the epoch.
   std::optional<std::int64_t> last_success() const;
-  /// For the actions that report availability. If that is unknown, sets the state of every lock to
-  /// `unknown`, because `free` or `split` would be misleading.
+  /// If `is_available` is unknown, sets the state of every lock to `unknown`, because printing
+  /// `free` or `split` would be misleading.
   void mark_undecided_locks();
   /// `locks`, then `other_slots`.
   std::vector<const Lock*> all_locks() const;
-  /// Whether the pause takes the place of the state "free" of `one`.
+  /// Whether to show `one` as "paused" instead of "free".
   bool is_only_paused(const Lock& one) const { return pause && one.state == Lock::State::free; }
   bool has_slots_option() const { return locks.size() > 1; }
   std::size_t server_count() const { return lock().servers.size(); }
-  /// Whether a quorum has no problem.
+  /// Whether a quorum of the servers could be read without any of the `problems`.
   bool is_complete() const { return has_quorum(problems, server_count()); }
 };
 

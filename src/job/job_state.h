@@ -6,16 +6,15 @@
 
 namespace redlock::job {
 
-/// The tolerance unless --overdue gives one. The shipped timer delays a start by up to 10
-/// minutes. The alert JobOverdue has the same value.
+/// The tolerance unless --overdue gives one. It exceeds the 10 minutes by which the packaged
+/// systemd timer can delay a start. The alert JobOverdue has the same value.
 inline constexpr Duration kDefaultTolerance = Duration::seconds(15LL * 60);
 
 /// Whether `job` is more than `tolerance` past its due time. A paused job and a job without a
 /// schedule are not.
 Answer is_overdue(const Job& job, Duration tolerance);
 
-/// Whether the due time of `job` has been reached, regardless of a current pause. False if it has
-/// no schedule. A pause by pattern must not hide such a job.
+/// Whether the due time of `job` has been reached, even if it is paused. False without a schedule.
 bool is_behind(const Job& job);
 
 /// A job has the first state that applies.

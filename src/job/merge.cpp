@@ -106,13 +106,13 @@ void merge_locks(const config::Config& config, Job& job, const JobCopies& copies
 template <class Predicate>
 bool has_room(const Job& job, const Predicate& is_free) {
   if (job.has_slots_option()) return std::ranges::any_of(job.locks, is_free);
-  // Without --slots their number is unknown, so no slot can be assumed to be available.
+  // Without --slots the number of slots is unknown, so any slot that is taken means no room.
   return is_free(job.lock()) && std::ranges::all_of(job.other_slots, is_free);
 }
 
 Answer availability_of(const Job& job) {
   const auto is_free = [](const Lock& lock) { return lock.state == Lock::State::free; };
-  // The best case is that the servers that have failed do not have the key.
+  // Assumes the best case, in which the servers that have failed do not have the key.
   const auto may_be_free = [](const Lock& lock) {
     const auto keys = std::ranges::count_if(lock.servers, &Lock::Server::has_key);
     return std::cmp_less(keys, blocking_count(lock.servers.size()));

@@ -32,11 +32,11 @@ struct JobCopy {
   /// Its ages refer to `history_read_at`.
   store::History history = {};
   TimePoint history_read_at = {};
-  /// Listings do not keep its occurrences.
+  /// In a listing, its `occurrences` are cleared to save memory.
   store::OccurrenceRecord record = {};
   /// The starts of the record on which the due time depends; see recent_starts().
   core::Starts starts = {};
-  /// OccurrenceStatus IDs by HistoryEntry::id.
+  /// Occurrence IDs by HistoryEntry::id.
   std::map<std::string, std::string> occurrence_ids = {};
   /// See Job::is_slot.
   bool is_slot = false;
@@ -73,13 +73,12 @@ std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig&
                                                  const Job& job, const JobCopies& copies);
 std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
 
-/// The starts of `record` that merge_schedule() needs. For a job that succeeds, these are only a
-/// few.
+/// The latest starts of `record`, for merge_schedule(): at least ten, and back to the last success.
 core::Starts recent_starts(const store::OccurrenceRecord& record);
 
 /// The occurrence of the run with this ID or token; empty if no record lists the run.
 std::string occurrence_of(const std::string& run, const JobCopies& copies);
-/// Adds the failure of the record in copies[index], if any; see Job::record_problem.
+/// If the record of copies[index] has an error, stores it in `problem`, replacing only a denial.
 void add_record_problem(std::optional<Problem>& problem, const JobCopies& copies,
                         std::size_t index);
 

@@ -37,8 +37,8 @@ core::Starts counted_starts(const JobCopies& copies, const std::string& id) {
   return starts;
 }
 
-/// The occurrence of the holder, or else the most recent one; empty if nothing has started. The
-/// order within a record depends on no clock, so only the first of each record is a candidate.
+/// The occurrence of the holder, or else the most recent one; empty if nothing has started. Only
+/// the first of each record can be the most recent, because that order depends on no clock.
 std::string current_id(const Job& job, const JobCopies& copies) {
   std::string latest;
   std::optional<Recency> latest_start;

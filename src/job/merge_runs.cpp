@@ -21,8 +21,8 @@ using store::RunState;
 
 /// Two sources agree on a time if they differ by at most this. Tokens have whole seconds.
 constexpr Duration kAgreement = Duration::seconds(2);
-/// A start time is shown by the clock of the run's host, unless that differs from the merged time
-/// by more seconds than this. The limits are asymmetric because servers may record a run late.
+/// Run::started is the time in the run's token, unless that is more than this many seconds ahead of
+/// or behind the merged time. More is allowed behind, because servers may record a run late.
 constexpr std::int64_t kMaxAhead = 5;
 constexpr std::int64_t kMaxBehind = 60;
 constexpr std::int64_t kDay = 86'400;
@@ -64,7 +64,7 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
   for (const JobCopy* copy : copies) {
     for (const store::HistoryEntry& entry : copy->history.runs) {
       RunEntries& run = runs[entry.id];
-      // Some servers may have missed the end, or a --break.
+      // Prefers an entry with the end or a --break, which some servers may have missed.
       const bool adds_result = entry.took || entry.state == RunState::broken;
       const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
       if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
@@ -85,8 +85,8 @@ std::ptrdiff_t count_agreeing(const RunEntries& run, Duration age) {
   return std::ranges::count_if(run.start_ages, [age](Duration other) { return agree(age, other); });
 }
 
-/// The time since the start of a run: the largest that two sources agree on, because any number of
-/// servers may have recorded it late. nullopt if no two agree.
+/// The time since the start of a run: the largest that two sources (servers, or the host) agree on,
+/// because a late record makes it too small. nullopt if no two agree.
 std::optional<Duration> agreed_start_age(const RunEntries& run, Duration by_host) {
   std::optional<Duration> agreed;
   for (const Duration age : run.start_ages) {
@@ -110,7 +110,7 @@ bool holds_a_lock(const Job& job, const std::string& run) {
                              [&run](const Lock* lock) { return lock->is_running(run); });
 }
 
-/// `min_servers` is the least number of `copies` that have granted the lock to a run.
+/// Adds the runs that the histories list. A real run is on at least `min_servers` of the `copies`.
 void add_recorded_runs(RunHistory& history, const Job& job, const Histories& copies,
                        std::size_t min_servers, const Now& now) {
   const auto full = static_cast<std::size_t>(
@@ -123,18 +123,17 @@ void add_recorded_runs(RunHistory& history, const Job& job, const Histories& cop
       entry.state = holds_a_lock(job, id) ? RunState::running : RunState::unknown;
     const Duration took = entry.took.value_or(Duration());
     const Duration by_host = age_of(entry.origin.since, now);
-    // Each run is recorded on a quorum. If every quorum includes a history that is near its size
-    // limit and lacks the run, the run was trimmed from one of them. It is then older than the
-    // listed runs, even if a server has recorded it late. The exception is a run whose host's clock
-    // confirms its time, which shows that those histories are out of date.
+    // Skips a run that is missing from a full history in every quorum. A quorum has recorded it, so
+    // it was trimmed, and is older than the listed runs even if a server has recorded it late. But
+    // if its host's clock confirms its time, those histories are out of date, and it is kept.
     const std::size_t lacking = full - run.in_full_histories;
     if (lacking >= blocking_count(job.server_count()) && count_agreeing(run, by_host) == 0)
       continue;
     std::optional<Duration> age = agreed_start_age(run, by_host);
-    // One server that no other contradicts is more reliable than two wall clocks.
+    // Uses the age of a single server that no other contradicts, rather than two wall clocks.
     if (!age && run.start_ages.size() == 1 && lacking == 0) age = run.start_ages.front();
     if (!age) {
-      // The oldest time cannot make a job look healthier than it is.
+      // The sources disagree, so this uses the oldest time, which cannot make the job look healthy.
       age = std::max(std::ranges::max(run.start_ages), by_host);
       if (entry.state == RunState::success)
         keep_latest(history.unconfirmed_success_age, std::ranges::min(run.start_ages) - took);
@@ -176,7 +175,8 @@ bool add_unlisted_holders(RunHistory& history, const Job& job, std::size_t min_s
   return added;
 }
 
-/// Infers an unrecorded run from a higher fencing token, which is also a timestamp.
+/// Adds an `unrecorded` run if the counters exceed every fencing token in the histories. A fencing
+/// token is a time in ms since the epoch, so the counter also tells when that run has started.
 void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::size_t min_servers,
                         std::size_t servers, const Now& now) {
   std::uint64_t recorded = 0;
@@ -184,12 +184,12 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
   for (const JobCopy* copy : copies) {
     if (copy->history.fence > 0) ++recording;
     recorded = std::max(recorded, copy->history.fence);
-    // A history that was lost and recreated has no fencing token to compare.
+    // Gives up on a history that was lost and recreated, because it has no token to compare.
     if (!copy->history.runs.empty() && copy->history.fence == 0) return;
   }
-  // A run raises the counters to the largest value in its quorum, which may be the time of another
-  // run's failed attempt. Only one server has recorded that value. So unless all histories are
-  // available, a counter indicates another run only if it is well after the last start.
+  // If a history is missing, a counter must also be more than kMaxAhead after the last start. A run
+  // raises all counters to the largest in its quorum. That may be the token of a contender that has
+  // failed, which only one server has recorded, possibly the missing one.
   if (recording < servers) {
     for (const Run& run : runs) {
       // Run::started alone is not enough: it can come from a clock that is kMaxBehind slow.
@@ -213,8 +213,8 @@ void add_run_of_counter(std::vector<Run>& runs, const Histories& copies, std::si
                  now);
 }
 
-/// One entry of a success is enough, because its time has been checked against the other sources.
-/// After that entry is trimmed, a server keeps only an age, which a quorum must confirm.
+/// Sets the age of the last success. One server that lists it is enough, because its time has been
+/// checked. Once it is trimmed, the servers keep only its age, which a quorum must confirm.
 void set_last_success(RunHistory& history, const Histories& copies, std::size_t servers,
                       const Now& now) {
   std::optional<Duration> listed;
@@ -252,7 +252,7 @@ void set_last_failure(RunHistory& history, const Histories& copies, const Now& n
   if (!failures.empty()) history.last_failure = std::ranges::max(failures, {}, &Run::started);
 }
 
-/// Removes the runs that ended first, so that a long run outlasts the short ones that it overlaps.
+/// Trims `runs` to the size of a history by their end, so that a long run is not the first to go.
 void limit_runs(std::vector<Run>& runs) {
   const auto rank = [](const Run& run) { return std::pair(!run.is_running(), run.age); };
   while (runs.size() > store::kMaxHistoryEntries) {
@@ -282,7 +282,7 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   const std::size_t min_servers = min_confirming(copies.size(), copies.size() - readable.size());
   RunHistory history{.is_complete = readable.size() >= core::quorum_of(copies.size())};
   add_recorded_runs(history, job, readable, min_servers, now);
-  // An unlisted holder explains a counter that exceeds the recorded fencing tokens.
+  // If a holder is not listed, the higher fencing counter is its own and not that of another run.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
   std::ranges::sort(history.runs, {}, start_age);

@@ -11,7 +11,7 @@ namespace {
 
 /// How many starts are searched for alternating schedules.
 constexpr std::size_t kComparedStarts = 10;
-/// An `unrecorded` run is dated by its fencing token, which is this close to the time of its start.
+/// An `unrecorded` run within this many seconds of a start in the record is taken to be that start.
 constexpr Time kSameRun = 5;
 
 Event event_of(const core::Start& start, const Job& job) {
@@ -19,13 +19,13 @@ Event event_of(const core::Start& start, const Job& job) {
   if (const Run* const listed = job.history.find(start.run)) {
     event.run = *listed;
     event.is_listed = true;
-    // The end is written to both, but a hash slot migration can separate them.
+    // The history can lack a success that the record has, after a hash slot migration.
     if (start.state == core::Start::State::succeeded) event.run->state = store::RunState::success;
   } else {
     event.run = Run{store::entry_of(start)};
     const Time since = std::min(event.run->origin.since, kUnknownTime / 2);
     event.run->started = since - event.details.clock_offset.value_or(0);
-    // A run that holds the lock is always listed.
+    // The run has died, because the history would list it if it held the lock.
     if (event.run->is_running()) event.run->state = store::RunState::unknown;
   }
   event.time = event.run->started;
@@ -54,7 +54,8 @@ Events collect_events(const Job& job, const JobCopies& copies) {
   return events;
 }
 
-/// Sets `alternative` and `valid_after`.
+/// If the schedule has changed recently, sets `valid_after` to the first run since the change. If
+/// it has changed back (A, B, A), also sets `alternative` to B.
 void compare_schedules(Schedule& schedule, const Events& events, ScheduledTimes& times) {
   const Event* first = nullptr;
   const Event* other = nullptr;
@@ -121,7 +122,7 @@ core::Starts recent_starts(const store::OccurrenceRecord& record) {
       starts.push_back(start);
     }
   }
-  // A mark has the schedule if only version 1.0.0 has started the job.
+  // Starts by version 1.0.0 store no schedule, but are still needed if a mark has it.
   const bool has_mark = record.marks.schedule || record.marks.paused;
   return has_schedule || has_mark ? starts : core::Starts();
 }

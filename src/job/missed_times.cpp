@@ -42,7 +42,7 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
     if (run.is_success()) after = std::max(after, job.now - run.age.ms() / 1000);
     add_gap(gaps, times.value(), after, until);
     until = times.value().last_until(run.started + schedule::kLookAheadSeconds) - 1;
-    // Runs may be missing before one that has no entry.
+    // Stops at an unrecorded run, because others before it may be unrecorded too.
     if (run.state == store::RunState::unrecorded) break;
   }
   return gaps;

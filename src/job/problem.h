@@ -36,14 +36,13 @@ Problems problems_of(const std::list<Handler>& handlers) {
   return problems;
 }
 
-/// Adds the `problems` that are not `known` yet, up to a limit for each server, because one cause
-/// can affect every job.
+/// Adds the `problems` that are not `known`; at most 20 per server, as every job may have one.
 void add_new_problems(Problems& known, const Problems& problems);
 
-/// The smallest number of `servers` without which the others are not a quorum.
+/// How many of the `servers` it takes to prevent a quorum: 2 of 3, or 3 of 5.
 std::size_t blocking_count(std::size_t servers);
-/// How many of the other servers must have something that a quorum has stored, if `unread` of the
-/// `servers` could not be read; at least 1. For example, 2 if one of five is unread.
+/// A quorum of the `servers` minus those that are `unread`, and at least 1. Whatever a quorum has
+/// stored is on at least this many of the servers that could be read.
 std::size_t min_confirming(std::size_t servers, std::size_t unread);
 /// Whether a quorum of the `servers` has no problem.
 bool has_quorum(const Problems& problems, std::size_t servers);
@@ -52,8 +51,8 @@ bool has_quorum(const Problems& problems, std::size_t servers);
 /// `blocking` servers are misconfigured, 77 if that many deny access, and otherwise 69, because a
 /// retry may succeed. `blocking` is normally the blocking_count().
 int exit_status(const Problems& problems, std::size_t blocking);
-/// The same for an action that needs all `servers`. If a quorum is left, a run would not fail, and
-/// the cause that all `problems` share decides.
+/// For an action that needs all `servers`: logs `problems` as errors, and returns 0 if there are
+/// none. Otherwise returns the exit_status(), for which a minority suffices if all have one cause.
 int require_all_servers(const Problems& problems, std::size_t servers, Log& log);
 
 /// Logs `problems`, as warnings if the action has `succeeded` in spite of them and otherwise as

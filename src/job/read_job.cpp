@@ -55,7 +55,8 @@ bool is_consistent(const JobCopy& copy) {
       copy.locks, [&copy](const auto& lock) { return lock.second.fence <= copy.history.fence; });
 }
 
-/// A listing reads many records, so it keeps only the latest run and those that it can show.
+/// Fills `occurrence_ids`. Without `keeps_all`, to save the memory of a listing, it has only the
+/// latest run and those that are in the history or hold a lock.
 void index_occurrences(JobCopy& copy, const store::OccurrenceRecord& record, bool keeps_all) {
   for (const store::StoredOccurrence& occurrence : record.occurrences) {
     for (const core::Start& start : occurrence.starts) {
@@ -81,8 +82,8 @@ class JobReader : public client::Pipeline {
   enum class Step { records, locks, recheck, done };
   using OnHistory = std::function<void(store::History)>;
 
-  /// Redirects reorder the commands of a batch, so a step starts only when the previous one has
-  /// ended.
+  /// Starts the next step when the previous one has no commands left. Steps cannot share a batch,
+  /// because redirects reorder its commands.
   void finish_batch() override {
     if (has_commands()) return;
     switch (next_step_) {
@@ -106,11 +107,11 @@ class JobReader : public client::Pipeline {
 
   void read_records(JobCopy& copy) {
     if (plan_.history == ReadPlan::History::none) {
-      // Without a history, the order does not matter.
+      // Reads the lock first, because there is no history that would have to agree with it.
       read_lock(copy, copy.key, 0, [this, &copy] {
         store::LockStatus& lock = copy.locks[0];
         if (store::parse_holder(lock.holder)) return read_occurrences(copy, false);
-        // Without a prefix every key matches, so one without an expiry needs a token to be a lock.
+        // Without a prefix this may be any key. With neither a token nor an expiry, it is no lock.
         if (config_.lock.prefix.empty() && lock.remaining.is_infinite()) lock.exists = false;
       });
     } else {
@@ -120,7 +121,7 @@ class JobReader : public client::Pipeline {
     read_pause(copy, copy.key);
   }
 
-  /// The runs of NAME#N are in the history of NAME, unless it has one of its own.
+  /// Reads the history. If NAME#N has no runs, uses those of slot N in the history of NAME.
   void read_runs(JobCopy& copy, const OnHistory& on_history) {
     read_history(copy, copy.key, [this, &copy, on_history](store::History own) {
       copy.history_read_at = os::boot_now();
@@ -130,7 +131,7 @@ class JobReader : public client::Pipeline {
         store::History history = own;
         history.is_full = all.is_full;
         copy.is_slot = has_slot_runs(all);
-        // The history of a forgotten job has no runs, and its token covers all slots.
+        // The history of NAME has the slot's last fencing token, even if --forget has emptied it.
         if (copy.is_slot || all.runs.empty()) history.fence = std::max(own.fence, all.fence);
         // `success_age` is not copied, because it may be that of another slot.
         for (const store::HistoryEntry& run : all.runs) {
@@ -147,7 +148,7 @@ class JobReader : public client::Pipeline {
     for (const store::HistoryKey which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
       send(store::history_command(key, which), [=, this, &copy](const redis::Reply& reply) {
         const bool denied = redis::is_key_denied(reply.text);
-        // Without permission for one of the other keys, runs cannot have written it either.
+        // A denial counts only for the main key. Runs cannot have written the others either.
         const bool is_primary = which == store::HistoryKey::standard && key == copy.key;
         if (const std::optional<store::History> history = store::parse_history(reply)) {
           merged->merge(*history);
@@ -172,7 +173,7 @@ class JobReader : public client::Pipeline {
       index_occurrences(copy, record, !is_listing_);
       if (plan_.history != ReadPlan::History::none) copy.starts = recent_starts(record);
       if (is_listing_) record.occurrences = std::vector<store::StoredOccurrence>();
-      // A run that has started after step 2 would appear to have died.
+      // Drops runs that have started since the locks were read; they would appear to have died.
       for (store::StoredOccurrence& occurrence : record.occurrences) {
         std::erase_if(occurrence.starts, [&](const core::Start& start) {
           return is_recheck && start.state == core::Start::State::running &&
@@ -201,7 +202,7 @@ class JobReader : public client::Pipeline {
       std::vector<store::StoredOccurrence>& known = copy.record.occurrences;
       const auto recent = std::ranges::find(known, id, &store::StoredOccurrence::id);
       if (recent == known.end()) return known.push_back(*archived);
-      // A start without a result may have been added since the record and the lock were read.
+      // Omits the running starts. They may be newer than the lock that was read, and look dead.
       core::Starts ended = archived->starts;
       std::erase_if(ended,
                     [](const auto& start) { return start.state == core::Start::State::running; });
@@ -228,9 +229,9 @@ class JobReader : public client::Pipeline {
     for (const store::HistoryEntry& run : copy.history.runs) {
       if (!run.took && !copy.is_slot) slots.insert(run.slot);
     }
-    // A long run may have been dropped from the history, and older versions do not write one.
-    // After an error the result is unknown anyway. A server that requires a password would close
-    // the connection on this large request, which would hide that cause.
+    // Searches for more slots: the history may have dropped a long run, and older versions write
+    // none. After an error it does not, because the result is unknown anyway, and a server that
+    // wants a password would hide that cause by closing the connection on this large request.
     if (!is_listing_ && !copy.lock_failure) find_slots(copy);
     for (const std::uint32_t slot : slots)
       read_lock(copy, key_of_slot(config_, copy.key, slot), slot);
@@ -259,8 +260,8 @@ class JobReader : public client::Pipeline {
     });
   }
 
-  /// Runs choose a slot at random and do not store the number of slots, but every slot that was
-  /// ever used has a counter.
+  /// Reads every slot that has a fencing counter, which means that it was ever used. There is no
+  /// shortcut, because runs choose a slot at random and do not store the number of slots.
   void find_slots(JobCopy& copy) {
     std::vector<std::string> counters;
     for (std::uint32_t slot = 1; slot <= store::kMaxSlots; ++slot)
@@ -271,7 +272,7 @@ class JobReader : public client::Pipeline {
         read_possible_slot(copy, key_of_slot(config_, copy.key, slot));
       }
       if (reply.kind == redis::Reply::Kind::array) return;
-      // These errors also prevent runs with slots, unless the history shows otherwise.
+      // A rejected script is no failure: runs with slots are rejected too, unless some are listed.
       const bool rejected = redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
                             redis::is_script_rejected(reply.text);
       if (redis::needs_fewer_keys(reply) || (rejected && has_slot_runs(copy.history)))
@@ -308,7 +309,7 @@ class JobReader : public client::Pipeline {
   void recheck(JobCopy& copy) {
     if (copy.lock_failure || is_consistent(copy)) return;
     read_runs(copy, [&copy](store::History history) {
-      // A run that has started after step 2 would appear to have died.
+      // Drops runs that have started since the locks were read; they would appear to have died.
       std::erase_if(history.runs, [&copy](const store::HistoryEntry& run) {
         return !run.took && !holds_lock(copy, run.id) && !has_run(copy.history, run.id);
       });

@@ -45,7 +45,6 @@ std::vector<client::ServerResult> read_copies(const config::Config& config,
                                               const std::vector<redis::Endpoint>& nodes,
                                               const SelectCopies& select);
 
-/// The clocks of this host.
 Now current_time();
 
 }  // namespace redlock::job

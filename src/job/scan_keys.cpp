@@ -38,7 +38,7 @@ void ScanCount::on_scan(Duration elapsed) {
   on_reply(elapsed);
   costs_.push_back(std::max((elapsed - round_trip_) / count_, Duration::nanoseconds(1)));
   if (costs_.size() > kSamples) costs_.pop_front();
-  // If round trips are short, longer calls would save little time.
+  // A call may block the server for four round trips; longer calls would save little time.
   const Duration budget =
       std::clamp(round_trip_ * 4, Duration::milliseconds(2), Duration::milliseconds(8));
   // Network jitter and other clients only add time, so the minimum is the best estimate.
@@ -128,11 +128,11 @@ void KeyScan::check_hash_slots(const redis::Reply& reply) {
                   missing, kHashSlots));
 }
 
-/// In this order, a migration that ends between the two commands is still detected.
+/// Reads CLUSTER NODES, then CLUSTER SLOTS. A migration that ends in between shows in the latter.
 void KeyScan::check_migrations() {
   send({"CLUSTER", "NODES"}, [this](const redis::Reply& reply) {
     nodes_after_ = reply;
-    // The ACL that released versions documented omits this command, and must keep working.
+    // A denial is only a warning, because the ACL that earlier versions documented omits this.
     if (redis::is_denied_by_acl(reply.text)) {
       warning = redis::failed(
           "CLUSTER NODES is denied, so keys that are migrating to a new, empty "
@@ -163,8 +163,8 @@ void KeyScan::abort(redis::Failure reason) {
   finished_ = true;
 }
 
-/// SCAN is sent alone, so that it can be timed. Also, KeyDB does not reply to commands after it
-/// until it receives more data.
+/// Handles the collected keys, or else sends the next SCAN. That is alone in its batch so that it
+/// can be timed, and because KeyDB delays the replies to later commands until it gets more data.
 void KeyScan::finish_batch() {
   if (finished_ || keys_.size() >= kMinKeysPerBatch) {
     for (const std::string& key : std::exchange(keys_, {})) on_key(key);

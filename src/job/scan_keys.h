@@ -68,8 +68,8 @@ class KeyScan : public client::Pipeline {
   std::optional<redis::Failure> warning;
 
  protected:
-  /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. `in_cluster` is set if the
-  /// other masters of a cluster are scanned too.
+  /// `pattern` has the syntax of SCAN MATCH. `option` is for messages. If `url` is a cluster, the
+  /// caller must scan its other masters too.
   KeyScan(std::string pattern, const char* option, const redis::Url& url, Progress& progress);
 
   /// May be called repeatedly for a key, and may send commands. Not called for the scratch keys of
@@ -96,7 +96,7 @@ class KeyScan : public client::Pipeline {
   std::optional<std::size_t> max_scans_;
   bool finished_ = false;
   std::string cursor_ = "0";
-  /// A repeated cursor means an endless scan.
+  /// The cursors so far. If one repeats, the scan would never end.
   std::set<std::string> cursors_;
   /// Keys that have not been passed to on_key() yet.
   std::vector<std::string> keys_;

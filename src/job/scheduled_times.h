@@ -11,12 +11,13 @@
 
 namespace redlock::job {
 
+/// In seconds since the epoch.
 using Time = std::int64_t;
 inline constexpr Time kUnknownTime = std::numeric_limits<Time>::max();
 
-/// A start, or the mark of a run that was refused.
+/// A start, or the mark of a run with --schedule that did not get the lock.
 struct Event {
-  /// By the history or else by the host's clock, corrected by its offset if that is known.
+  /// When it happened: by the history, or else by the host's clock minus any known offset.
   Time time = 0;
   store::StartDetails details = {};
   /// Not set for a mark. The state and the duration are those of the history, if it lists the run.
@@ -36,11 +37,11 @@ inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
   return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
 }
 
-/// The times of the current schedule. Those that runs have stored take precedence: they are
-/// cheaper, and do not require this host to have the time zone.
+/// Finds the times of the current schedule. It prefers those that runs have stored, which is faster
+/// than computing them and works even if this host lacks the time zone.
 class ScheduledTimes {
  public:
-  /// Both must outlive this object.
+  /// `current` and `events` must outlive this object.
   ScheduledTimes(const store::StartDetails& current, const Events& events)
       : current_(current), events_(events) {}
 
@@ -60,8 +61,8 @@ class ScheduledTimes {
                                   : time;
   }
 
-  /// Whether a run with `other` belongs to this schedule. A zone can have several names, and the
-  /// times of some schedules are the same in most zones.
+  /// Whether a run with `other` belongs to this schedule. With a different zone name it does if its
+  /// stored times fit, because zones have aliases, and hourly times are the same in most zones.
   bool includes(const store::StartDetails& other) {
     if (is_identical(other)) return true;
     return has_same_times(other.schedule) && timetable() != nullptr &&
