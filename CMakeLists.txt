@@ -144,9 +144,9 @@ target_compile_definitions(rr_cli PRIVATE RR_VERSION="${version}")
 
 add_executable(redlock-run src/main.cpp)
 target_link_libraries(redlock-run PRIVATE rr_cli rr_run rr_admin rr_check rr_hardening)
-set_source_files_properties(src/base/linkage.cpp PROPERTIES COMPILE_DEFINITIONS RR_STATIC_LIBC=${static_libc})
+set_source_files_properties(src/base/static_build.cpp PROPERTIES COMPILE_DEFINITIONS RR_STATIC_LIBC=${static_libc})
 if(static_libc)
-  # src/base/linkage.h explains the linker's warnings.
+  # src/base/static_build.h explains the linker's warnings.
   check_linker_flag(CXX -static-pie RR_HAVE_STATIC_PIE)
   # An earlier dynamic configuration caches this, and its -pie would override -static-pie.
   unset(CMAKE_CXX_LINK_PIE_SUPPORTED CACHE)

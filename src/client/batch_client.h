@@ -14,7 +14,7 @@
 #include "os/event_loop.h"
 #include "os/signals.h"
 #include "redis/cluster_routing.h"
-#include "redis/lookups.h"
+#include "redis/dns_and_password_lookups.h"
 #include "redis/query.h"
 #include "redis/server_config.h"
 #include "redis/tls.h"

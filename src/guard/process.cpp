@@ -95,7 +95,7 @@ class Process : private EnforcerListener {
 };
 
 void Process::run(const ExecArguments& command) {
-  // The runner detects and reports a failure of this call: see Handle::adopts_orphans().
+  // The runner detects and reports a failure of this call: see Controller::adopts_orphans().
   static_cast<void>(::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0));
   // The guard of a joined run keeps kJoinedName, so that the outer run waits for it.
   if (!spec_.joined) ::prctl(PR_SET_NAME, kProcessName);
@@ -131,7 +131,8 @@ bool Process::open_descriptors() {
   return sigchld_fd_ && timer_;
 }
 
-/// Waits for Handle::allow_start() and returns COMMAND's process group. Exits if the runner dies.
+/// Waits for Controller::allow_start() and returns COMMAND's process group. Exits if the runner
+/// dies.
 pid_t Process::wait_for_start() {
   for (;;) {
     Request message;

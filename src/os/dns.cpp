@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "base/files.h"
-#include "base/linkage.h"
+#include "base/static_build.h"
 #include "base/text.h"
 #include "os/child_process.h"
 

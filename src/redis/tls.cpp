@@ -19,8 +19,8 @@
 #include <utility>
 
 #include "base/files.h"
-#include "base/linkage.h"
 #include "base/printable.h"
+#include "base/static_build.h"
 #include "base/text.h"
 #include "redis/endpoint.h"
 

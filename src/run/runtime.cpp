@@ -431,7 +431,7 @@ void Runtime::spawn(const core::Spawn& effect) {
   record_foreign_children();
   // A guard remains from the previous attempt if that was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());
-  guard_ = std::make_unique<guard::Handle>(guard_spec_);
+  guard_ = std::make_unique<guard::Controller>(guard_spec_);
   if (const int error = guard_->start(command, effect.deadlines, latest_start); error != 0) {
     guard_.reset();
     return feed(core::StartFailed{error});

@@ -18,13 +18,13 @@
 #include "client/lease_client.h"
 #include "config/config.h"
 #include "core/run.h"
+#include "guard/controller.h"
 #include "guard/environment.h"
-#include "guard/handle.h"
 #include "os/event_loop.h"
 #include "os/process_tree.h"
 #include "os/signals.h"
 #include "os/terminal.h"
-#include "redis/lookups.h"
+#include "redis/dns_and_password_lookups.h"
 #include "report/incidents.h"
 #include "report/result_file.h"
 #include "report/run_logger.h"
@@ -115,7 +115,7 @@ class Runtime {
   Token token_;
   core::Attempt token_attempt_;
   const guard::Spec guard_spec_;
-  std::unique_ptr<guard::Handle> guard_;
+  std::unique_ptr<guard::Controller> guard_;
   /// The runner was continued after a suspension, and the core has not been notified yet.
   bool resumed_ = false;
   TimePoint check_quota_at_ = TimePoint::never();

@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <string>
 
-#include "base/linkage.h"
+#include "base/static_build.h"
 #include "support/certificates.h"
 #include "support/lock_run.h"
 

@@ -16,11 +16,11 @@
 
 namespace redlock::guard {
 
-class Handle : private EnforcerListener {
+class Controller : private EnforcerListener {
  public:
   /// `spec` must outlive this object.
-  explicit Handle(const Spec& spec) : spec_(spec) {}
-  ~Handle() override;
+  explicit Controller(const Spec& spec) : spec_(spec) {}
+  ~Controller() override;
 
   /// Forks the guard, which starts COMMAND unless `latest_start` has passed by then. Call it once,
   /// before any other function. Returns 0, or an errno; the object can then only be destroyed.

@@ -1,4 +1,4 @@
-#include "guard/handle.h"
+#include "guard/controller.h"
 
 #include <poll.h>
 #include <sys/mman.h>
@@ -34,15 +34,15 @@ std::vector<pid_t> used_entries(std::span<const pid_t> pids) {
 
 }  // namespace
 
-Handle::~Handle() {
+Controller::~Controller() {
   link_.reset();
   // This does not block for long: a finished guard has exited or is about to.
   if (finished_) reap();
   if (page_ != nullptr) ::munmap(page_, sizeof(SharedPage));
 }
 
-int Handle::start(const ExecArguments& command, const core::Deadlines& deadlines,
-                  TimePoint latest_start) {
+int Controller::start(const ExecArguments& command, const core::Deadlines& deadlines,
+                      TimePoint latest_start) {
   int ends[2];
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) return errno;
   link_.reset(ends[0]);
@@ -72,7 +72,7 @@ int Handle::start(const ExecArguments& command, const core::Deadlines& deadlines
 }
 
 /// Sends the message that the guard waits for. Returns 0 or an errno.
-int Handle::allow_start() {
+int Controller::allow_start() {
   // Created in the runner, in parallel with the guard's initialization.
   if (spec_.own_group) group_leader_ = os::create_leaderless_group();
   if (group_leader_ < 0) {
@@ -89,11 +89,11 @@ int Handle::allow_start() {
   return 0;
 }
 
-std::vector<pid_t> Handle::children() const {
+std::vector<pid_t> Controller::children() const {
   return group_leader_ > 0 ? std::vector<pid_t>{pid_, group_leader_} : std::vector<pid_t>{pid_};
 }
 
-std::vector<core::RunInput> Handle::read() {
+std::vector<core::RunInput> Controller::read() {
   std::vector<core::RunInput> inputs;
   // EOF alone is not sufficient: a COMMAND that is blocked in exec keeps the socket open.
   const bool died = !reaped_ && ::waitpid(pid_, nullptr, WNOHANG) == pid_;
@@ -117,22 +117,22 @@ std::vector<core::RunInput> Handle::read() {
   return inputs;
 }
 
-void Handle::handle_death(std::vector<core::RunInput>& inputs) {
+void Controller::handle_death(std::vector<core::RunInput>& inputs) {
   // Reap it now, so that it is not counted as a leftover process.
   reap();
   if (!std::exchange(finished_, true)) inputs.emplace_back(core::GuardDied{});
 }
 
-void Handle::reap() {
+void Controller::reap() {
   if (!std::exchange(reaped_, true)) ::waitpid(pid_, nullptr, 0);
   reap_group_leader();
 }
 
-void Handle::reap_group_leader() {
+void Controller::reap_group_leader() {
   if (group_leader_ > 0) ::waitpid(std::exchange(group_leader_, 0), nullptr, 0);
 }
 
-void Handle::handle_message(const Event& message, std::vector<core::RunInput>& inputs) {
+void Controller::handle_message(const Event& message, std::vector<core::RunInput>& inputs) {
   // Any message implies that COMMAND has joined its process group or never will.
   reap_group_leader();
   switch (message.type) {
@@ -196,7 +196,7 @@ void Handle::handle_message(const Event& message, std::vector<core::RunInput>& i
   }
 }
 
-pid_t Handle::command_at(int signal) {
+pid_t Controller::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
   // The guard may not have reported the pid yet.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
@@ -213,7 +213,7 @@ pid_t Handle::command_at(int signal) {
 }
 
 /// The set of signals that preceded COMMAND is final only once it has started.
-void Handle::resend_missed_signals() {
+void Controller::resend_missed_signals() {
   constexpr std::uint64_t kSuspend = std::uint64_t{1} << SIGTSTP;
   // check_exec() may have undone a ^Z. A duplicate is harmless, because SIGCONT discards a pending
   // SIGTSTP.
@@ -224,7 +224,7 @@ void Handle::resend_missed_signals() {
   }
 }
 
-void Handle::send(const Request& message) {
+void Controller::send(const Request& message) {
   if (!link_) return;
   // This fails if the guard is dead, which read() detects, or if the socket buffer is full, in
   // which case the deadlines still apply.
@@ -232,7 +232,7 @@ void Handle::send(const Request& message) {
 }
 
 /// Counting a large tree is slow, so it is limited to 1% of the elapsed time.
-void Handle::count_tree(TimePoint now) {
+void Controller::count_tree(TimePoint now) {
   constexpr std::int64_t kIntervalFactor = 100;
   if (now < count_at_) return;
   tree_size_ = os::count_descendants(pid_);
@@ -240,7 +240,7 @@ void Handle::count_tree(TimePoint now) {
   count_at_ = now + std::max(elapsed * kIntervalFactor, kMinCountInterval);
 }
 
-void Handle::publish(const core::Publish& request, TimePoint now) {
+void Controller::publish(const core::Publish& request, TimePoint now) {
   if (page_->stop_deadline_passed.load() || now.ns() >= page_->kill_at.load()) return;
   count_tree(now);
   const Duration lead_time = core::kill_lead_time_for(tree_size_, spec_.kill_margin);
@@ -252,24 +252,24 @@ void Handle::publish(const core::Publish& request, TimePoint now) {
   if (request.urgent) send({.type = Request::Type::wake});
 }
 
-void Handle::stop(const core::StopTree& request) {
+void Controller::stop(const core::StopTree& request) {
   send({.type = Request::Type::stop, .number = request.signal ? 1 : 0, .time = request.kill.ns()});
 }
 
-void Handle::forward(const core::Forward& request) {
+void Controller::forward(const core::Forward& request) {
   // Cancel a pending start instead of starting COMMAND only to terminate it.
   if (command_ == 0 && request.to != core::Recipient::main) page_->latest_start = 0;
   send({.type = Request::Type::signal, .number = request.signal, .to = request.to});
 }
 
-bool Handle::alive() const {
+bool Controller::alive() const {
   if (!link_) return false;
   // An exiting process closes its descriptors before its children are reparented.
   pollfd link{link_.get(), 0, 0};
   return ::poll(&link, 1, 0) == 0 && os::process_stat(pid_).alive();
 }
 
-void Handle::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
+void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
   // Do not use COMMAND's pid: the guard may have reaped it, so the pid and process group may have
   // been reused. The pids of the runner's own children cannot be.
   EnforcerListener& listener = *this;
@@ -281,7 +281,7 @@ void Handle::take_over(TimePoint now, const os::ForeignChildren& foreign_childre
 }
 
 /// Resumes COMMAND if a ^Z stopped it between vfork and exec, which blocks the guard.
-void Handle::check_exec(TimePoint now) {
+void Controller::check_exec(TimePoint now) {
   check_exec_at_ = command_ != 0 || finished_ ? TimePoint::never() : now + kExecCheckInterval;
   if (check_exec_at_.is_never()) return;
   // An unread message may report that COMMAND has started; a stop after that must not be undone.
@@ -296,19 +296,19 @@ void Handle::check_exec(TimePoint now) {
   }
 }
 
-std::vector<core::RunInput> Handle::tick(TimePoint now) {
+std::vector<core::RunInput> Controller::tick(TimePoint now) {
   if (check_exec_at_ <= now) check_exec(now);
   if (enforcer_) enforcer_->tick(now, {});
   return std::exchange(events_, {});
 }
 
-TimePoint Handle::wakeup() const {
+TimePoint Controller::wakeup() const {
   const bool killing = enforcer_ && !enforcer_->finished();
   const TimePoint exec_check = command_ != 0 || finished_ ? TimePoint::never() : check_exec_at_;
   return std::min(exec_check, killing ? enforcer_->wakeup({}) : TimePoint::never());
 }
 
-void Handle::on_unkillable(const Pids& pids) {
+void Controller::on_unkillable(const Pids& pids) {
   survivors_ = used_entries(pids.list);
   events_.emplace_back(core::Unkillable{});
 }

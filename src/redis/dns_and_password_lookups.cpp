@@ -1,4 +1,4 @@
-#include "redis/lookups.h"
+#include "redis/dns_and_password_lookups.h"
 
 #include <fcntl.h>
 #include <fmt/format.h>

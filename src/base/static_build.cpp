@@ -1,4 +1,4 @@
-#include "base/linkage.h"
+#include "base/static_build.h"
 
 namespace redlock {
 
