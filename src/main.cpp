@@ -30,8 +30,6 @@
 #include "guard/environment.h"
 #include "guard/nesting.h"
 #include "inspect/actions.h"
-#include "inspect/report_break.h"
-#include "inspect/report_once.h"
 #include "os/cgroup.h"
 #include "os/descriptors.h"
 #include "os/own_cgroup.h"
@@ -39,6 +37,8 @@
 #include "report/report_files.h"
 #include "report/server_warnings.h"
 #include "run/preflight.h"
+#include "run/report_break.h"
+#include "run/report_once.h"
 #include "run/runtime.h"
 
 namespace redlock {
@@ -154,8 +154,8 @@ report::RunResult run_command(const config::Config& config, const run::ProcessCo
 void report_incidents(const config::Config& config, const run::ProcessContext& context,
                       report::Incidents& incidents, Log& log) {
   try {
-    inspect::report_break(config, incidents, context.tls, context.signals, log);
-    inspect::report_once(config, incidents, context.tls, context.signals, log);
+    run::report_break(config, incidents, context.tls, context.signals, log);
+    run::report_once(config, incidents, context.tls, context.signals, log);
   } catch (const std::exception& error) {
     report_exception(error, log);
   }

@@ -1,5 +1,5 @@
 // Finds the incidents that a run has to report although its result is routine, such as a dropped
-// occurrence. Other runs observe them too, so they are logged through inspect/report_once.h.
+// occurrence. Other runs observe them too, so they are logged through run/report_once.h.
 #pragma once
 
 #include <cstdint>

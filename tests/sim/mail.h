@@ -1,5 +1,5 @@
 // The errors that runs print with -q, for which cron would send mail. The decisions are those of
-// the core; this file combines them like src/report and src/inspect/report_once.cpp.
+// the core; this file combines them like src/report and src/run/report_once.cpp.
 #pragma once
 
 #include <cstdint>

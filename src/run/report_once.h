@@ -7,7 +7,7 @@
 #include "redis/tls.h"
 #include "report/incidents.h"
 
-namespace redlock::inspect {
+namespace redlock::run {
 
 /// Stores each incident on the servers, over new connections. It is logged as an error if they
 /// select this run or cannot be reached, and otherwise as a warning. Sends nothing if there is no
@@ -16,4 +16,4 @@ namespace redlock::inspect {
 void report_once(const config::Config& config, report::Incidents& incidents, redis::Tls* tls,
                  const os::InheritedSignals& signals, Log& log);
 
-}  // namespace redlock::inspect
+}  // namespace redlock::run

@@ -1,15 +1,15 @@
-#include "inspect/report_break.h"
+#include "run/report_break.h"
 
 #include <algorithm>
 #include <optional>
 #include <string>
 
 #include "client/batch_client.h"
-#include "inspect/exit_client.h"
 #include "report/holder_text.h"
+#include "run/incident_client.h"
 #include "store/history.h"
 
-namespace redlock::inspect {
+namespace redlock::run {
 namespace {
 
 class BreakLookup : public client::Pipeline {
@@ -41,7 +41,7 @@ void report_break(const config::Config& config, const report::Incidents& inciden
                   const os::InheritedSignals& signals, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
   // A failure costs only a detail.
-  ExitClient client(config, incidents.servers_after_loss, tls, signals);
+  IncidentClient client(config, incidents.servers_after_loss, tls, signals);
   // Some servers may have missed the --break, or have had no room for the name.
   std::optional<std::string> by;
   for (const BreakLookup& one :
@@ -50,4 +50,4 @@ void report_break(const config::Config& config, const report::Incidents& inciden
   if (by) log.error("the lock was " + report::break_text(*by));
 }
 
-}  // namespace redlock::inspect
+}  // namespace redlock::run

@@ -7,7 +7,7 @@
 #include "redis/tls.h"
 #include "report/incidents.h"
 
-namespace redlock::inspect {
+namespace redlock::run {
 
 /// Reads the history from Incidents::servers_after_loss, over new connections, and logs an error if
 /// it shows a --break of this run. Failures are not logged, because the loss has been reported.
@@ -15,4 +15,4 @@ namespace redlock::inspect {
 void report_break(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
                   const os::InheritedSignals& signals, Log& log);
 
-}  // namespace redlock::inspect
+}  // namespace redlock::run

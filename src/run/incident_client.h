@@ -8,14 +8,14 @@
 #include "client/batch_client.h"
 #include "config/config.h"
 
-namespace redlock::inspect {
+namespace redlock::run {
 
 /// Connects only to the servers with these `indexes`, and with a short timeout, because signals are
 /// blocked. `tls` and `signals` must outlive it.
-class ExitClient {
+class IncidentClient {
  public:
-  ExitClient(const config::Config& config, const std::vector<std::size_t>& indexes, redis::Tls* tls,
-             const os::InheritedSignals& signals)
+  IncidentClient(const config::Config& config, const std::vector<std::size_t>& indexes,
+                 redis::Tls* tls, const os::InheritedSignals& signals)
       : servers_(select_servers(config.servers, indexes)),
         timing_(shorten(config.lock.timing)),
         client_(servers_, timing_, tls, signals) {}
@@ -41,4 +41,4 @@ class ExitClient {
   client::BatchClient client_;
 };
 
-}  // namespace redlock::inspect
+}  // namespace redlock::run

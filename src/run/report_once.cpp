@@ -1,4 +1,4 @@
-#include "inspect/report_once.h"
+#include "run/report_once.h"
 
 #include <algorithm>
 #include <list>
@@ -8,11 +8,11 @@
 
 #include "client/batch_client.h"
 #include "core/incident.h"
-#include "inspect/exit_client.h"
+#include "run/incident_client.h"
 #include "store/history.h"
 #include "store/schedule_marks.h"
 
-namespace redlock::inspect {
+namespace redlock::run {
 namespace {
 
 class NoticeUpdate : public client::Pipeline {
@@ -74,7 +74,7 @@ void report_once(const config::Config& config, report::Incidents& incidents, red
                  const os::InheritedSignals& signals, Log& log) {
   if (incidents.all.empty()) return;
   // A failure costs only a duplicate report.
-  ExitClient client(config, incidents.servers, tls, signals);
+  IncidentClient client(config, incidents.servers, tls, signals);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
   const std::list<NoticeUpdate> updates =
@@ -89,4 +89,4 @@ void report_once(const config::Config& config, report::Incidents& incidents, red
   }
 }
 
-}  // namespace redlock::inspect
+}  // namespace redlock::run
