@@ -143,8 +143,7 @@ report::RunResult run_command(const config::Config& config, const run::ProcessCo
   for (const config::LeaseDetails& outer : guard::find_outer_leases(config.lock, get_environment)) {
     ::prctl(PR_SET_NAME, guard::kJoinedName);
     report::RunResult result = run_runtime(guard::joined_config(config, outer), context, log);
-    // `misconfigured` means that the outer lease has ended, so the lock must be acquired normally.
-    if (result.verdict.ending != core::Ending::misconfigured) return result;
+    if (result.verdict.ending != core::Ending::not_joined) return result;
     ::prctl(PR_SET_NAME, "redlock-run");
   }
   return run_runtime(config, context, log);

@@ -33,6 +33,7 @@ ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_
     case core::Ending::not_executable:
       return {.code = exec_failure_code(verdict.value)};
     case core::Ending::not_started:
+    case core::Ending::not_joined:
       return {.code = kExitOsError};
     case core::Ending::max_run:
       return {.code = kExitMaxRun};

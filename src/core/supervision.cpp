@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kReleaseTimeout = Duration::seconds(2);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
 
-Ending ending_of(const GaveUp& gave_up) {
+Ending ending_of(const GaveUp& gave_up, const SupervisionConfig& config) {
   switch (gave_up.why) {
     case Refusal::held:
     case Refusal::contended:
@@ -24,7 +24,7 @@ Ending ending_of(const GaveUp& gave_up) {
     case Refusal::denied:
       return Ending::denied;
     case Refusal::misconfigured:
-      return Ending::misconfigured;
+      return config.joins_outer_lease ? Ending::not_joined : Ending::misconfigured;
     case Refusal::already_done:
       return Ending::already_done;
     case Refusal::exhausted:
@@ -125,7 +125,7 @@ void Supervision::on(const Lost& lost) {
 
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
-  verdict_ = {.ending = ending_of(gave_up)};
+  verdict_ = {.ending = ending_of(gave_up, config_)};
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
   if (!unusable || gave_up.seen_held || gave_up.late || !config_.runs_unlocked)
     return finish(verdict_);

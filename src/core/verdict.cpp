@@ -37,6 +37,7 @@ const char* result_name(const Verdict& verdict) {
       return "interrupted";
     case Ending::not_executable:
     case Ending::not_started:
+    case Ending::not_joined:
       return "not_started";
     case Ending::max_run:
       return "max_run";

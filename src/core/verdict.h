@@ -29,6 +29,7 @@ enum class Ending {
   max_run,         ///< --max-run reached
   lost,            ///< lease lost while COMMAND ran, or the guard died; no process is left
   survivors,       ///< a process of the tree could not be killed
+  not_joined,      ///< the lease that a nested run tried to join has ended, or is on other servers
 };
 
 struct Verdict {

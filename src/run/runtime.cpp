@@ -66,6 +66,7 @@ bool was_killed(const core::Verdict& verdict) {
     case core::Ending::interrupted:
     case core::Ending::not_executable:
     case core::Ending::not_started:
+    case core::Ending::not_joined:
       return false;
   }
   RR_UNREACHABLE();
@@ -110,7 +111,8 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                       .kill_after_signal = config.tree.kill_after_given,
                       .forwards_to_main = config.tree.forward == config::Forward::main,
                       .leftover_signal = kills_leftovers ? config.tree.stop_signal : 0,
-                      .shares_terminal = shares_terminal},
+                      .shares_terminal = shares_terminal,
+                      .joins_outer_lease = config.lock.outer_lease.has_value()},
   };
 }
 

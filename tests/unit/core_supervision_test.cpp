@@ -425,5 +425,12 @@ TEST_CASE("each Refusal maps to its Ending") {
   }
 }
 
+TEST_CASE("a nested run that cannot join the outer lease ends as not_joined") {
+  SupervisionConfig nested = config();
+  nested.joins_outer_lease = true;
+  const auto effects = Driver(nested).step(GaveUp{Refusal::misconfigured});
+  CHECK(find<Finish>(effects)->verdict.ending == Ending::not_joined);
+}
+
 }  // namespace
 }  // namespace redlock::core
