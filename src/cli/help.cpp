@@ -71,7 +71,9 @@ Full documentation: man redlock-run-guide, man redlock-run
 )";
 }
 
-std::string version() {
+std::string text_of(Information what) {
+  if (what == Information::short_help) return short_help();
+  if (what == Information::long_help) return long_help();
   return "redlock-run " RR_VERSION "\n";
 }
 

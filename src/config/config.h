@@ -3,6 +3,7 @@
 
 #include <csignal>
 #include <cstdint>
+#include <cstdlib>
 #include <optional>
 #include <string>
 #include <vector>
@@ -187,5 +188,8 @@ struct Config {
 
 /// Looks up an environment variable; returns nullptr if it is not set.
 using GetEnv = const char* (*)(const char* name);
+inline const char* get_process_env(const char* name) {
+  return std::getenv(name);
+}
 
 }  // namespace redlock::config

@@ -193,6 +193,14 @@ bool is_delegated(const CgroupLocation& location) {
   return is_delegated(location, ::geteuid() == 0, ::access("/run/systemd/system", F_OK) == 0);
 }
 
+Result<std::unique_ptr<Cgroup>> create_in_own_cgroup() {
+  const std::optional<CgroupLocation> own = find_own_cgroup(CgroupProcFiles::of_self());
+  if (!own) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
+  if (!is_delegated(*own))
+    return Error{"cgroup '" + own->directory() + "' is not delegated to this process"};
+  return Cgroup::create_in(own->directory());
+}
+
 std::optional<double> cpu_quota(const CgroupProcFiles& files) {
   return min_quota(effective_quota(find_own_cgroup(files), read_v2_quota),
                    effective_quota(find_own_cgroup(files, "cpu"), read_v1_quota));

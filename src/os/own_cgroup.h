@@ -2,9 +2,12 @@
 // so the guard must not use it.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "os/cgroup.h"
 
 namespace redlock::os {
 
@@ -39,6 +42,9 @@ bool is_delegated(const CgroupLocation& location);
 
 /// For tests: takes whether the user is `root` and the host is `managed` by systemd as arguments.
 bool is_delegated(const CgroupLocation& location, bool root, bool managed);
+
+/// Calls Cgroup::create_in() for this process's cgroup. Fails unless that is_delegated().
+Result<std::unique_ptr<Cgroup>> create_in_own_cgroup();
 
 /// The smallest quota of this process's cgroup (v1 or v2) and its ancestors, in CPUs: 0.2 is 20% of
 /// one CPU. nullopt if unlimited. Allocates.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <vector>
 
 #include "redis/password_source.h"
@@ -26,6 +27,11 @@ struct ServerConfig {
 
   /// Whether any server is a cluster, which determines the keys of slots on all of them.
   bool has_cluster() const { return std::ranges::count(urls, Url::Kind::cluster, &Url::kind) > 0; }
+  /// Calls Tls::open() if any server uses TLS; otherwise returns nullptr.
+  Result<std::unique_ptr<Tls>> open_tls() const {
+    if (std::ranges::none_of(urls, &Url::tls)) return std::unique_ptr<Tls>();
+    return Tls::open(tls);
+  }
 };
 
 }  // namespace redlock::redis

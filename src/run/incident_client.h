@@ -6,19 +6,19 @@
 #include <vector>
 
 #include "client/batch_client.h"
-#include "config/config.h"
+#include "run/runtime.h"
 
 namespace redlock::run {
 
 /// Connects only to the servers with these `indexes`, and with a short timeout, because signals are
-/// blocked. `tls` and `signals` must outlive it.
+/// blocked. `context` must outlive it.
 class IncidentClient {
  public:
-  IncidentClient(const config::Config& config, const std::vector<std::size_t>& indexes,
-                 redis::Tls* tls, const os::InheritedSignals& signals)
+  IncidentClient(const config::Config& config, const ProcessContext& context,
+                 const std::vector<std::size_t>& indexes)
       : servers_(select_servers(config.servers, indexes)),
         timing_(shorten(config.lock.timing)),
-        client_(servers_, timing_, tls, signals) {}
+        client_(servers_, timing_, context.tls.get(), context.signals) {}
 
   client::BatchClient& get() { return client_; }
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 #include <string>
-#include <vector>
 
 #include "client/batch_client.h"
 #include "guard/nesting.h"
@@ -26,7 +25,8 @@ using JobQuery = std::function<std::string(const job::Job&, client::BatchClient&
 std::string query_job(const config::Config& config, const ProcessContext& context,
                       const JobQuery& query) {
   const auto read = [&] {
-    client::BatchClient client(config.servers, config.lock.timing, context.tls, context.signals);
+    client::BatchClient client(config.servers, config.lock.timing, context.tls.get(),
+                               context.signals);
     return query(job::read_job(config, client), client);
   };
   return os::call_in_child(read, Duration::infinite(), os::ChildDescriptors::kept).value_or("");
@@ -34,9 +34,8 @@ std::string query_job(const config::Config& config, const ProcessContext& contex
 
 /// Whether an outer run holds the lock. REDLOCK_TOKEN alone does not prove that, because at(1) and
 /// daemons keep the environment after that run has ended.
-bool is_nested(const config::Config& config, config::GetEnv get_env,
-               const ProcessContext& context) {
-  const std::vector<config::LeaseDetails> leases = guard::find_outer_leases(config.lock, get_env);
+bool is_nested(const config::Config& config, const ProcessContext& context) {
+  const auto leases = guard::find_outer_leases(config.lock, config::get_process_env);
   const auto find_lease = [&leases](const job::Job& job, client::BatchClient&) {
     const auto is_held = [&job](const auto& lease) {
       return job.lock().is_running(lease.token.get());
@@ -66,8 +65,7 @@ std::string resolve_exec_error(const config::Config& config, const job::Job& job
   return kFail;
 }
 
-std::optional<report::RunResult> check_command(const config::Config& config, config::GetEnv get_env,
-                                               ProcessContext& context, Log& log) {
+StepResult check_command(const config::Config& config, ProcessContext& context, Log& log) {
   const std::string& command = config.tree.command.front();
   const int error = predict_exec_error(command);
   if (error == 0) return std::nullopt;
@@ -85,27 +83,26 @@ std::optional<report::RunResult> check_command(const config::Config& config, con
   }
   log.warning(report::already_done_text(config.lock.name, config.lock.occurrence.id, result));
   log.warning(problem);
-  notify_already_done(config.tree, get_env);
+  notify_already_done(config.tree, config::get_process_env);
   return {{{core::Ending::already_done}, {0}}};
 }
 
 }  // namespace
 
-std::optional<report::RunResult> preflight(const config::Config& config, config::GetEnv get_env,
-                                           ProcessContext& context, Log& log) {
+StepResult preflight(const config::Config& config, ProcessContext& context, Log& log) {
   if (!os::prepare_procfs()) {
     log.error(
         "/proc does not show this pid namespace, so the processes of COMMAND cannot be tracked; "
         "mount a new /proc, for example with unshare --mount-proc");
     return {{{core::Ending::not_started}, {config::kExitOsError}}};
   }
-  if (config.lock.occurrence.exists() && is_nested(config, get_env, context)) {
+  if (config.lock.occurrence.exists() && is_nested(config, context)) {
     log.error(
         "--once-for and --schedule cannot be used in a nested run: REDLOCK_TOKEN shows that an "
         "outer redlock-run holds this lock; pass the option to that run, or use another NAME");
     return {{{core::Ending::misconfigured}, {config::kExitUsage}}};
   }
-  return check_command(config, get_env, context, log);
+  return check_command(config, context, log);
 }
 
 }  // namespace redlock::run

@@ -4,16 +4,16 @@
 
 #include <optional>
 
-#include "base/log.h"
-#include "config/config.h"
 #include "report/report_files.h"
 #include "run/runtime.h"
 
 namespace redlock::run {
 
-/// Returns nullopt if the run can proceed, and may then set `context.rechecks_command`. Otherwise
-/// logs the reason and returns the result with which the run ends. Requires os::block_signals().
-std::optional<report::RunResult> preflight(const config::Config& config, config::GetEnv get_env,
-                                           ProcessContext& context, Log& log);
+/// The result of the run if a step has ended it; nullopt if the run proceeds to the next step.
+using StepResult = std::optional<report::RunResult>;
+
+/// Logs the reason if it ends the run. May set `context.rechecks_command`. Requires
+/// os::block_signals().
+StepResult preflight(const config::Config& config, ProcessContext& context, Log& log);
 
 }  // namespace redlock::run

@@ -37,11 +37,11 @@ class BreakLookup : public client::Pipeline {
 
 }  // namespace
 
-void report_break(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
-                  const os::InheritedSignals& signals, Log& log) {
+void report_break(const config::Config& config, const ProcessContext& context,
+                  const report::Incidents& incidents, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
   // A failure costs only a detail.
-  IncidentClient client(config, incidents.servers_after_loss, tls, signals);
+  IncidentClient client(config, context, incidents.servers_after_loss);
   // Some servers may have missed the --break, or have had no room for the name.
   std::optional<std::string> by;
   for (const BreakLookup& one :

@@ -1,18 +1,13 @@
-// Tells a run that has lost its key whether --break was the cause.
+// Reports whether --break was the reason why a run has lost its lock.
 #pragma once
 
-#include "base/log.h"
-#include "config/config.h"
-#include "os/signals.h"
-#include "redis/tls.h"
-#include "report/incidents.h"
+#include "run/runtime.h"
 
 namespace redlock::run {
 
-/// Reads the history from Incidents::servers_after_loss, over new connections, and logs an error if
-/// it shows a --break of this run. Failures are not logged, because the loss has been reported.
-/// Sends nothing unless the key was lost. `tls` may be nullptr if no server uses TLS.
-void report_break(const config::Config& config, const report::Incidents& incidents, redis::Tls* tls,
-                  const os::InheritedSignals& signals, Log& log);
+/// If the lock key was lost, reads the history over new connections, and logs an error if it shows
+/// a --break of this run. A failed read is not logged, because the loss itself has been reported.
+void report_break(const config::Config& config, const ProcessContext& context,
+                  const report::Incidents& incidents, Log& log);
 
 }  // namespace redlock::run

@@ -70,11 +70,11 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
 
 }  // namespace
 
-void report_once(const config::Config& config, report::Incidents& incidents, redis::Tls* tls,
-                 const os::InheritedSignals& signals, Log& log) {
+void report_once(const config::Config& config, const ProcessContext& context,
+                 report::Incidents& incidents, Log& log) {
   if (incidents.all.empty()) return;
   // A failure costs only a duplicate report.
-  IncidentClient client(config, incidents.servers, tls, signals);
+  IncidentClient client(config, context, incidents.servers);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
   const std::list<NoticeUpdate> updates =

@@ -1,19 +1,15 @@
-// Logs the incidents of a run, so that only one of the runs that observe each causes a mail.
+// Logs the incidents of a run. Many runs observe the same incident, but only one logs it as an
+// error, so that cron sends one mail.
 #pragma once
 
-#include "base/log.h"
-#include "config/config.h"
-#include "os/signals.h"
-#include "redis/tls.h"
-#include "report/incidents.h"
+#include "run/runtime.h"
 
 namespace redlock::run {
 
 /// Stores each incident on the servers, over new connections. It is logged as an error if they
-/// select this run or cannot be reached, and otherwise as a warning. Sends nothing if there is no
-/// incident. Removes a repeated start from `incidents` unless report::is_recurring(). `tls` may be
-/// nullptr if no server uses TLS.
-void report_once(const config::Config& config, report::Incidents& incidents, redis::Tls* tls,
-                 const os::InheritedSignals& signals, Log& log);
+/// select this run or cannot be reached, and otherwise as a warning. A repeated start is removed
+/// from `incidents` unless report::is_recurring(). Sends nothing if there is no incident.
+void report_once(const config::Config& config, const ProcessContext& context,
+                 report::Incidents& incidents, Log& log);
 
 }  // namespace redlock::run

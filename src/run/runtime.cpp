@@ -7,7 +7,6 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
-#include <cstdlib>
 #include <iterator>
 #include <optional>
 #include <utility>
@@ -131,8 +130,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
       random_(os::random_bits),
       run_(config_of(config, shares_terminal_), random_),
       incident_finder_(config, run_.lease()),
-      service_manager_(config, run_,
-                       [](const char* name) -> const char* { return std::getenv(name); }),
+      service_manager_(config, run_, config::get_process_env),
       host_(os::host_name()),
       user_(config.lock.note ? os::user_name() : ""),
       guard_spec_{
@@ -140,7 +138,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
           .joined = config.lock.outer_lease.has_value(),
           .own_group = !shares_terminal_,
           .arguments = context.arguments,
-          .cgroup = context.cgroup,
+          .cgroup = context.cgroup.get(),
           .stop_signal = config.tree.stop_signal,
           .kill_after = config.lock.timing.kill_after,
           .kill_margin = config.lock.timing.kill_margin,
@@ -185,7 +183,7 @@ client::LeaseTimeouts Runtime::client_timeouts() const {
 }
 
 void Runtime::add_client(ServerIndex server, const redis::Url& url) {
-  const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls};
+  const redis::IoContext io{.loop = loop_, .lookups = lookup_cache_, .tls = context_.tls.get()};
   const client::LeaseClient::Sinks sinks{
       .outcome =
           [this, server](core::RequestId request, core::Outcome outcome) {

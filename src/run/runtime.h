@@ -20,6 +20,7 @@
 #include "core/run.h"
 #include "guard/controller.h"
 #include "guard/environment.h"
+#include "os/cgroup.h"
 #include "os/event_loop.h"
 #include "os/process_tree.h"
 #include "os/signals.h"
@@ -32,24 +33,24 @@
 
 namespace redlock::run {
 
-/// Process-wide state that main() has inherited or created. Owns nothing.
+/// What the steps of a run share: the state that the process has inherited, and what they add.
 struct ProcessContext {
   os::InheritedSignals signals;
   /// The basis of COMMAND's environment; null-terminated.
   char* const* environment = nullptr;
-  /// COMMAND's, or nullptr.
-  os::Cgroup* cgroup = nullptr;
-  /// nullptr if no server uses TLS.
-  redis::Tls* tls = nullptr;
   /// The memory of argv, which ps displays.
   std::span<char> arguments;
+  /// nullptr if no server uses TLS.
+  std::unique_ptr<redis::Tls> tls = {};
+  /// nullptr if COMMAND has no cgroup of its own.
+  std::unique_ptr<os::Cgroup> cgroup = {};
   /// COMMAND could not be executed before the wait, so it is checked again before its start.
   bool rechecks_command = false;
 };
 
 class Runtime {
  public:
-  /// `config`, `log` and everything that `context` points to must outlive the runtime.
+  /// The arguments must outlive the runtime.
   Runtime(const config::Config& config, const ProcessContext& context, Log& log);
 
   /// Call once. Returns when COMMAND's processes and the release have finished.
@@ -85,7 +86,7 @@ class Runtime {
   void check_quota();
 
   const config::Config& config_;
-  const ProcessContext context_;
+  const ProcessContext& context_;
   Log& log_;
   os::ForeignChildren foreign_children_;
   os::Terminal terminal_;

@@ -24,8 +24,9 @@ TEST_CASE("-h and --help fit in 80 columns") {
 }
 
 TEST_CASE("the version is one line, and begins with the program's name") {
-  CHECK(version().starts_with("redlock-run "));
-  CHECK(version().find('\n') == version().size() - 1);
+  const std::string version = text_of(Information::version);
+  CHECK(version.starts_with("redlock-run "));
+  CHECK(version.find('\n') == version.size() - 1);
 }
 
 }  // namespace

@@ -1,0 +1,16 @@
+// Logs the errors that can end any action, and selects their exit status.
+#pragma once
+
+#include <exception>
+
+#include "base/log.h"
+
+namespace redlock::report {
+
+/// Returns 71 for a std::system_error, which means a lack of resources, and otherwise 70.
+int log_exception(const std::exception& error, Log& log);
+
+/// Returns `code`, or 71 if a write to stdout has failed with an error other than EPIPE.
+int flush_stdout(int code, Log& log);
+
+}  // namespace redlock::report
