@@ -29,7 +29,6 @@ constexpr Unit kUnits[] = {
     {"y,year,years", 31'557'600 * kSecond},
 };
 
-/// Consumes and returns the leading digits, if any.
 std::string_view take_digits(std::string_view& text) {
   const std::string_view digits = text.substr(0, text.find_first_not_of("0123456789"));
   text.remove_prefix(digits.size());

@@ -19,8 +19,8 @@
 namespace redlock {
 namespace {
 
-/// A named pipe may never get a writer. An anonymous pipe (`<(command)` in a shell) already has
-/// one, but it may be slow, for example because it has to authenticate first.
+/// The timeouts for reading. A named pipe may never get a writer. An anonymous one (`<(command)` in
+/// a shell) has one, but that may be slow, for example because it has to authenticate first.
 constexpr Duration kReadTimeout = Duration::seconds(5);
 constexpr Duration kAnonymousPipeTimeout = Duration::seconds(60);
 constexpr std::size_t kMaxLibraryFileBytes = std::size_t{16} << 20U;
@@ -68,7 +68,7 @@ std::vector<std::string> program_paths(const std::string& name, const char* sear
 
 bool is_program(const std::string& name, const char* search_path) {
   return std::ranges::any_of(program_paths(name, search_path), [](const std::string& path) {
-    // An old seccomp profile may reject faccessat2 with EPERM.
+    // EPERM is inconclusive, because an old seccomp profile returns it for faccessat2 itself.
     return is_regular_file(path) &&
            (::faccessat(AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) == 0 || errno == EPERM);
   });
@@ -80,7 +80,7 @@ bool wait_readable(int fd, Duration timeout) {
 }
 
 Result<std::string> read_small_file(const std::string& path, std::size_t max_bytes) {
-  // O_NONBLOCK, since opening a pipe without a writer would block.
+  // Use O_NONBLOCK, because opening a pipe without a writer would block.
   const UniqueFd file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY));
   if (!file) return Error{std::strerror(errno)};
   std::string text;
@@ -132,7 +132,7 @@ FileStamp stamp_files(const std::vector<std::string>& paths) {
   for (const std::string& path : paths) {
     struct stat file{};
     if (::stat(path.c_str(), &file) != 0) file = {};
-    // ctime, because cp -p and rsync preserve mtime.
+    // Use ctime, because cp -p and rsync preserve mtime.
     stamp.push_back({static_cast<std::int64_t>(file.st_dev), static_cast<std::int64_t>(file.st_ino),
                      file.st_size, file.st_ctim.tv_sec, file.st_ctim.tv_nsec});
   }

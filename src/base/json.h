@@ -18,7 +18,7 @@ class JsonObject {
   JsonObject& text(std::string_view name, std::string_view value) {
     return json(name, json_string(value));
   }
-  /// Writes null for nullopt.
+  /// Writes null if `value` is nullopt.
   JsonObject& number(std::string_view name, std::optional<std::int64_t> value) {
     return json(name, value ? std::to_string(*value) : "null");
   }

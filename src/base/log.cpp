@@ -24,7 +24,7 @@ namespace {
 constexpr std::size_t kMaxLineBytes = 4096;
 
 constexpr std::size_t kMaxKeptErrors = 100;
-/// Limits the delay of the exit if stderr is read only after it, or never.
+/// How long the exit waits for stderr, whose reader may start only after the exit, or never.
 constexpr std::chrono::seconds kFlushTimeout(10);
 
 constexpr std::string_view kClearLine = "\r\x1b[K";
@@ -49,7 +49,7 @@ bool wait_for_stderr(std::chrono::milliseconds timeout) {
   return ::poll(&target, 1, static_cast<int>(timeout.count())) == 1;
 }
 
-/// On failure, errno is EAGAIN if stderr is only full.
+/// Writes `line` unless that would block. On failure, errno is EAGAIN if stderr is only full.
 bool try_write(std::string_view line) {
   if (wait_for_stderr({})) return ::write(STDERR_FILENO, line.data(), line.size()) >= 0;
   errno = EAGAIN;

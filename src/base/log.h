@@ -53,7 +53,7 @@ class Log {
   bool write_backlog();
   std::string format_json(LogLevel level, std::string_view text) const;
 
-  /// Includes the trailing colon.
+  /// The start of each line, including the trailing colon.
   std::string prefix_;
   LogLevel max_level_;
   bool to_journal_ = false;

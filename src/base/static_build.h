@@ -7,8 +7,8 @@
 
 namespace redlock {
 
-/// Whether the C library is linked statically. Not inline, so that switching RR_STATIC between
-/// PARTIAL and ON recompiles only one file.
+/// Whether the C library is linked statically. It is not inline, so that switching RR_STATIC
+/// between PARTIAL and ON recompiles only one file.
 bool is_static_build();
 
 }  // namespace redlock

@@ -72,7 +72,6 @@ inline std::string ascii_lower(std::string_view text) {
   return lower;
 }
 
-/// The reverse of ascii_lower().
 inline std::string ascii_upper(std::string_view text) {
   std::string upper(text);
   for (char& c : upper) {

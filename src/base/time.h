@@ -16,7 +16,6 @@ class Duration {
   static constexpr Duration microseconds(std::int64_t n) { return Duration(n) * 1'000; }
   static constexpr Duration milliseconds(std::int64_t n) { return Duration(n) * 1'000'000; }
   static constexpr Duration seconds(std::int64_t n) { return Duration(n) * 1'000'000'000; }
-  /// The maximum duration.
   static constexpr Duration infinite() {
     return Duration(std::numeric_limits<std::int64_t>::max());
   }

@@ -13,7 +13,7 @@
 namespace redlock::cli {
 namespace {
 
-/// Cannot occur in a real argument.
+/// Inserted into arguments to hide syntax from CLI11. It cannot occur in a real argument.
 constexpr char kEscape = '\0';
 /// Follows the last argument, so that an option without its value receives this one.
 constexpr std::string_view kEndOfArguments{"\0end", 4};
@@ -27,7 +27,7 @@ std::string escape(std::string arg) {
   // CLI11 reads `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`, and may treat a value in
   // brackets as a list.
   if (arg.find('=') != std::string::npos || arg.ends_with(']')) arg += kEscape;
-  // It also reads `-q-json` as `-q --json`.
+  // CLI11 also reads `-q-json` as `-q --json`.
   const std::size_t dash = arg.find('-', 1);
   if (is_option(arg) && dash != 1 && dash != std::string::npos) arg.insert(dash, 1, kEscape);
   return arg;
@@ -38,7 +38,7 @@ std::string unescape(std::string arg) {
   return arg;
 }
 
-/// Omits any attached value, which could be a password.
+/// The message for an unknown option. It omits any attached value, which could be a password.
 std::string unknown_option(const std::string& arg) {
   const std::string name = unescape(arg).substr(0, arg.starts_with("--") ? arg.find('=') : 2);
   const std::string hint = suggest(name, name, Origin::command_line);
@@ -80,7 +80,7 @@ class OptionParser {
     app_.set_help_flag();
     app_.allow_extras()->prefix_command();
     for (const Option& option : all_options()) {
-      // Registration takes quadratic time; for all options, it would dominate the cost of parsing.
+      // Skip options that do not occur: registering all would take most of the time for parsing.
       if (!may_occur(option, candidates)) continue;
       CLI::Option* const added = app_.add_option(std::string(option.names));
       added->expected(option.value_name.empty() ? 0 : 1)->take_all();
@@ -106,7 +106,7 @@ class OptionParser {
 }  // namespace
 
 CommandLine parse_command_line(const std::vector<std::string>& args) {
-  // In reverse order, as CLI11 expects.
+  // CLI11 expects the arguments in reverse order.
   std::vector<std::string> pending{std::string(kEndOfArguments)};
   std::transform(args.rbegin(), args.rend(), std::back_inserter(pending), escape);
   const auto at_end = [&] { return pending.size() <= 1; };

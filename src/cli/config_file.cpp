@@ -41,7 +41,6 @@ std::string_view trimmed(std::string_view text) {
   return text;
 }
 
-/// Converts CR LF and CR to LF.
 std::string normalize_newlines(const std::string& text) {
   std::string normalized;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -102,7 +101,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
     const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
     if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
   }
-  // "job #1" is a valid file name.
+  // In a path, '#' starts no comment, because "job #1" is a valid file name. " # " is ambiguous.
   if (in_comma_list(option.value_name, "FILE,DIR") ||
       (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
     if (text.find(" # ") == std::string::npos) return text;
@@ -111,7 +110,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
   }
   for (std::size_t i = 1; i < text.size(); ++i) {
     if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
-    // It could also be the rest of a password, or a separator before another server of the quorum.
+    // After a URL, reject what may be the rest of a password, or a separator before another server.
     if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
       value.reject("put the comment on a line of its own, and separate URLs with spaces");
     return std::string(trim_blanks(std::string_view(text).substr(0, i)));
@@ -119,8 +118,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
   return text;
 }
 
-/// Whether `text` has a URL with credentials, or a setting for a password, as after a lost line
-/// break.
+/// Whether `text` has a URL with credentials or a password setting, as after a lost line break.
 bool has_credentials(std::string_view text) {
   if (text.find('@', std::min(text.find("://"), text.size())) != std::string_view::npos)
     return true;
@@ -162,7 +160,7 @@ std::string find_default_config(const char* config_home, const char* home) {
     user_file = fmt::format("{}/.config/{}", home, kFileName);
   }
   for (const std::string& path : {user_file, std::string("/etc/") + kFileName}) {
-    // lstat, so that a dangling symlink is reported as unreadable instead of being skipped.
+    // Use lstat, so that a dangling symlink is reported as unreadable instead of being skipped.
     struct stat file{};
     if (!path.empty() && ::lstat(path.c_str(), &file) == 0) return path;
   }
@@ -177,7 +175,7 @@ OptionValues file_values(const std::string& path) {
     const Option& option = option_for(line);
     OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
     value.text = file_text(value, option);
-    // Messages show values such as paths, and the prefix is also visible on the servers.
+    // Reject stray credentials: messages show values such as paths, and the servers see the prefix.
     if (!option.has(kMayHavePassword) && has_credentials(value.text))
       value.reject("the value contains credentials; put each setting on a line of its own");
     values[&option].push_back(value);

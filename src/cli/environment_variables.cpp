@@ -33,9 +33,9 @@ bool is_read_variable(std::string_view name) {
 bool is_service_link(std::string_view name, std::string_view value) {
   if (name.ends_with("_SERVICE_HOST") || name.find("_SERVICE_PORT") != std::string_view::npos)
     return true;
-  // Without a protocol, REDLOCK_RUN_PORT is an attempt to configure the server.
+  // Kubernetes sets tcp://HOST:PORT; a bare REDLOCK_RUN_PORT is an attempt to configure the server.
   if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;
-  // As in REDLOCK_RUN_PORT_6379_TCP_ADDR.
+  // Match PORT followed by a number, as in REDLOCK_RUN_PORT_6379_TCP_ADDR.
   for (std::string_view previous; !name.empty();) {
     const std::string_view word = take_field(name, "_");
     if (previous == "PORT" && parse_integer<unsigned>(word)) return true;
@@ -81,7 +81,7 @@ std::vector<config::Config::Warning> unknown_variables(char* const* environment)
     if (!value.starts_with(kVariablePrefix)) continue;
     const std::string_view name = take_field(value, "=");
     if (is_read_variable(name) || is_service_link(name, value)) continue;
-    // No setting is lost if the value is empty. Container images often record what they install.
+    // A warning is enough for an empty value, or for the version that a container image records.
     const bool is_harmless = value.empty() || name == "REDLOCK_RUN_VERSION";
     const std::string key = normalize_key(name);
     warnings.push_back({is_harmless ? LogLevel::warning : LogLevel::error,

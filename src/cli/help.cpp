@@ -10,7 +10,7 @@
 namespace redlock::cli {
 namespace {
 
-/// CLI11's formatter is not used, because its layout differs between versions.
+/// One entry of the help. CLI11's formatter is not used, because it differs between versions.
 std::string format_option(const Option& option) {
   constexpr std::size_t kHelpColumn = 30;
   std::string left = fmt::format("  {} {}", option.documented_names(), option.value_name);

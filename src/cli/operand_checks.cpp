@@ -64,7 +64,7 @@ void check_subcommand(Settings& settings, const CommandLine& line, const char* s
   const std::string hint =
       fmt::format("'{}' was parsed as NAME; did you mean {}?", *line.name, subcommand->usage);
   if (line.rest.empty()) fail("COMMAND is missing: " + hint);
-  // Cron mails every warning, so a line that is evidently a run must not cause one.
+  // Do not warn if the line is evidently a run, because cron would mail the warning every time.
   if (has_run_option(line) || !fits_subcommand(*subcommand, line.rest)) return;
   const std::string& command = line.rest.front();
   if (is_program(command, search_path)) {
@@ -82,7 +82,7 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
   if (line.rest.empty()) return;
   const std::string& arg = line.rest.front();
   if (arg.size() < 2 || arg.front() != '-' || is_program(arg, search_path)) return;
-  // An attached value could be a password.
+  // Show the option without an attached value, which could be a password.
   const std::string option = arg.substr(0, arg.starts_with("--") ? arg.find('=') : 2);
   const bool name_missing = is_program(*line.name, search_path);
   fail(fmt::format("{} follows NAME '{}', but options go before NAME{}", option, *line.name,
@@ -94,7 +94,7 @@ bool is_relative_path(const std::string& name, const std::vector<std::string>& a
   if (name.starts_with('/')) return false;
   const std::size_t slash = name.find('/');
   if (in_comma_list(name.substr(0, slash), ".,..")) return true;
-  // A script started with `sh SCRIPT` that re-executes itself.
+  // Recognize a script that was started with `sh SCRIPT` and re-executes itself under the lock.
   const auto runs_script = [&name](const std::string& shell, const std::string& script) {
     return script == name && in_comma_list(file_name_of(shell), "sh,bash,dash,ksh,zsh");
   };
@@ -121,7 +121,7 @@ constexpr std::string_view kWrappers =
 
 Launcher launcher_of(std::string_view name) {
   const std::string_view program = file_name_of(name);
-  // `team/php` and `/var/lock/php` are ordinary names.
+  // A path is a program only in a bin directory; `team/php` and `/var/lock/php` are ordinary names.
   if (program != name && !name.substr(0, name.rfind('/')).ends_with("bin")) return Launcher::none;
   if (in_comma_list(program, kShells)) return Launcher::shell;
   if (in_comma_list(program, kWrappers)) return Launcher::wrapper;

@@ -24,8 +24,8 @@ void store_prefix(Settings& settings, Value value) {
   if (text.size() > kMaxPrefixSize) {
     fail(fmt::format("{} is longer than {} bytes", value.source, kMaxPrefixSize));
   }
-  // A quote or comment would become part of the key, so hosts could end up with different locks.
-  // Stripping it is not safe either, because released versions on other hosts keep it.
+  // Reject a quote or comment: as part of the key, it could give hosts different locks. Stripping
+  // it is not safe either, because older versions on other hosts keep it.
   const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
   const bool quoted = text.starts_with('"') || text.starts_with('\'') || has(" #");
   const bool suspect = has("\"") || has("'") || has("\u201C") || has("#") || has(" ;");
@@ -49,7 +49,7 @@ void store_occurrence(Settings& settings, Value value) {
   if (value.text.size() > kMaxIdSize) {
     value.reject(fmt::format("the ID is longer than {} bytes; use a hash of it", kMaxIdSize));
   }
-  // An unquoted empty variable makes the next argument the ID, which would then never change.
+  // Reject an option as the ID, as after an unquoted empty variable: the ID would never change.
   if (value.text.starts_with('-') && is_option_name(value.text.substr(0, value.text.find('=')))) {
     value.reject(
         "the ID is missing before the next option; if it comes from a variable, check that it is "
@@ -60,7 +60,7 @@ void store_occurrence(Settings& settings, Value value) {
 
 void store_max_delay(Settings& settings, Value value) {
   settings.max_delay = value.duration();
-  // 0 could mean no limit, as for --max-run, or a job that never starts.
+  // Reject 0, which could mean no limit, as for --max-run, or a job that never starts.
   if (settings.max_delay < Duration::seconds(1))
     value.reject("the duration must be at least 1s; use inf for no limit");
 }
@@ -83,13 +83,14 @@ Duration hold_duration(Settings& settings, Value value, const char* name) {
   return duration;
 }
 
-/// A preset does not require a TLS server, because it may be intended for other invocations.
+/// Returns the value of a TLS option. Only on the command line does it require a TLS server.
 std::string tls_value(Settings& settings, Value value) {
   if (!value.is_preset() && settings.tls_source.empty()) settings.tls_source = value.source;
   return value.text;
 }
 
-/// When a report is written, the runner has changed directory and closed inherited descriptors.
+/// An absolute path for a report file, which is written after the runner has changed directory and
+/// closed its inherited descriptors.
 std::string report_path(Value value) {
   if (value.text.empty()) fail(value.source + " is empty");
   std::string path = absolute_path(value.text);
@@ -134,16 +135,16 @@ void store_pause(Settings& settings, Value value) {
 }
 
 void store_note(Settings& settings, Value value) {
-  // An unquoted empty variable would silently turn the next option into the note.
+  // Reject an option as the note. An unquoted empty variable would otherwise swallow it silently.
   if (!value.is_preset() && is_option_name(value.text.substr(0, value.text.find('='))))
     value.reject(
         "the text is missing before the next option; if it comes from a variable, quote it");
-  // CI systems put access tokens into repository URLs.
+  // Hide URL passwords in the note, because CI systems put access tokens into repository URLs.
   settings.lock.note = redis::redact_url_passwords(value.text);
 }
 
 void store_config_file(Settings& settings, Value value) {
-  // Without its file, a run would use other servers or another prefix than the other hosts.
+  // Reject an empty path: without its file, a run could use other servers or another prefix.
   if (value.text.empty())
     value.reject("the path is empty; to read no configuration file, use /dev/null");
   settings.config_file = value.text;

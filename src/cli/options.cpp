@@ -37,7 +37,7 @@ void store_values(Settings& settings, const OptionValues& given, bool early) {
   for (const auto& [option, values] : given) {
     if (option->has(kEarly) != early) continue;
     for (const OptionValue& value : values) {
-      // Released versions would ignore the variable and repeat the job, and nested runs inherit it.
+      // Reject the variable: nested runs would inherit it, and older versions would repeat the job.
       if (option->has(kRejectsVariable) && value.is_preset()) {
         value.reject(
             fmt::format("not supported as a variable; use {} on the command line", option->name()));
@@ -109,7 +109,7 @@ bool requires_name(config::Action action, const std::optional<std::string>& oper
 
 void resolve_name(Settings& settings, const std::optional<std::string>& name) {
   constexpr std::size_t kMaxNameSize = 1024;
-  // The password would appear in messages and keys.
+  // Reject a URL with credentials as NAME, because the password would appear in messages and keys.
   if (name && redis::is_url(*name) &&
       (name->find('@') != std::string::npos || !redis::find_url_passwords(*name).empty())) {
     fail("NAME is a server URL; put -r before each URL");
@@ -172,7 +172,7 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
   return args;
 }
 
-/// A message may quote a misplaced URL. The example URLs in messages must remain intact.
+/// Hides the URL passwords of `args` that `message` quotes, but not those of its own examples.
 std::string redact_input(std::string message, const std::vector<std::string>& args) {
   for (const std::string& arg : args) {
     const std::string value = arg.starts_with("--") ? arg.substr(arg.find('=') + 1) : arg;
@@ -184,7 +184,7 @@ std::string redact_input(std::string message, const std::vector<std::string>& ar
 
 Information requested_information(Settings& settings, const CommandLine& line) {
   line.information->store(settings, {});
-  // Probably redis-cli's -h HOST. Printing the help would skip the job with exit status 0.
+  // Reject redis-cli's -h HOST, because printing the help would skip the job with exit status 0.
   if (settings.information == Information::short_help && line.name && !line.has_action) {
     fail("-h shows the help; to specify a server, use -r redis://HOST:PORT");
   }
@@ -212,9 +212,9 @@ std::variant<config::Config, Information, UsageError> parse_options(
     resolve_occurrence(settings, get_env, now_ms);
     resolve_timing(settings);
     settings.lock.outage_limit = outage_limit(settings, now_ms);
-    // Last: if an option consumed NAME as its value, the invalid value is the error to report.
+    // Check the operands last: if an option took NAME as its value, that is the error to report.
     if (settings.action == config::Action::run) {
-      // These errors indicate that the first operand was not meant as NAME.
+      // An error from here on suggests a wrong NAME, so the report files are not updated for it.
       identifies_run = false;
       check_operands(settings, line, get_env);
       settings.tree.command = extract_command(line, get_env);

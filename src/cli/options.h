@@ -18,7 +18,6 @@ struct UsageError {
   /// The exit status, 64 or 78; 127 if an action without its dashes was parsed as NAME.
   int code = config::kExitUsage;
   std::string message;
-  /// Report the error as JSON.
   bool json = false;
   /// Set if the options and the NAME of a run were accepted before the error. Only the name, the
   /// key and `output` are valid, which is enough to update the report files.

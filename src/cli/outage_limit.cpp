@@ -23,7 +23,7 @@ Duration outage_limit(const Settings& settings, std::int64_t now_ms) {
   const Duration until_due = Duration::milliseconds(times.due * 1000 - now_ms);
   const Duration until_next =
       Duration::milliseconds((times.next_due - schedule::kLookAheadSeconds) * 1000 - now_ms);
-  // The default server is probably a missing setting, and --on-error asks for a fallback instead.
+  // Do not wait if --on-error has a fallback, or for the default server, which may be a mistake.
   const bool waits = !settings.servers.is_default && lock.on_error == config::OnError::fail;
   const Duration wanted =
       settings.connect_timeout.value_or(waits ? until_due + kScheduledOutageLimit : Duration());

@@ -47,7 +47,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   if (!url.ends_with('/')) url += '@';
   const std::string start = url;
   for (const std::string_view host : hosts) {
-    // With TLS, the default port of StackExchange.Redis differs from that of a URL.
+    // Add the port 6380, which StackExchange.Redis uses by default with TLS, but a URL does not.
     const bool needs_port = tls && !sentinel && host.find(':') == std::string_view::npos;
     url.append(host).append(needs_port ? ":6380," : ",");
   }
@@ -59,8 +59,8 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
   return value.origin == Origin::file ? start + (sentinel ? "HOST:PORT/MASTER" : "HOST:PORT") : url;
 }
 
-/// An empty value usually comes from an unset variable in a template. Neither the local server nor
-/// the rest of a quorum may replace the intended one, because they do not exclude the other hosts.
+/// Fails for an empty server list, which usually comes from an unset variable in a template. Using
+/// the local server or the rest of a quorum instead would not exclude the other hosts.
 [[noreturn]] void reject_empty_servers(const OptionValue& value) {
   fail(value.source +
            " is empty: set it to the server that all hosts share, such as redis://lock-server",
@@ -73,7 +73,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
   constexpr std::size_t kMaxServers = 100;
   std::vector<OptionValue> urls;
   for (const OptionValue& value : values) {
-    // Before splitting, because a connection string may contain spaces.
+    // Detect a connection string before splitting, because it may contain spaces.
     if (const auto url = url_for_connection_string(value)) {
       value.reject("connection strings are not supported; use the URL " + *url);
     }
@@ -126,7 +126,7 @@ std::optional<std::string> default_password(const Settings& settings, config::Ge
   return password_from_variable(get_env("REDISCLI_AUTH"));
 }
 
-/// Also rejects a duplicate, which would get two votes in the quorum.
+/// Parses one URL. Also rejects a duplicate, which would get two votes in the quorum.
 redis::Url parse_server(const Settings& settings, const OptionValue& value) {
   Result<redis::Url> url = redis::parse_url(value.text);
   if (!url) value.reject(url.error().message);
@@ -167,7 +167,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
     if (url.user.empty()) url.user = settings.user;
-    // An outer run sets this variable for its COMMAND, and removes the passwords.
+    // REDLOCK_TOKEN indicates an outer run, which has removed the passwords from the environment.
     url.password_withheld = get_env("REDLOCK_TOKEN") != nullptr;
     if (url.password) continue;
     url.password = password;

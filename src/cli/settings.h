@@ -57,8 +57,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
 /// options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
 
-/// The value for LockConfig::outage_limit at `now_ms`. The servers and the occurrence must be
-/// resolved.
+/// LockConfig::outage_limit at `now_ms`. The servers and the occurrence must be resolved.
 Duration outage_limit(const Settings& settings, std::int64_t now_ms);
 
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be

@@ -78,7 +78,7 @@ std::string suggest(std::string_view typed, std::string_view as_option, Origin o
     limit = distance;
     best = name;
   }
-  // Aliases are valid only on the command line.
+  // For an alias, suggest the main name, because aliases are valid only on the command line.
   for (const Option& option : all_options()) {
     if (as_option != option.name() && in_comma_list(as_option, option.names))
       best = spelling(option, origin);

@@ -115,7 +115,7 @@ class RoutedQuery {
       replies_[request.index] = {.kind = Reply::Kind::error, .text = redis::kTooManyRedirects};
       return;
     }
-    // Earlier commands may read a history key that hashes to another node (see HistoryKey).
+    // Only the last command changes the node: earlier ones may read a history key on another node.
     const bool moved = !route.is_ask && request.index + 1 == commands_.size();
     if (moved && handler_.routing == Pipeline::Routing::sticky) handler_.endpoint = route.to;
     unsent_.push_back(std::move(request));
@@ -188,7 +188,7 @@ class ServerQueries {
     }
   }
 
-  /// A replaced master accepts writes for several seconds, and then discards them.
+  /// Asks the Sentinels whether the node is still the master. If it is not, the write will be lost.
   void confirm_master() {
     if (url_.kind == Url::Kind::sentinel && succeeded())
       sentinels_.start(timeout_, Sentinels::Need::all);
@@ -335,7 +335,7 @@ Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
   return std::exchange(batch_, {});
 }
 
-/// As in a run, a Sentinel in place of a master is a configuration error, not a denied command.
+/// Sends ROLE after an unknown command, to report a Sentinel in place of a master as misconfigured.
 void Pipeline::check_role() {
   if (std::exchange(has_checked_role_, true)) return;
   send({"ROLE"}, [this](const Reply& role) {
@@ -359,7 +359,7 @@ void Pipeline::read_status(const redis::Command& command, const OnReply& on_repl
     for (std::size_t i = 0; i < kKeys; ++i) {
       const auto merge = [merged, i, on_reply](const Reply& part) {
         const bool valid = store::parse_lock_status(part).has_value();
-        // As in the script, an error for the wait queue replaces only its element.
+        // An error for the last key, the wait queue, replaces only its element, as in the script.
         if (i == 0 || (!valid && i + 1 < kKeys)) {
           *merged = part;
         } else if (store::parse_lock_status(*merged)) {

@@ -1,5 +1,5 @@
-// The blocking client for inspection: sends batches of commands to all servers in parallel, and
-// resends the commands that a cluster redirects.
+// The blocking client for all requests but those of a lease: sends batches of commands to all
+// servers in parallel, and resends the commands that a cluster redirects.
 #pragma once
 
 #include <cstddef>
@@ -29,7 +29,7 @@ struct ServerResult {
   std::string server;
   /// Why the query did not complete.
   std::optional<redis::Failure> failure;
-  /// In seconds since the epoch; nullopt without TLS.
+  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
 };
 
@@ -48,7 +48,7 @@ class Pipeline : public ServerResult {
   Pipeline& operator=(const Pipeline&) = delete;
   virtual ~Pipeline() = default;
 
-  /// See Query::Next.
+  /// Calls the callbacks with `replies`, and returns the next batch; see Query::Next.
   redis::Query::Batch next(const std::vector<redis::Reply>& replies, Duration took);
 
   const Routing routing;
@@ -61,9 +61,8 @@ class Pipeline : public ServerResult {
   void send(redis::Command command, OnReply on_reply);
   /// Sends a store::status_command(), key by key if a slot migration or the ACL requires it.
   void read_status(const redis::Command& command, const OnReply& on_reply);
-  /// May send the last commands of each batch.
+  /// Called before each batch is sent, so that a handler can add commands at its end.
   virtual void finish_batch() {}
-  /// Whether the next batch has any commands yet.
   bool has_commands() const { return !batch_.empty(); }
   /// The response time of the last batch.
   Duration elapsed() const { return elapsed_; }

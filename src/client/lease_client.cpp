@@ -90,21 +90,21 @@ void LeaseClient::send(const core::Request& request) {
     nothing_to_do.reply_code = core::ReplyCode::granted;
     return sinks_.outcome(request.id, std::move(nothing_to_do));
   }
-  // After a failover during the wait, the old master could grant a lock that the new one has
-  // already granted.
+  // Ask the Sentinels for the master again before each attempt. After a failover during the wait,
+  // the old master could grant a lock that the new one has already granted.
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready &&
       request.kind == core::RequestKind::acquire) {
     fail_all(redis::transient("disconnected to query the Sentinels again"));
   }
-  // A partitioned master keeps accepting writes after it has been replaced.
+  // Ask the Sentinels during each renewal, because a replaced master may still accept writes.
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
     const TimePoint now = os::EventLoop::now();
     confirm_until_ = now + lease_.replica_timeout / 2;
     if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
-  // A release is not sent behind a WAIT: if we exit meanwhile, the server drops it. The WAIT is
-  // abandoned instead, and the release uses a new connection.
+  // Abandon a pending WAIT, and send the release over a new connection. Behind the WAIT, the server
+  // would drop the release if this process exited first.
   const bool blocked =
       !pending_replies_.empty() && pending_replies_.front().command == CommandKind::wait;
   if (blocked && request.kind == core::RequestKind::release) {
@@ -114,7 +114,7 @@ void LeaseClient::send(const core::Request& request) {
                                                          waiting.last_reply));
     disconnect();
   }
-  // Requests behind a redirected one follow it to the other node.
+  // Send at once, unless a redirect is pending: the request must then follow it to the other node.
   if (state_ == State::ready && !redirect_ && !follows_ask_) {
     send_script({request});
     session_->flush();
@@ -153,7 +153,7 @@ void LeaseClient::send_script(const Request& request) {
   session_->command(store::script_command(lease_, sent));
   expect(CommandKind::script, sent);
   if (request.kind != core::RequestKind::queue) return;
-  // Pipelined with the script, to minimize the window in which a notification is missed.
+  // Subscribe in the same write as the script, to shorten the time in which a notification is lost.
   session_->command({"SUBSCRIBE", store::waiter_channel(lease_)});
   expect(CommandKind::subscribe, request);
   send_for_occurrence_channel("SUBSCRIBE");
@@ -280,7 +280,8 @@ void LeaseClient::complete(const Request& request, ParsedReply parsed) {
   const bool renewed =
       parsed.outcome.reply_code == core::ReplyCode::granted &&
       (request.kind == core::RequestKind::renew || request.kind == core::RequestKind::heal);
-  // A replaced master accepts writes for several seconds, and then discards them.
+  // After the release, ask the Sentinels whether the node is still the master. If it is not, the
+  // write will be lost: a replaced master accepts writes for some seconds, then discards them.
   const bool ends_run = request.end && url_.kind == Url::Kind::sentinel && !drop_reason_;
   if (ends_run) {
     confirm_until_ = TimePoint::never();
@@ -355,7 +356,7 @@ void LeaseClient::on_alarm() {
     router_.avoid(session_->endpoint());
     return fail_all(redis::transient("no reply for " + printable(timeouts_.reply)));
   }
-  // If the Sentinels time out, the renewals count, so that the lease continues.
+  // If the Sentinels have not replied in time, report the renewals anyway, so the lease continues.
   if (now >= confirm_until_) report_unconfirmed();
   set_alarm();
 }
@@ -380,7 +381,7 @@ bool LeaseClient::wants_new_lock() const {
          });
 }
 
-/// A new lock needs a majority, because a minority may be partitioned together with an old master.
+/// A new lock needs a majority of Sentinels, because a minority may be cut off with an old master.
 Sentinels::Need LeaseClient::required_sentinels() const {
   return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
 }
@@ -401,7 +402,7 @@ void LeaseClient::confirm_master(const Sentinels::Found& found) {
 }
 
 void LeaseClient::on_found(const Sentinels::Found& found) {
-  // A lock or a release on that master would be lost.
+  // Fail during a failover, because a lock or a release on the old master would be lost.
   if (found.superseded) {
     return fail_all(redis::transient(
         fmt::format("a failover of {} is in progress", found.masters.front().display())));
@@ -449,7 +450,7 @@ void LeaseClient::open_next() {
   session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
 }
 
-/// After a slow connect, the master may have been replaced and not yet reconfigured.
+/// After a slow connect, first asks the Sentinels again, because the master may have been replaced.
 void LeaseClient::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
@@ -508,9 +509,9 @@ void LeaseClient::become_ready() {
 
 // --- the reply to a script: complete the request, simplify it, or follow it with WAIT or ROLE ----
 
-/// Uses several short WAITs, because a release behind a WAIT is lost if we exit. Their timeouts
-/// double: up to Redis 7.0 each WAIT asks the replicas anew, so one must outlast a round trip to
-/// them.
+/// Sends one of several short WAITs; a release behind a long one would be lost if this process
+/// exited. The timeouts double, because up to Redis 7.0 each WAIT asks the replicas anew, so one of
+/// them must outlast a round trip to the replicas.
 void LeaseClient::send_wait(PendingReply pending_reply) {
   pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
   session_->command({"WAIT", std::to_string(lease_.wait_replicas),
@@ -533,30 +534,30 @@ bool LeaseClient::simplify(Request& request, const Reply& reply) {
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
   switch (request.kind) {
     case core::RequestKind::release:
-      // The acquire has tested the permission for the history, but not for the wait queue.
+      // Drop the handover first: the acquire has tested access to the history, but not the queue.
       if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
       if (std::exchange(request.history, fallback) != HistoryKey::none) return true;
       return request.start && std::exchange(request.archives, false);
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
       if (request.reads_starts && request.archives && redis::is_key_denied(reply.text)) {
-        // An ACL that lists individual keys has no archives, whereas patterns cover all keys.
+        // Drop the archive first. An ACL that lists keys one by one lacks it; a pattern allows all.
         archives_ = false;
       } else if (request.history != HistoryKey::none) {
         history_ = fallback;
       } else if (request.reads_pause() && redis::is_key_denied(reply.text)) {
-        // The error does not name the key. The pause is dropped last, so it is never skipped merely
-        // because the history is denied.
+        // Skip the pause key, and try the history again. The error does not name the denied key, so
+        // the pause is dropped last: it must never be skipped only because the history is denied.
         pause_check_ = store::PauseCheck::skip;
         history_ = HistoryKey::standard;
       } else {
-        // Neither was the cause.
+        // No optional key was the cause, so use them again, and report the error.
         pause_check_ = store::PauseCheck::read;
         archives_ = true;
         return false;
       }
       request.history = history_;
-      // Resending it after a release that is already in flight would leave the key behind.
+      // Resend only if nothing was sent after it: behind a release, it would leave the key set.
       return pending_replies_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
@@ -566,7 +567,7 @@ bool LeaseClient::simplify(Request& request, const Reply& reply) {
 }
 
 ParsedReply LeaseClient::parse_script_reply(const Request& request, const Reply& reply) const {
-  // AUTH succeeded earlier, so the credentials have expired.
+  // Reconnect if the server demands AUTH: it succeeded earlier, so the credentials have expired.
   if (url_.has_password() && redis::requires_authentication(reply.text)) {
     return {store::to_outcome(redis::failed(redis::server_error_text(reply.text))),
             FollowUp::reconnect};
@@ -657,7 +658,7 @@ bool LeaseClient::is_redirected(Request request, const Reply& reply) {
     return false;
   }
   if (redirect_->unresolved_slot) {
-    // The reply arrives before follow_redirect() is called.
+    // Ask for the target's address. follow_redirect() is not called until the reply has arrived.
     session_->command(redis::address_request(*redirect_));
     session_->flush();
     expect(redirect_->is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots, {});
@@ -666,8 +667,8 @@ bool LeaseClient::is_redirected(Request request, const Reply& reply) {
   return true;
 }
 
-/// Called only when no reply is pending, so that no request is executed twice and none overtakes a
-/// redirected request.
+/// Connects to the target of the redirect. It is called only when no reply is pending, so that no
+/// request is executed twice and none overtakes a redirected request.
 void LeaseClient::follow_redirect() {
   const std::optional<redis::Redirect> redirect = std::exchange(redirect_, std::nullopt);
   disconnect();

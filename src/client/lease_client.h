@@ -24,7 +24,7 @@
 namespace redlock::client {
 
 struct LeaseTimeouts {
-  /// Covers discovery, connecting and authentication, from the first request without a connection.
+  /// Limits discovery, connecting and authentication together, from the request that needs them.
   Duration connect;
   /// The connection is dropped when its oldest request has had no reply for this long. The lease's
   /// timeout for a vote is separate and shorter.
@@ -50,7 +50,6 @@ class LeaseClient {
 
   /// All sinks are called from send() or the event loop, and must not call back into the client.
   struct Sinks {
-    /// Receives the outcome of a request.
     std::function<void(core::RequestId, core::Outcome)> outcome;
     std::function<void(Link)> link = {};
     std::function<void(const Notification&)> notification = {};
@@ -99,14 +98,14 @@ class LeaseClient {
   };
   struct PendingReply {
     CommandKind command = CommandKind::script;
-    /// script, role, wait, subscribe: the request whose outcome depends on it.
+    /// The request whose outcome depends on the reply; only for script, role, wait and subscribe.
     store::Request request = {};
-    /// role, wait, subscribe: the provisional result from the script's reply.
+    /// For role, wait and subscribe, which follow a script: the result according to its reply.
     store::ParsedReply provisional = {};
     TimePoint since = {};
-    /// subscribe: the script before it was not executed here.
+    /// For subscribe: the script before it was redirected, so the reply is ignored.
     bool redirected = false;
-    /// wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
+    /// For wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
     Duration wait_timeout = {};
     Duration wait_budget = {};
     redis::Reply last_reply = {.kind = redis::Reply::Kind::integer};
@@ -167,7 +166,7 @@ class LeaseClient {
   TimePoint opened_at_;
   /// By when the server must be ready; never() while no request needs a connection.
   TimePoint deadline_ = TimePoint::never();
-  /// backoff: the next discovery attempt; ready: the reply timeout.
+  /// Fires at the end of the backoff, or when a reply or a confirmation is overdue.
   os::Alarm alarm_;
   std::unique_ptr<redis::Session> session_;
   bool password_used_ = false;
@@ -180,7 +179,7 @@ class LeaseClient {
   /// deferred until the Sentinels reply, or until `confirm_until_`.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;
-  /// The first history key that the server has not rejected.
+  /// The form of the history key to use: the first one that the server has not rejected.
   store::HistoryKey history_ = store::HistoryKey::standard;
   /// `skip` once the ACL has denied the pause key.
   store::PauseCheck pause_check_ = store::PauseCheck::read;

@@ -59,7 +59,7 @@ struct OccurrenceConfig {
   Duration max_delay = Duration::infinite();
   /// LockConfig::wait was shortened to end when the next occurrence is due.
   bool limits_wait = false;
-  /// The part that --schedule determines.
+  /// The schedule and the times of the occurrence; set only by --schedule.
   store::StartDetails details = {};
   /// The scheduler may start the job more often than it is due: --max-delay is given, even as inf,
   /// or --attempts is not 1.
@@ -79,7 +79,7 @@ struct LeaseDetails {
   Duration ttl;
   /// 1-based; 0 if the lock has a single slot.
   std::uint32_t slot = 0;
-  /// Empty if the run has none.
+  /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence = {};
 };
 
@@ -128,7 +128,6 @@ struct TreeConfig {
   core::Leftover leftover = core::Leftover::wait;
   Group group = Group::automatic;
   Notify notify = Notify::self;
-  /// `notify` was set explicitly.
   bool notify_given = false;
   /// `off`, `auto` or a directory.
   std::string cgroup = "off";

@@ -71,9 +71,9 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
   return allow_start();
 }
 
-/// Sends the message that the guard waits for. Returns 0 or an errno.
+/// Tells the guard to start COMMAND. Returns 0 or an errno.
 int Controller::allow_start() {
-  // Created in the runner, in parallel with the guard's initialization.
+  // Create COMMAND's process group here, while the guard is still initializing.
   if (spec_.own_group) group_leader_ = os::create_leaderless_group();
   if (group_leader_ < 0) {
     const int error = errno;
@@ -81,8 +81,8 @@ int Controller::allow_start() {
     finished_ = true;
     return error;
   }
-  // Must be sampled after the guard's fork and before COMMAND's, or a ^C could be lost or delivered
-  // twice. Later signals to the group also reach the guard, where os::spawn() accounts for them.
+  // Record the signals that COMMAND has missed, after the guard's fork and before COMMAND's;
+  // otherwise a ^C could be lost or delivered twice. os::spawn() adds those that arrive later.
   page_->missed = os::pending_signals();
   send({.type = Request::Type::start, .number = group_leader_});
   check_exec_at_ = os::boot_now() + kExecCheckInterval;
@@ -95,16 +95,16 @@ std::vector<pid_t> Controller::children() const {
 
 std::vector<core::RunInput> Controller::read() {
   std::vector<core::RunInput> inputs;
-  // EOF alone is not sufficient: a COMMAND that is blocked in exec keeps the socket open.
+  // Check for the guard's death with waitpid(): there is no EOF while COMMAND hangs in exec.
   const bool died = !reaped_ && ::waitpid(pid_, nullptr, WNOHANG) == pid_;
   reaped_ = reaped_ || died;
-  // There is no need to wait for the guard's exit after its last message.
+  // Stop at the guard's last message, without waiting for its exit.
   while (link_ && !finished_) {
     Event message;
     const ssize_t received = ::recv(link_.get(), &message, sizeof message, MSG_DONTWAIT);
     if (received < 0 && !died && (errno == EAGAIN || errno == EINTR)) break;
-    // The guard exited with unread messages. The error is reported once, and the guard's last
-    // messages can still be read after it.
+    // Continue after ECONNRESET. It is reported once if the guard has exited with unread requests,
+    // and its last messages can still be read.
     if (received < 0 && errno == ECONNRESET) continue;
     if (received != sizeof message) {
       link_.reset();
@@ -133,7 +133,7 @@ void Controller::reap_group_leader() {
 }
 
 void Controller::handle_message(const Event& message, std::vector<core::RunInput>& inputs) {
-  // Any message implies that COMMAND has joined its process group or never will.
+  // Reap the leader: by the first message, COMMAND has joined its process group or never will.
   reap_group_leader();
   switch (message.type) {
     case Event::Type::started:
@@ -156,7 +156,7 @@ void Controller::handle_message(const Event& message, std::vector<core::RunInput
       inputs.emplace_back(core::StartFailed{message.number});
       break;
     case Event::Type::stop_changed: {
-      // Reset before stopped_by is read, so that a later change sends a new message.
+      // Clear the flag before reading stopped_by, so that the guard reports any later change.
       page_->stop_change_pending.store(false);
       const int signal = page_->stopped_by.load();
       if (signal != 0) {
@@ -200,23 +200,24 @@ pid_t Controller::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
   // The guard may not have reported the pid yet.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
-  // The masks have no real-time signals; SIGRTMAX would not fit.
+  // Do not track real-time signals, because SIGRTMAX would not fit into the 64-bit masks.
   if (signal >= SIGRTMIN) return command[0];
-  // Only the first instance of a signal can precede COMMAND: the next was sent after we read it.
+  // Only the first signal of each number can have preceded COMMAND. Any later one was sent after
+  // the runner had read the first, and therefore after the fork.
   const std::uint64_t bit = std::uint64_t{1} << signal;
   const bool first = (std::exchange(seen_signals_, seen_signals_ | bit) & bit) == 0;
   if (!first) return command[0];
-  // An early SIGTSTP is resent once COMMAND has started.
+  // Report a missed signal as not received, except SIGTSTP, which resend_missed_signals() sends.
   if ((page_->missed.load() & bit) != 0 && signal != SIGTSTP) return 0;
   if (command_ == 0 && command[0] != 0) assumed_delivered_ |= bit;
   return command[0];
 }
 
-/// The set of signals that preceded COMMAND is final only once it has started.
+/// Sends the signals that COMMAND has missed. Which ones is known only once it has started.
 void Controller::resend_missed_signals() {
   constexpr std::uint64_t kSuspend = std::uint64_t{1} << SIGTSTP;
-  // check_exec() may have undone a ^Z. A duplicate is harmless, because SIGCONT discards a pending
-  // SIGTSTP.
+  // Repeat a ^Z if check_exec() has undone it. A duplicate is harmless, because SIGCONT discards a
+  // pending SIGTSTP.
   const std::uint64_t missed = (page_->missed.load() & (assumed_delivered_ | kSuspend)) |
                                (continued_at_start_ ? kSuspend : 0);
   for (int signal = 1; signal < SIGRTMIN; ++signal) {
@@ -226,12 +227,12 @@ void Controller::resend_missed_signals() {
 
 void Controller::send(const Request& message) {
   if (!link_) return;
-  // This fails if the guard is dead, which read() detects, or if the socket buffer is full, in
-  // which case the deadlines still apply.
+  // Ignore errors. If the guard is dead, read() detects that, and if the socket buffer is full, the
+  // deadlines still apply.
   static_cast<void>(::send(link_.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL));
 }
 
-/// Counting a large tree is slow, so it is limited to 1% of the elapsed time.
+/// Updates tree_size_. Counting a large tree is slow, so it may use only 1% of the elapsed time.
 void Controller::count_tree(TimePoint now) {
   constexpr std::int64_t kIntervalFactor = 100;
   if (now < count_at_) return;
@@ -245,7 +246,7 @@ void Controller::publish(const core::Publish& request, TimePoint now) {
   count_tree(now);
   const Duration lead_time = core::kill_lead_time_for(tree_size_, spec_.kill_margin);
   const TimePoint stop = request.deadlines.stop - std::min(lead_time, spec_.max_kill_lead_time);
-  // The guard reads in the opposite order, so it never pairs a new stop_at with an old kill_at.
+  // Write kill_at first: the guard reads it last, so a new stop_at implies a new kill_at.
   page_->kill_at = request.deadlines.kill.ns();
   page_->stop_at = stop.ns();
   os::set_timer(stop_timer_.get(), stop);
@@ -270,8 +271,8 @@ bool Controller::alive() const {
 }
 
 void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
-  // Do not use COMMAND's pid: the guard may have reaped it, so the pid and process group may have
-  // been reused. The pids of the runner's own children cannot be.
+  // Find the tree through the runner's children, whose pids cannot be reused. COMMAND's pid and
+  // process group can, because the guard may have reaped it.
   EnforcerListener& listener = *this;
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
                                          SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),

@@ -1,5 +1,5 @@
-// The runner's handle to the guard process: forks it, sends it deadlines and requests, converts its
-// messages to run inputs, and kills the process tree if it dies.
+// Controls the guard process from the runner: forks it, sends it deadlines and requests, converts
+// its messages to inputs of core::Run, and kills the process tree if the guard dies.
 #pragma once
 
 #include <sys/types.h>
@@ -42,8 +42,7 @@ class Controller : private EnforcerListener {
   bool take_leftover_report() { return std::exchange(leftovers_reported_, false); }
   /// The leftover or unkillable processes that were last reported.
   const std::vector<pid_t>& survivors() const { return survivors_; }
-  /// The first few processes that left COMMAND's session and outlived it. Valid after
-  /// ProcessesEnded.
+  /// After ProcessesEnded, the first few processes that have left COMMAND's session and still run.
   const std::vector<pid_t>& daemons() const { return daemons_; }
 
   /// COMMAND was not started because it could not be moved to its cgroup.
@@ -87,7 +86,6 @@ class Controller : private EnforcerListener {
   void on_unkillable(const Pids& pids) override;
   void on_finished() override { events_.emplace_back(core::ProcessesEnded{}); }
 
-  /// Shared with the guard.
   SharedPage* page_ = nullptr;
   UniqueFd link_;
   UniqueFd stop_timer_;
@@ -102,7 +100,7 @@ class Controller : private EnforcerListener {
   pid_t command_ = 0;
   /// Bit mask of the signals passed to command_at().
   std::uint64_t seen_signals_ = 0;
-  /// The subset that command_at() considered delivered before COMMAND's start was reported.
+  /// The signals that command_at() has assumed to be delivered before COMMAND's start was reported.
   std::uint64_t assumed_delivered_ = 0;
   bool reaped_ = false;
   bool leftovers_reported_ = false;
@@ -111,9 +109,9 @@ class Controller : private EnforcerListener {
   std::vector<pid_t> survivors_;
   std::vector<pid_t> daemons_;
   TimePoint check_exec_at_ = TimePoint::never();
-  /// check_exec() has sent SIGCONT.
+  /// check_exec() has resumed a COMMAND that was stopped before its exec.
   bool continued_at_start_ = false;
-  /// Set by take_over().
+  /// Kills the tree after the guard's death; set by take_over().
   std::unique_ptr<Enforcer> enforcer_;
   std::vector<core::RunInput> events_;
 };

@@ -18,8 +18,8 @@ namespace {
 constexpr Duration kMinRecountInterval = Duration::milliseconds(1);
 constexpr Duration kMaxRecountInterval = Duration::milliseconds(500);
 
-/// A fair CPU share is not enough to stop a fork storm on a busy host, and with autogroups a lower
-/// nice value does not increase it. Best effort: this requires privileges.
+/// Switches to real-time priority if permitted, or else to the lowest nice value. A fair CPU share
+/// cannot stop a fork storm on a busy host, and with autogroups the nice value does not raise it.
 void raise_priority() {
   const sched_param lowest{.sched_priority = 1};
   if (::sched_setscheduler(0, SCHED_RR | SCHED_RESET_ON_FORK, &lowest) != 0) {
@@ -129,7 +129,7 @@ void Enforcer::report_exit() {
 
 void Enforcer::report_daemons() {
   EnforcerListener::Pids pids = list_alive(false);
-  // A listing misses a daemon that is reparented concurrently, as after its second fork.
+  // List again if none was found: a daemon is missed while it is reparented after its second fork.
   if (pids.count == 0) pids = list_alive(false);
   if (pids.count > 0) listener_.on_daemons(pids);
 }
@@ -139,10 +139,10 @@ void Enforcer::count(TimePoint now) {
   tree_.poll_main_exit();
   report_exit();
   os::TreeStatus tree_status = tree_.tree_status();
-  // COMMAND may have exited meanwhile, which must be reported before the end of the session.
+  // COMMAND may have exited during the scan. Report that before the end of the session.
   report_exit();
   only_daemons_left_ = tree_status.session_empty && !tree_status.tree_empty;
-  // The cgroup becomes empty slightly after its last process can be reaped.
+  // Wait for the cgroup too, which becomes empty slightly after its last process can be reaped.
   if (cgroup_ != nullptr && tree_status.tree_empty) tree_status.tree_empty = cgroup_->empty();
   recount_at_ = TimePoint::never();
   if (tree_status.main_ended && !tree_status.tree_empty) {

@@ -28,8 +28,7 @@ class EnforcerListener {
   virtual void on_ended(const os::ChildExit& /*end*/) {}
   /// COMMAND has exited, but these processes of the session are still running.
   virtual void on_leftovers(const Pids& /*pids*/) {}
-  /// The session has ended, but these processes have left it and keep running. Precedes
-  /// on_finished().
+  /// Precedes on_finished() if these processes have left the session and keep running.
   virtual void on_daemons(const Pids& /*pids*/) {}
   virtual void on_stopped(int /*signal*/) {}
   virtual void on_continued() {}
@@ -45,9 +44,8 @@ class Enforcer {
            EnforcerListener& listener, os::Cgroup* cgroup = nullptr,
            Duration kill_margin = Duration());
 
-  /// Enforces the deadlines.
   void tick(TimePoint now, const core::Deadlines& deadlines);
-  /// To be called after SIGCHLD.
+  /// Reaps children and reports their state changes. Call it after SIGCHLD.
   void on_children(TimePoint now);
   void stop(TimePoint now, const core::StopTree& request);
   void on_runner_died(TimePoint now);

@@ -28,7 +28,7 @@ constexpr std::size_t kPidBufferSize = 12;
 /// Identifies the process of LISTEN_PID by its pidfd ID (systemd 259).
 constexpr std::string_view kListenPidfd = "LISTEN_PIDFDID=";
 constexpr std::string_view kWatchdogPid = "WATCHDOG_PID=";
-/// By default systemd rejects notifications from any process but this one.
+/// COMMAND does not get these by default, because systemd would reject its notifications.
 constexpr std::string_view kManagerVariables[] = {
     "NOTIFY_SOCKET=",
     "WATCHDOG_USEC=",
@@ -56,14 +56,14 @@ std::string without_url_passwords(std::string_view entry) {
   std::string result;
   for (const std::string_view password : redis::find_url_passwords(server_urls(entry))) {
     result.append(entry.begin(), password.begin());
-    // In a nested run of a released version, an empty password would override --password-file.
+    // Drop the colon too: a nested older version would prefer an empty password to --password-file.
     if (result.ends_with(':')) result.pop_back();
     entry = {password.end(), entry.end()};
   }
   return result.append(entry);
 }
 
-/// `part` is a view into `text`.
+/// Overwrites the passwords in `part`, which is a view into `text`, with asterisks.
 void mask_url_passwords(char* text, std::string_view part) {
   for (const std::string_view password : redis::find_url_passwords(part)) {
     ::memset(text + (password.data() - text), '*', password.size());
@@ -75,7 +75,8 @@ bool names_this_process(const std::string& entry, std::string_view variable) {
   return entry.substr(variable.size()).c_str() == std::to_string(::getpid());
 }
 
-/// A WATCHDOG_PID that names this process is always removed, so that COMMAND can use the watchdog.
+/// Whether `entry` is a variable of systemd that COMMAND does not get. A WATCHDOG_PID that names
+/// this process is always one, because it would keep COMMAND from using the watchdog.
 bool is_withheld(const std::string& entry, ManagerVariables manager) {
   if (!starts_with_any(entry, kManagerVariables)) return false;
   return manager == ManagerVariables::removed || names_this_process(entry, kWatchdogPid);

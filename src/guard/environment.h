@@ -50,7 +50,7 @@ class ExecArguments {
   char* listen_pid_ = nullptr;
 };
 
-/// The input of filter_environment().
+/// The environment as it was before hide_passwords(), as far as COMMAND needs it.
 struct SavedEnvironment {
   std::vector<char*> entries;  ///< null-terminated
   /// Owns the entries that COMMAND needs but that hide_passwords() has overwritten.

@@ -28,7 +28,7 @@ namespace redlock::guard {
 namespace {
 
 constexpr Duration kRunnerRecheckDelay = Duration::milliseconds(20);
-/// Defer optional setup so that it does not slow COMMAND's startup.
+/// Optional setup waits this long, so that it does not slow COMMAND's startup.
 constexpr Duration kSetupDelay = Duration::milliseconds(20);
 
 void lock_memory() {
@@ -85,7 +85,7 @@ class Process : private EnforcerListener {
   UniqueFd stop_timer_;
   SharedPage& page_;
   UniqueFd sigchld_fd_;
-  /// For all timeouts; covers the lease's deadlines only after stop_timer_ has fired.
+  /// The timer for all other timeouts, and for the lease's deadlines once stop_timer_ has fired.
   UniqueFd timer_;
   TimePoint armed_for_ = TimePoint::never();
   /// When to check whether the runner is stopped while COMMAND is running.
@@ -101,7 +101,7 @@ void Process::run(const ExecArguments& command) {
   if (!spec_.joined) ::prctl(PR_SET_NAME, kProcessName);
   const pid_t main = start_command(command);
   if (main > 0) {
-    // Static, because its process lists are large and the stack may be small (ulimit -s).
+    // The Enforcer is static, because its lists are large and the stack may be small (ulimit -s).
     alignas(Enforcer) static std::array<std::byte, sizeof(Enforcer)> memory;
     const os::TreeSpec tree{.main = main,
                             .own_group = spec_.own_group,
@@ -115,7 +115,7 @@ void Process::run(const ExecArguments& command) {
     detach();
     setup_at_ = os::boot_now() + kSetupDelay;
     serve(*enforcer);
-    // Normally the runner removes the cgroup.
+    // Remove the cgroup only if the runner, which normally does so, has died.
     if (!link_ && spec_.cgroup != nullptr) spec_.cgroup->remove();
   }
   ::_exit(0);
@@ -131,8 +131,7 @@ bool Process::open_descriptors() {
   return sigchld_fd_ && timer_;
 }
 
-/// Waits for Controller::allow_start() and returns COMMAND's process group. Exits if the runner
-/// dies.
+/// Waits for the start request, and returns COMMAND's process group. Exits if the runner dies.
 pid_t Process::wait_for_start() {
   for (;;) {
     Request message;
@@ -145,7 +144,7 @@ pid_t Process::wait_for_start() {
 
 /// Reports the result to the runner. Returns COMMAND's pid, or 0 if it was not started.
 pid_t Process::start_command(const ExecArguments& command) {
-  // Opened first, so that nothing can fail once COMMAND is running.
+  // Open the descriptors first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
     send({.type = Event::Type::start_failed, .number = errno});
     return 0;
@@ -199,7 +198,7 @@ void Process::detach() {
 void Process::deferred_setup() {
   setup_at_ = TimePoint::never();
   set_process_title(spec_.arguments);
-  // Optional: without permission to lock memory, the guard is slower under memory pressure.
+  // Lock the memory if permitted. Otherwise the guard is only slower under memory pressure.
   if (os::is_seccomp_safe(lock_memory)) lock_memory();
 }
 
@@ -232,7 +231,7 @@ void Process::serve(Enforcer& enforcer) {
 }
 
 void Process::read_runner(Enforcer& enforcer, TimePoint now) {
-  // Bounded, so that a flood of messages cannot delay the deadline checks.
+  // Limit the messages per call, so that a flood of them cannot delay the deadline checks.
   constexpr int kMaxMessages = 64;
   for (int left = kMaxMessages; left > 0; --left) {
     Request message;
@@ -298,8 +297,8 @@ void Process::report_stop_change(int signal) {
   if (!page_.stop_change_pending.exchange(true)) send({.type = Event::Type::stop_changed});
 }
 
-/// On a terminal the runner stops together with COMMAND, and would stay stopped if only COMMAND is
-/// continued. It may be just about to stop, so its state is checked again later.
+/// Continues the runner too, which stops together with COMMAND on a terminal. The runner may be
+/// just about to stop, so wake_runner() checks its state again later.
 void Process::on_continued() {
   report_stop_change(0);
   if (spec_.own_group) return;

@@ -47,8 +47,8 @@ struct SharedPage {
 struct Request {
   enum class Type {
     start,          ///< start COMMAND; number: its process group, or 0 for the guard's
-    signal,         ///< number, to
-    gather,         ///< add COMMAND's current descendants to the session
+    signal,         ///< send the signal `number` to the recipient `to`
+    gather,         ///< see os::ProcessTree::gather()
     end_leftovers,  ///< terminate leftover processes
     stop,           ///< time: kill deadline; number: whether to send the stop signal
     wake,           ///< the page holds an earlier deadline
@@ -68,13 +68,13 @@ struct Event {
     declined,        ///< latest_start has passed
     cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
     start_failed,    ///< number: errno
-    stop_changed,    ///< see stopped_by
+    stop_changed,    ///< COMMAND was stopped or continued; see SharedPage::stopped_by
     exited,          ///< number: COMMAND's exit status
     killed,          ///< number: the signal that terminated COMMAND
     dumped_core,     ///< the same, with a core dump
     leftovers,       ///< pids: processes of the session that outlive COMMAND
     daemons,         ///< pids: processes that have left the session and outlive it
-    stop_deadline,   ///< see stop_at
+    stop_deadline,   ///< SharedPage::stop_at has passed
     unkillable,      ///< pids: processes that survived SIGKILL
     finished,        ///< the session has ended and the guard is about to exit
   };
@@ -87,7 +87,6 @@ static_assert(std::has_unique_object_representations_v<Request> &&
                   std::has_unique_object_representations_v<Event>,
               "messages are sent as bytes, so they must have no padding");
 
-/// The guard's process name.
 inline constexpr char kProcessName[] = "redlock-guard";
 
 /// How the guard starts and stops COMMAND.
@@ -97,15 +96,16 @@ struct Spec {
   bool joined = false;
   /// COMMAND runs in a separate process group, of which it is not the leader.
   bool own_group = false;
-  /// The memory of argv. The guard overwrites it, so that it survives `pkill -f redlock-run` and
-  /// can terminate COMMAND.
+  /// The memory of argv. The guard overwrites its copy, so that `pkill -f redlock-run` does not
+  /// match the guard, which can then terminate COMMAND.
   std::span<char> arguments;
   /// COMMAND's cgroup, or nullptr to stay in the runner's. The guard uses its forked copy.
   os::Cgroup* cgroup = nullptr;
   int stop_signal = 0;
   Duration kill_after;
   Duration kill_margin;
-  /// How much earlier the stop deadline can be set while COMMAND still survives one failed renewal.
+  /// For a large tree, the stop deadline is moved earlier by at most this. With more, COMMAND would
+  /// not survive one failed renewal.
   Duration max_kill_lead_time;
   core::Leftover leftover = core::Leftover::wait;
 };

@@ -41,7 +41,7 @@ UniqueFd open_locked(int parent, const char* name, int operation) {
 bool is_empty(int events) {
   std::array<char, 128> text{};
   const ssize_t got = ::pread(events, text.data(), text.size() - 1, 0);
-  // The cgroup has been removed.
+  // ENODEV means that the cgroup has been removed, so it is empty.
   if (got < 0 && errno == ENODEV) return true;
   return got > 0 && ::strstr(text.data(), "populated 0") != nullptr;
 }
@@ -151,7 +151,7 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
     std::array<char, 48> name;
     std::snprintf(name.data(), name.size(), "%s%d.%d", kCgroupPrefix, ::getpid(), number);
     if (group->create(name.data())) continue;
-    // The name is in use in another PID namespace, or another run is removing it as stale.
+    // Try the next name if this one is used in another PID namespace, or is being removed as stale.
     if (errno == EEXIST || errno == ENOENT || errno == EWOULDBLOCK) continue;
     return cgroup_error("create a child of", directory, errno,
                         "delegate it to this user (systemd: Delegate=yes) or omit --cgroup");

@@ -27,7 +27,6 @@ class Cgroup {
   /// Creates a child of the cgroup `directory` and verifies that a process can be moved into it.
   /// Also removes empty cgroups left there by killed runs.
   static Result<std::unique_ptr<Cgroup>> create_in(const std::string& directory);
-  /// Calls remove().
   ~Cgroup();
   Cgroup(const Cgroup&) = delete;
   Cgroup& operator=(const Cgroup&) = delete;
@@ -62,7 +61,7 @@ class Cgroup {
   UniqueFd directory_;
   UniqueFd procs_;
   UniqueFd events_;
-  /// Invalid before Linux 5.14.
+  /// The descriptor of cgroup.kill; invalid before Linux 5.14.
   UniqueFd kill_;
   std::array<char, 48> name_{};
   std::string path_;

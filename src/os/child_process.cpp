@@ -59,7 +59,7 @@ std::optional<PipedChild> PipedChild::start(const std::function<void(int out)>& 
     work(out.get());
     ::_exit(0);
   } catch (...) {
-    // Unwinding any further would continue the caller's work in this process.
+    // Exit here, because further unwinding would continue the caller's work in the child.
     ::_exit(1);
   }
 }
@@ -108,7 +108,7 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
   return received ? std::optional(result.substr(0, result.size() - 1)) : std::nullopt;
 }
 
-// popen(3) uses system calls that the seccomp filters of older container runtimes reject.
+// This avoids popen(3), whose system calls the seccomp filters of older container runtimes reject.
 std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes) {
   const std::optional<PipedChild> child = PipedChild::start([argv](int out) {
     ::dup2(out, STDOUT_FILENO);

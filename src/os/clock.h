@@ -10,7 +10,7 @@
 
 namespace redlock::os {
 
-/// The current CLOCK_BOOTTIME. Async-signal-safe.
+/// The current time on CLOCK_BOOTTIME. Async-signal-safe.
 TimePoint boot_now();
 
 /// Unix time in milliseconds. Not monotonic.

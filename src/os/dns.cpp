@@ -20,7 +20,7 @@ namespace {
 
 using Addresses = std::vector<Address>;
 
-/// Trying more addresses would exceed the connect timeout.
+/// At most this many addresses are used, because trying more would exceed the connect timeout.
 constexpr std::size_t kMaxAddresses = 8;
 constexpr std::size_t kMaxTextSize = 65'536;
 
@@ -55,7 +55,7 @@ Result<Addresses> resolve_with_libc(const std::string& host, std::uint16_t port)
   Addresses addresses;
   const int error = call_getaddrinfo(host, port, AI_ADDRCONFIG, addresses);
   const int system = errno;
-  // AI_ADDRCONFIG hides loopback addresses of a family in which this host has no other ones.
+  // Retry without AI_ADDRCONFIG, which hides ::1 on a host that has no other IPv6 address.
   if (error != 0) call_getaddrinfo(host, port, 0, addresses);
   if (!addresses.empty()) return addresses;
   if (error == 0) return Error{"no address found"};
@@ -76,7 +76,7 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
   if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
   Addresses all;
   for (std::string_view text = output->text; !text.empty() && all.size() < kMaxAddresses;) {
-    // ADDRESS KIND NAME, once for each kind of socket.
+    // getent prints a line `ADDRESS KIND NAME` for each address and kind of socket.
     std::string_view line = take_field(text, "\n");
     const std::string address(take_field(line, " "));
     if (line.find("STREAM") == std::string_view::npos) continue;
@@ -129,8 +129,8 @@ Result<Addresses> find_addresses(const std::string& host, std::uint16_t port) {
     if (found.ok() || known.all) return found;
     if (found.error().transient) dns_failure = found.error();
   }
-  // The other services are shared libraries, which a static build cannot load. getent reports no
-  // cause.
+  // Ask getent(1) for the other services, which are shared libraries that a static build cannot
+  // load. It reports no cause of a failure, so prefer the error from DNS.
   if (auto found = resolve_with_getent(host, port))
     return !found->ok() && dns_failure ? *dns_failure : *found;
   ::__nss_configure_lookup("hosts", kDefaultServices);

@@ -32,7 +32,7 @@ struct BuiltIn {
   bool all = false;
 };
 
-/// `file`: the content of an nsswitch.conf(5).
+/// Extracts them from `file`, the content of an nsswitch.conf(5).
 BuiltIn built_in_services(std::string_view file);
 
 }  // namespace redlock::os

@@ -6,7 +6,6 @@
 
 namespace redlock::os {
 
-/// 64 bits from getrandom(2).
 std::uint64_t random_bits();
 
 /// 128 bits from getrandom(2) as 32 lower-case hex digits.

@@ -35,7 +35,6 @@ class EventLoop {
   /// An empty interest keeps the callback but reports nothing, not even errors. The caller owns
   /// `fd` and must unwatch() it before closing it.
   void watch(int fd, Readiness interest, Callback callback);
-  /// Changes the interest of a watched descriptor, keeping its callback.
   void set_interest(int fd, Readiness interest);
   void unwatch(int fd);
 

@@ -10,7 +10,7 @@
 namespace redlock::os {
 namespace {
 
-/// getpwuid(3) is not used: it can block on a directory service, and fails in a static executable.
+/// Reads /etc/passwd: getpwuid(3) can block on a directory service, and fails in a static build.
 std::string local_user_name() {
   std::FILE* const file = std::fopen("/etc/passwd", "re");
   if (file == nullptr) return {};

@@ -5,7 +5,7 @@
 
 namespace redlock::os {
 
-/// Never empty; not sanitized.
+/// The name of this host. Never empty; not sanitized.
 std::string host_name();
 
 /// The user who invoked sudo, or else the name or ID of the real user. Never empty; not sanitized,

@@ -80,8 +80,7 @@ std::string own_cgroup_path(std::string_view groups, std::string_view controller
   return {};
 }
 
-/// `path` relative to `root`, either empty or with a leading slash; nullopt if it is outside
-/// `root`.
+/// `path` relative to `root`: empty or with a leading slash; nullopt if it is outside `root`.
 std::optional<std::string> relative(const std::string& path, const std::string& root) {
   if (root == "/") return path == "/" ? std::string() : path;
   if (!path.starts_with(root)) return std::nullopt;

@@ -19,7 +19,6 @@ struct CgroupProcFiles {
   static CgroupProcFiles of_self();
 };
 
-/// The location of a cgroup in the file system.
 struct CgroupLocation {
   /// The mount point of its hierarchy.
   std::string mount;

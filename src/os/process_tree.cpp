@@ -45,7 +45,7 @@ bool send_and_continue(int signal, const Send& send) {
 
 }  // namespace
 
-// Unless this process is init, every foreign orphan it adopts descends from an inherited child.
+// Foreign children require an inherited child, unless this process is init and adopts all orphans.
 ForeignChildren::ForeignChildren() : possible_(::getpid() == 1 || has_children()) {}
 
 void ForeignChildren::refresh(std::span<const pid_t> ours,
@@ -64,7 +64,7 @@ void ForeignChildren::add(std::span<const pid_t> pids) {
 void ForeignChildren::reap(std::span<const pid_t> ours) {
   if (!possible_) return;
   for (const pid_t pid : children_except(ours)) {
-    // A reaped PID may be reused.
+    // Forget a reaped child, because its PID may be reused.
     if (::waitpid(pid, nullptr, WNOHANG) == pid) std::erase(pids_, pid);
   }
 }
@@ -82,7 +82,7 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
       guard_name_(spec.guard_name),
       listing_(spec.listing),
       main_reaped_(spec.main == 0) {
-  // Rules out kill(-1) and kill(0).
+  // A PID of 1 or less would turn kill(-pid) into a signal for all processes or for this group.
   RR_ASSERT(main_ == 0 || main_ > 1);
 }
 
@@ -98,7 +98,7 @@ bool ProcessTree::in_session(pid_t pid) const {
   const bool recorded =
       session > 0 && std::find(gathered_sessions_.begin(), gathered_sessions_.end(), session) !=
                          gathered_sessions_.end();
-  // While COMMAND runs, it is responsible for the recorded sessions.
+  // A session from gather() counts only after COMMAND's exit; until then COMMAND has to end it.
   if (recorded && (main_exit_ || main_reaped_)) return true;
   if (member_name_ == nullptr) return false;
   char name[16];
@@ -213,7 +213,7 @@ bool ProcessTree::deliver(const Member& member, int signal) const {
 }
 
 void ProcessTree::signal_main(int signal) {
-  // If the main thread has exited, the state is Z whether or not the process is stopped.
+  // Send SIGCONT only in state T, or in Z, which hides a stop if the main thread has exited.
   const char state = signal == SIGCONT ? process_stat(main_).state : 'T';
   if (state != 'T' && state != 'Z') return;
   if (!main_reaped_) ::kill(main_, signal);
@@ -225,7 +225,7 @@ void ProcessTree::exclude_nested_runs() {
   std::size_t found = 0;
   const auto end = members_.begin() + static_cast<std::ptrdiff_t>(count_);
   for (auto member = members_.begin(); member != end && found < guards.size(); ++member) {
-    // A guard is a session leader.
+    // Skip processes that are not session leaders, because every guard is one.
     if (guard_name_ == nullptr || ::getsid(member->pid) != member->pid) continue;
     char name[16];
     process_name(member->pid, name);
@@ -247,9 +247,9 @@ void ProcessTree::exclude_nested_runs() {
 /// members individually.
 void ProcessTree::signal_members(int signal, bool session_only) {
   const pid_t group = own_group();
-  // Signal COMMAND and its group last: children are missed while they are being reparented.
+  // List first, and signal COMMAND last: its exit reparents its children, which a listing may miss.
   list_all();
-  // A nested run does not forward these signals.
+  // A nested run forwards signals to its own tree, so skip that, except for these three.
   const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
   if (!never_forwarded) exclude_nested_runs();
   for (std::size_t i = 0; i < count_; ++i) {
@@ -288,8 +288,8 @@ int ProcessTree::kill_all() {
   return denied;
 }
 
-/// Catches fork-and-exit loops, which outrun a full listing: the live process becomes the newest
-/// child of this process when its parent exits.
+/// Kills the newest children of this process. That catches a fork-and-exit loop, which outruns a
+/// full listing: its live process is adopted, and thus the newest child, when its parent exits.
 void ProcessTree::kill_newest_children() {
   if (listing_ == Listing::by_kernel) {
     list_living_children();
@@ -381,7 +381,7 @@ TreeStatus ProcessTree::tree_status() {
   return status;
 }
 
-/// waitid() never fails with ECHILD while foreign children exist, so rely on repeated listings.
+/// Whether several listings find only foreign children. While those exist, ECHILD cannot show that.
 bool ProcessTree::only_foreign_children_left() {
   if (foreign_children_ == nullptr || foreign_children_->empty()) return false;
   constexpr int kListings = 3;
@@ -409,7 +409,7 @@ bool ProcessTree::is_session_alive() {
     const bool complete = walk([&](const Member& member) {
       if (!in_session(member.pid)) return true;
       found = is_alive(member.pid);
-      // It exited during the listing and may have left a child running.
+      // A member that exits during the listing may leave a child that the listing misses.
       if (!found && member.pid != main_ && member.parent == ::getpid()) member_exited_ = true;
       return !found;
     });
@@ -438,7 +438,7 @@ std::size_t count_descendants(pid_t ancestor) {
   // Bound the work in case COMMAND forks indefinitely.
   constexpr std::size_t kMaxDescendants = 100'000;
   constexpr std::size_t kMaxChildren = 20'000;
-  // Uninitialized, so that typically only one page is touched.
+  // The array is left uninitialized, so that typically only one page is touched.
   const auto children = std::make_unique_for_overwrite<pid_t[]>(kMaxChildren);
   std::vector<pid_t> found{ancestor};
   for (std::size_t next = 0; next < found.size() && found.size() < kMaxDescendants; ++next) {
@@ -449,7 +449,7 @@ std::size_t count_descendants(pid_t ancestor) {
 }
 
 bool descends_from(pid_t pid, pid_t ancestor) {
-  // Bounded, because PID reuse during the traversal could create a cycle.
+  // Limit the steps, because PID reuse during the traversal could create a cycle.
   for (int step = 0; step < 4096 && pid > 1; ++step) {
     if (pid == ancestor) return true;
     pid = process_stat(pid).parent;

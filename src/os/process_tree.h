@@ -20,9 +20,8 @@
 
 namespace redlock::os {
 
-/// Tracks children that are not part of the tree: those inherited across exec (such as a shell's
-/// background jobs) and orphans adopted as init of a PID namespace. They are reaped, never
-/// signalled.
+/// Tracks children outside of the tree, which are reaped but never signalled: those inherited
+/// across exec (such as a shell's background jobs) and orphans adopted as init of a PID namespace.
 class ForeignChildren {
  public:
   /// Must be constructed before this process forks.
@@ -35,7 +34,7 @@ class ForeignChildren {
   void refresh(std::span<const pid_t> ours, const std::function<bool()>& still_valid);
   /// Adds helper processes started by this process.
   void add(std::span<const pid_t> pids);
-  /// Reaps exited children except `ours`.
+  /// Reaps the children that have exited, except `ours`.
   void reap(std::span<const pid_t> ours);
   bool contains(pid_t pid) const;
   bool empty() const { return pids_.empty(); }
@@ -45,7 +44,6 @@ class ForeignChildren {
   std::vector<pid_t> pids_;
 };
 
-/// COMMAND's exit status or terminating signal.
 struct ChildExit {
   bool signalled = false;
   int value = 0;

@@ -203,7 +203,7 @@ bool waits_for_child(pid_t pid) {
   std::array<char, 64> text;
   // The kernel function that the process is blocked in; "0" if it is running or access is denied.
   if (!read_file(path_of(pid, "wchan"), text)) return true;
-  // zsh waits for SIGCHLD instead.
+  // Most shells block in wait(2), but zsh waits for SIGCHLD in sigsuspend(2).
   return std::strcmp(text.data(), "0") == 0 || std::strncmp(text.data(), "do_wait", 7) == 0 ||
          std::strstr(text.data(), "sigsuspend") != nullptr;
 }
@@ -217,7 +217,7 @@ std::uint64_t pending_signals_of(pid_t pid) {
   if (label == std::string_view::npos) return 0;
   std::uint64_t bits = 0;
   std::from_chars(all.data() + label + kLabel.size(), all.data() + all.size(), bits, 16);
-  // In /proc, bit 0 is signal 1.
+  // In /proc, signal 1 is bit 0; in the result it is bit 1.
   return bits << 1;
 }
 

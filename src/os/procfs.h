@@ -65,14 +65,12 @@ void for_each_number_in(int base, const char* path, const Visit& visit) {
   });
 }
 
-/// Calls `visit` with the pid of every process.
 template <class Visit>
 void for_each_process(const Visit& visit) {
   const bool own = private_procfs_fd() >= 0;
   for_each_number_in(own ? private_procfs_fd() : AT_FDCWD, own ? "." : "/proc", visit);
 }
 
-/// Calls `visit` with each open descriptor of this process.
 template <class Visit>
 void for_each_descriptor(const Visit& visit) {
   const bool own = private_procfs_fd() >= 0;

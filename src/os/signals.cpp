@@ -16,7 +16,7 @@ namespace redlock::os {
 namespace {
 
 constexpr int kProgramErrorSignals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
-/// Blocked but never read, because it is caused by this process's own writes.
+/// This signal is blocked but never read, because only this process's own writes cause it.
 constexpr int kUnreadSignal = SIGXFSZ;
 
 void set_disposition(int signal, void (*handler)(int)) {
@@ -87,7 +87,7 @@ SignalReader::SignalReader() : fd_(watch_blocked_signals()) {
 
 std::optional<Signal> SignalReader::next() {
   signalfd_siginfo info{};
-  // signalfd also returns ignored signals if they are blocked.
+  // Skip ignored signals, which signalfd also returns while they are blocked.
   do {
     if (::read(fd_.get(), &info, sizeof info) != sizeof info) return std::nullopt;
   } while (is_ignored(static_cast<int>(info.ssi_signo)));
@@ -114,7 +114,7 @@ void stop_with_signal(int signal) {
 }
 
 void exit_with_signal(int signal) {
-  // RLIMIT_CORE = 0 would not prevent a dump to a core_pattern pipe.
+  // Prevent a core dump. RLIMIT_CORE = 0 would not, if core_pattern is a pipe.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   set_disposition(signal, SIG_DFL);
   sigset_t only;

@@ -41,8 +41,7 @@ struct Signal {
   pid_t sender = 0;
 };
 
-/// Reads blocked signals. Discards those that were ignored at startup, as nohup and background jobs
-/// require.
+/// Reads blocked signals, except those that were ignored at startup, as under nohup or `&`.
 class SignalReader {
  public:
   /// Throws std::system_error if the signalfd cannot be created.

@@ -38,8 +38,8 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
   ::syscall(kSetTimer, timer, TIMER_ABSTIME, &when, nullptr);
 }
 
-/// Shares the parent's memory (vfork), so it must not call functions that keep state. Reports
-/// failures through `result` instead of a pipe.
+/// The child's code up to exec. It shares the parent's memory (vfork), so it must not call
+/// functions that keep state, and can report a failure through `result` instead of a pipe.
 [[noreturn]] void exec_child(const SpawnSpec& spec, pid_t parent, volatile SpawnResult* result) {
   // Group signals sent after the fork are pending in both processes. Read the parent's set first,
   // so that a signal arriving between the two reads is not counted as missed.

@@ -20,7 +20,7 @@ UniqueFd open_terminal() {
   return UniqueFd(::open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC));
 }
 
-/// False for 0, which denotes a group in another PID namespace.
+/// Whether the process group has no members. False for 0, a group in another PID namespace.
 bool is_dead_group(pid_t group) {
   return group > 1 && ::kill(-group, 0) != 0 && errno == ESRCH;
 }

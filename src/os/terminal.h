@@ -25,7 +25,7 @@ class Terminal {
   /// (SIGINT ignored); the script then owns the modes, so they are not saved.
   explicit Terminal(bool in_background = false);
 
-  /// Also true in the background, because the job may be moved to the foreground later.
+  /// Whether there is a controlling terminal, even if this job is in the background for now.
   bool exists() const { return exists_; }
 
   /// Call these before stopping together with COMMAND and after continuing. If a descendant of

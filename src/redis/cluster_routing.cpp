@@ -14,7 +14,7 @@
 namespace redlock::redis {
 namespace {
 
-/// There is no time to try more nodes than this.
+/// At most this many nodes are tried, because the connect timeout leaves no time for more.
 constexpr std::size_t kMaxNodes = 12;
 constexpr int kMaxRedirects = 5;
 
@@ -57,7 +57,7 @@ Endpoint parse_node(const Reply& node, const Endpoint& from) {
 std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std::size_t max) {
   std::vector<Endpoint> nodes;
   for (const Reply& range : reply.elements) {
-    // First slot, last slot, and for each node, the master first: host, port and more.
+    // A range is [first slot, last slot, master, replica...]; each node is [host, port, ...].
     for (std::size_t i = 2; i < std::min(range.elements.size(), max + 2); ++i) {
       const Reply& node = range.elements[i];
       if (!has_address(node)) continue;
@@ -136,7 +136,7 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
   std::vector<Endpoint> targets;
   for (const std::string& id : target_ids(nodes.text, "->-")) {
     std::optional<Endpoint> target = node_by_id(nodes.text, id, from);
-    // CLUSTER SLOTS has the preferred endpoint, but omits a master without slots.
+    // Prefer the node's address in CLUSTER SLOTS, which omits only masters without slots.
     for (const Reply& range : slots.elements) {
       for (const Reply& node : range.elements) {
         const bool matches = node.elements.size() > 2 && node.elements[2].text == id;
@@ -166,7 +166,7 @@ std::optional<Redirect> Router::redirect_for(const Reply& reply, const Endpoint&
   if (auto redirect = parse_redirect(reply, from)) return redirect;
   if (kind_ != Url::Kind::cluster || reply.kind != Reply::Kind::error) return std::nullopt;
   if (!is_partitioned(reply.text)) return std::nullopt;
-  // The other nodes may have elected a new owner for the slot.
+  // Try another node, because the rest of the cluster may have elected a new owner for the slot.
   avoid(from);
   partitioned_.push_back(from);
   for (const Endpoint& other : in_order()) {

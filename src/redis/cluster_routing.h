@@ -21,11 +21,11 @@ struct Redirect {
   bool is_ask = false;
   /// `to` was not reported as the slot's owner, but may redirect to it.
   bool guessed = false;
-  /// Set if the host was '?', so that `to` is only a fallback; see address_request().
+  /// The hash slot, if the redirect has the host '?'. `to` is then a guess; see address_request().
   std::optional<std::int64_t> unresolved_slot = {};
 };
 
-/// Returns nullopt for any other reply.
+/// Parses a MOVED or ASK error; returns nullopt for any other reply.
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from);
 
 /// All nodes in a CLUSTER SLOTS reply; none for any other reply.
@@ -77,9 +77,8 @@ Command address_request(const Redirect& redirect);
 /// Updates such a redirect if `reply` contains the address.
 void resolve_address(Redirect& redirect, const Reply& reply, const Endpoint& from);
 
-/// TRYAGAIN: during a slot migration, a request with several keys fails unless they all exist on
-/// one node. A migration can stall indefinitely, so the request is retried with fewer keys, not
-/// later.
+/// Whether `reply` is TRYAGAIN: during a slot migration, the request's keys are not all on one
+/// node. A migration can stall indefinitely, so the request is retried with fewer keys, not later.
 bool needs_fewer_keys(const Reply& reply);
 /// The EVAL command with all its keys replaced by the one at `index`, counted from 0.
 Command with_single_key(Command eval, std::size_t index);

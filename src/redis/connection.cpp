@@ -227,7 +227,7 @@ void Connection::on_reply(Reply reply) {
   if (is_message(reply)) {
     events_.messages.push_back(std::move(reply.elements[2].text));
   } else if (pending_replies_ == 0 && reply.kind == Reply::Kind::error) {
-    // For example, when maxclients is reached.
+    // An error without a request explains why the server closes the connection, such as maxclients.
     events_.error = classify_error(reply.text);
   } else if (pending_replies_ == 0) {
     events_.error = not_redis("unsolicited reply");
@@ -265,7 +265,7 @@ void Connection::command(const std::vector<std::string>& arguments) {
     texts.push_back(argument.data());
     lengths.push_back(argument.size());
   }
-  // Fails only after a connection error.
+  // Queuing fails only after a connection error, which on_ready() reports.
   const int queued = redisAppendCommandArgv(context_.get(), static_cast<int>(texts.size()),
                                             texts.data(), lengths.data());
   if (queued == REDIS_OK) ++pending_replies_;
@@ -274,7 +274,7 @@ void Connection::command(const std::vector<std::string>& arguments) {
 void Connection::flush() {
   if (failed_ || context_ == nullptr || in_handshake_) return;
   int done = 1;
-  // If this fails, the socket becomes ready and on_ready() reports the error.
+  // After a failed write, watch the socket anyway, so that on_ready() reports the error.
   if (tls_ && context_->err == 0) TlsSession::clear_errors();
   const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
   set_interest({true, broken || done == 0});

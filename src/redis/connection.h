@@ -32,7 +32,7 @@ class Connection {
   struct Events {
     bool connected = false;
     std::vector<Reply> replies;
-    /// Pub/Sub messages.
+    /// The payloads of Pub/Sub messages.
     std::vector<std::string> messages;
     std::optional<Failure> error;  ///< nothing follows it
   };
@@ -54,7 +54,7 @@ class Connection {
   /// Whether the server has accepted the socket, even if the connection has failed since.
   bool was_established() const { return context_ != nullptr; }
   bool in_handshake() const { return in_handshake_; }
-  /// In seconds since the epoch; nullopt without TLS.
+  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const {
     return tls_ ? tls_->certificate_expiry() : std::nullopt;
   }
@@ -84,7 +84,6 @@ class Connection {
   std::unique_ptr<redisContext, void (*)(redisContext*)> context_;
   /// The number of array elements so far in the reply being parsed.
   std::size_t elements_ = 0;
-  /// Commands whose replies are due.
   std::size_t pending_replies_ = 0;
   os::Readiness interest_;
   /// After a connection error the loop no longer watches the descriptor.

@@ -47,9 +47,9 @@ class ForkedLookup : public Lookups::Lookup {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (::getppid() != parent) ::_exit(0);
     ::prctl(PR_SET_NAME, "redlock-lookup");
-    // Allows killing it together with its descendants.
+    // Start a process group, so that the lookup can be killed together with its descendants.
     ::setpgid(0, 0);
-    // The guard must notice when the runner dies, so no child may hold the runner's socket open.
+    // Close the runner's descriptors, or the guard would see no EOF when the runner dies.
     int kept[] = {out};
     os::close_all_except(kept);
     // The result fits into the pipe buffer, so one write is enough.
@@ -141,11 +141,10 @@ class KnownAddresses : public Lookups::Lookup {
 std::string fetch(const PasswordSource& source, const os::InheritedSignals& signals) {
   os::restore_signals(signals);
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
-  // stdin belongs to COMMAND.
+  // Do not let the password command read stdin, which belongs to COMMAND.
   os::detach_stdio(false);
-  // The runner changes to "/" when COMMAND starts. If the original directory is no longer
-  // accessible, absolute paths must still work, and a shell must not complain about a deleted
-  // directory.
+  // Return to the directory that the runner has left. If that fails, absolute paths still work, but
+  // move out of a deleted directory, because a shell would complain about it.
   if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
   const Result<std::string> password = read_password(source);
   return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
@@ -157,9 +156,9 @@ Result<std::string> parse_password(const std::string& text) {
   return Error{text.substr(1)};
 }
 
-/// A faster lookup is repeated for each connection.
+/// The result of a lookup that takes this long is reused; a faster one is repeated per connection.
 constexpr Duration kSlowLookup = Duration::milliseconds(100);
-/// A slow one is reused for twice its duration, and at least across the backoff before a retry.
+/// A result is reused for twice the lookup's duration, but at least this long, to cover a backoff.
 constexpr Duration kMinReuse = Duration::seconds(1);
 
 }  // namespace

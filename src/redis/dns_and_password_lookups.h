@@ -1,5 +1,5 @@
-// The work that may block, and is therefore done by another process: name resolution, and passwords
-// that come from a file or a command.
+// Resolves host names, and fetches passwords from a file or a command. Both may block, so they run
+// in child processes. Connections share the results through a LookupCache.
 #pragma once
 
 #include <sys/types.h>
@@ -21,7 +21,7 @@
 
 namespace redlock::redis {
 
-/// Never blocks. Each `done` is called at most once, from the event loop and never synchronously.
+/// Starts lookups without blocking. Each `done` is called at most once, later, from the event loop.
 class Lookups {
  public:
   /// A running lookup. Destroying it, which `done` may do, cancels it.
@@ -52,7 +52,7 @@ class Lookups {
 /// a slow command cannot block the event loop.
 class ForkedLookups : public Lookups {
  public:
-  /// Must outlive its lookups, and `loop` must outlive it. `signals`: for the password command.
+  /// It must outlive its lookups, and `loop` must outlive it. The password command gets `signals`.
   ForkedLookups(os::EventLoop& loop, PasswordSource password, const os::InheritedSignals& signals)
       : loop_(loop), password_(std::move(password)), signals_(signals) {}
 
@@ -62,7 +62,6 @@ class ForkedLookups : public Lookups {
                                   Addresses done) override;
   std::unique_ptr<Lookup> fetch_password(Password done) override;
 
-  /// The child processes of the running lookups.
   const std::vector<pid_t>& children() const { return children_; }
 
  private:
@@ -72,10 +71,10 @@ class ForkedLookups : public Lookups {
   std::vector<pid_t> children_;
 };
 
-/// Resetting it cancels the callback, but not the lookup.
+/// A registered callback of a lookup. Resetting it cancels the callback, but not the lookup.
 using Subscription = std::shared_ptr<void>;
 
-/// One value, for which at most one lookup runs at a time.
+/// Looks up one value, such as the addresses of one host. Concurrent requests share one lookup.
 template <class T>
 class SharedLookup {
  public:
@@ -124,7 +123,6 @@ class LookupCache {
   SharedLookup<std::string> password_;
 };
 
-/// The messages for lookups that take too long.
 std::string dns_timeout_text(const std::string& host);
 std::string password_timeout_text(Duration waited);
 

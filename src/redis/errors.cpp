@@ -142,7 +142,6 @@ std::string_view without_dash(std::string_view error) {
   return error.substr(error.starts_with('-') ? 1 : 0);
 }
 
-/// Null if no row matches.
 const ErrorRow* find_row(std::string_view error) {
   error = without_dash(error);
   const auto* row = std::find_if(kErrors.begin(), kErrors.end(),
@@ -217,7 +216,7 @@ Failure classify_error(std::string_view error) {
 bool is_command_unavailable(std::string_view error) {
   if (is_server_state(error)) return false;
   if (classify_error(error).kind == Kind::refused) return true;
-  // Proxies and managed services have no error code for this.
+  // Match phrases, because proxies and managed services have no error code for this.
   constexpr std::string_view kPhrases[] = {"unknown command",
                                            "unknown subcommand",
                                            "unsupported",
@@ -288,7 +287,7 @@ std::string_view role_name(const Reply& role) {
 std::optional<Failure> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
-  // Here "unknown command" refers to AUTH, and a generic ERR refers to the credentials.
+  // Any error rejects the credentials, unless it is about the server's state, such as LOADING.
   Failure failure = classify_unexpected(reply);
   const bool state_error = failure.kind == Kind::failed && !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");
@@ -322,7 +321,7 @@ std::optional<Failure> check_cluster_reply(const Reply& reply) {
 
 std::optional<Failure> check_wait_permission(const Reply& reply) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
-  // A replica rejects WAIT. Its reply to the script redirects to the master.
+  // Ignore a replica's rejection of WAIT: its reply to the script will redirect to the master.
   if (reply.text.starts_with("ERR WAIT cannot be used with")) return std::nullopt;
   if (is_server_state(reply.text)) return classify_unexpected(reply);
   return Failure{Kind::refused, server_error_text(reply.text) + " (--wait-replicas needs WAIT)"};

@@ -48,10 +48,10 @@ struct Failure {
   bool is_retryable() const { return kind == Kind::no_reply || kind == Kind::failed; }
 };
 
-/// A failure of that kind. `reason` must be printable.
+/// These return a Failure of the kind that they are named after. `reason` must be printable.
 Failure failed(std::string reason);
 Failure misconfigured(std::string reason);
-/// The same for any text, which is escaped and truncated.
+/// These do the same for any text, which is escaped and truncated.
 Failure refused(std::string_view reason);
 Failure no_reply(std::string_view reason);
 /// Like no_reply(), for a usually temporary cause: a timeout, a connection error, a failover.
@@ -59,7 +59,6 @@ Failure transient(std::string_view reason);
 /// The failure for a protocol error; `detail` is the protocol parser's error text.
 Failure not_redis(std::string_view detail);
 
-/// The failure for the text of an error reply.
 Failure classify_error(std::string_view error);
 /// The failure for a reply that is an error or does not have the expected structure.
 Failure classify_unexpected(const Reply& reply);

@@ -34,10 +34,10 @@ class Query {
   void limit_to(Duration timeout);
   /// The timeout message for the current step.
   std::string pending() const;
-  /// Why it ended early, if it did.
+  /// Why the query has ended early, if it has.
   const std::optional<Failure>& failure() const { return failure_; }
   const Endpoint& node() const { return node_; }
-  /// In seconds since the epoch; nullopt without TLS.
+  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry() const { return certificate_ends_; }
 
  private:

@@ -7,7 +7,6 @@
 
 namespace redlock::redis {
 
-/// A reply of the Redis protocol as a plain value.
 struct Reply {
   enum class Kind { nil, status, error, integer, text, array, other };
 

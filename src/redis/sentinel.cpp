@@ -14,7 +14,7 @@ namespace {
 
 /// How long to wait for the other Sentinels once one has reported a master.
 constexpr Duration kGracePeriod = Duration::milliseconds(200);
-/// After a majority has agreed, the grace period is the time that took, with this minimum.
+/// Once a majority agrees, the others get as much time again as that took, but at least this.
 constexpr Duration kMinGracePeriod = Duration::milliseconds(20);
 
 std::optional<Endpoint> parse_master_address(const Reply& reply) {
@@ -118,7 +118,7 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
 
 void Sentinels::parse_state(Vote& vote, const Reply& state) {
   vote.epoch = parse_integer<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
-  // In the last two states the Sentinel already reports the new master.
+  // In the last two states of a failover, the promotion is over and the new master is reported.
   const std::string failover = master_field(state, "failover-state");
   vote.promotes =
       !failover.empty() && !failover.starts_with("reconf_") && failover != "update_config";

@@ -28,13 +28,11 @@ struct SentinelCredentials {
   std::optional<std::string> password;
 };
 
-/// For a session with one of the Sentinels of `url`.
 SessionOptions sentinel_session_options(const Url& url, const SentinelCredentials& credentials);
-/// The request for the address of the master of `url`.
 Command master_address_request(const Url& url);
-/// The request for the state and the settings of that master.
+/// The request for the state and the settings of the master of `url`.
 Command master_state_request(const Url& url);
-/// One field of its reply; empty if the field is missing or the reply is an error.
+/// One field of the reply to master_state_request(); empty if it is missing or after an error.
 std::string master_field(const Reply& state, std::string_view name);
 
 class Sentinels {
@@ -46,24 +44,23 @@ class Sentinels {
     all,       ///< always a grace period, because only the leader knows of a new failover
   };
   struct Found {
-    /// The one with the most votes comes first; if there is none, see `failure`.
+    /// The masters that were reported, the one with the most votes first. If empty, see `failure`.
     std::vector<Endpoint> masters = {};
-    /// A majority of all Sentinels reports the first one.
+    /// A majority of all Sentinels reports the first of `masters`.
     bool agreed = false;
-    /// Some Sentinel is replacing the first one, or has replaced it. Need::any does not ask
-    /// for the state that shows this.
+    /// Some Sentinel is replacing the first of `masters`, or has replaced it. Never set with
+    /// Need::any, which does not ask for the state of the master.
     bool superseded = false;
     Failure failure = {};
   };
   /// Called from the event loop, after the query has been reset.
   using Done = std::function<void(const Found&)>;
 
-  /// `url` must outlive it.
+  /// `url` must outlive this object.
   Sentinels(const IoContext& io, const Url& url, SentinelCredentials credentials, Done done);
 
   /// Starts a new query. The timeout applies to each step.
   void start(Duration timeout, Need need);
-  /// The `need` of the last start().
   Need need() const { return need_; }
   /// Cancels the query without calling `done`.
   void stop();

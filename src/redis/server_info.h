@@ -18,7 +18,7 @@ class ServerInfo {
   bool empty() const { return fields_.empty(); }
   /// The printable value; empty if the field is missing.
   std::string field(const std::string& name) const;
-  /// 0 if the field is missing.
+  /// The numeric value of a field; 0 if it is missing.
   std::int64_t number(const std::string& name) const;
   /// Whether the server evicts keys, locks included, when its memory is full.
   bool may_evict() const;

@@ -24,7 +24,7 @@ SessionOptions session_options(const Url& url) {
                          .password_changes = url.password_changes,
                          .password_withheld = url.password_withheld,
                          .db = url.db};
-  // A cluster may announce its nodes by address while their certificates are for a common name.
+  // Accept certificates for the seeds' names too, because a cluster may announce only addresses.
   for (const Endpoint& seed : url.endpoints) {
     const bool named = url.kind == Url::Kind::cluster && !is_numeric(seed.host);
     if (named) options.names.push_back(seed.host);
@@ -113,7 +113,7 @@ void Session::on_connected() {
   if (options_.password && (!options_.refreshes_password || shared.is_reusable()))
     return send_setup();
   fetch_password();
-  // A slow command must not cost the lease while the previous password may still be valid.
+  // Soon fall back to the previous password, so that a slow command cannot cost the lease.
   if (options_.password) alarm_.set(os::EventLoop::now() + std::min(timeout_ / 4, kMaxRefreshWait));
 }
 
@@ -127,7 +127,7 @@ void Session::fetch_password() {
 void Session::on_password(const Result<std::string>& password) {
   deadline_ = os::EventLoop::now() + timeout_;
   if (!password.ok()) {
-    // The file may be in the middle of being replaced.
+    // Try the previous password, because the file may be in the middle of being replaced.
     if (options_.password && !rejection_) return send_setup();
     return end(refused(password.error().message));
   }
@@ -171,12 +171,12 @@ void Session::send_setup() {
   if (options_.db != 0) send(SetupStep::select, {"SELECT", std::to_string(options_.db)});
   if (options_.master) send(SetupStep::role, {"ROLE"});
   if (options_.cluster) {
-    // Both fail outside of a cluster. ASKING affects the next command, and READWRITE is harmless.
+    // Both fail outside of a cluster. READWRITE is harmless, and uses up the effect of ASKING.
     send(SetupStep::cluster, {"ASKING"});
     send(SetupStep::cluster, {"READWRITE"});
   }
   if (options_.checks_wait) send(SetupStep::wait, {"WAIT", "0", "0"});
-  // No request may be pipelined with these: after a failed SELECT it would use the wrong database.
+  // Send no request before these replies: after a failed SELECT it would use the wrong database.
   if (!setup_steps_.empty()) return connection_->flush();
   become_ready();
   report({.ready = true});

@@ -22,7 +22,7 @@
 
 namespace redlock::redis {
 
-/// Shared services. They must outlive all sessions.
+/// The services that sessions share. They must outlive all sessions.
 struct IoContext {
   os::EventLoop& loop;
   LookupCache& lookups;
@@ -42,7 +42,7 @@ struct SessionOptions {
   bool password_changes = false;
   /// With `password_changes`: a new password is fetched before the first AUTH, too.
   bool refreshes_password = false;
-  /// See Url::password_withheld.
+  /// A parent process may have removed the password; see Url::password_withheld.
   bool password_withheld = false;
   /// The credentials are sent only after Session::authenticate().
   bool on_demand = false;
@@ -50,13 +50,12 @@ struct SessionOptions {
   bool sentinel = false;
   /// Require a master. The check passes if ROLE is denied.
   bool master = false;
-  /// Require cluster mode.
   bool cluster = false;
   /// Require the permission for WAIT.
   bool checks_wait = false;
 };
 
-/// For a data server of `url`, whether listed or discovered.
+/// The options for a node of `url` that stores data, as opposed to a Sentinel.
 SessionOptions session_options(const Url& url);
 
 /// Calls the listener from start() or the event loop, always last, so the listener may destroy the
@@ -66,7 +65,7 @@ class Session {
   struct Events {
     bool ready = false;
     std::vector<Reply> replies = {};
-    /// Pub/Sub messages.
+    /// The payloads of Pub/Sub messages.
     std::vector<std::string> messages = {};
     /// With `ready`: ROLE was denied, so the server may be a replica.
     bool role_denied = false;
@@ -80,17 +79,16 @@ class Session {
   /// Fails unless the session is ready by `deadline`; fetching a password has its own timeout. With
   /// `allows_stale`, cached addresses are used if DNS fails or takes more than half of the time.
   void start(TimePoint deadline, bool allows_stale = false);
-  /// Moves the deadline of start() forward to `deadline`, unless it is earlier already.
+  /// Shortens the deadline of start() to `deadline`, unless it is earlier already.
   void limit_to(TimePoint deadline);
   /// Whether credentials were withheld (SessionOptions::on_demand).
   bool can_authenticate() const { return options_.on_demand; }
-  /// Sends them, and reports `ready` again. Only when it is ready and no reply is due.
+  /// Sends the withheld credentials, and reports `ready` again. No reply may be pending.
   void authenticate();
   /// The timeout message for the current step.
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
   /// Queues one command; only when it is ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
-  /// Sends what is queued.
   void flush() { connection_->flush(); }
 
   const Endpoint& endpoint() const { return endpoint_; }
@@ -138,7 +136,7 @@ class Session {
   std::deque<Address> addresses_;
   Address address_;
   std::optional<Failure> failure_;
-  /// resolving: the addresses to fall back on.
+  /// The addresses from an earlier lookup, which are used if the current one fails or is slow.
   std::optional<std::vector<Address>> stale_;
   /// options_.password was fetched for this session.
   bool password_is_current_ = false;

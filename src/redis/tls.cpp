@@ -55,7 +55,7 @@ std::optional<Error> load_pem(std::string_view what, const std::string& path, Lo
                   file.ok() ? openssl_error_text(::ERR_peek_error()) : file.error().message)};
 }
 
-// A static build also runs on distributions whose paths differ from OpenSSL's built-in defaults.
+// Common CA locations, because a static build also runs where OpenSSL's built-in paths are wrong.
 constexpr const char* kHashedDirectory = "/etc/ssl/certs";
 constexpr const char* kBundles[] = {"/etc/ssl/certs/ca-certificates.crt",
                                     "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem",
@@ -137,7 +137,7 @@ class TrustStore {
   std::vector<std::string> directories_;
   /// The directory is from --cacertdir, so a store without its certificates is incomplete.
   bool requires_directory_ = false;
-  /// Candidates in order of preference.
+  /// The paths at which the system's CA bundle may be, in order of preference.
   std::vector<std::string> system_bundles_;
   /// The file in `store_`; empty if it has only the directories.
   std::string bundle_;
@@ -182,19 +182,19 @@ void TrustStore::use_system_cas(bool has_client_certificate) {
   }
   const bool has_hashed = !hash_links(directories_).empty();
   system_bundles_ = {file.empty() ? ::X509_get_default_cert_file() : absolute_path(file)};
-  // A default directory may hold only a few local additions to the distribution's bundle.
+  // Also try the distributions' bundles: a default directory may hold only a few local additions.
   if (!overridden || !has_hashed) {
     system_bundles_.insert(system_bundles_.end(), std::begin(kBundles), std::end(kBundles));
   }
-  // SSL_CERT_FILE may be a pipe or descriptor that cannot be opened later, or supply the client's
-  // intermediate certificates.
+  // Load the bundle now if there is no hashed directory, if SSL_CERT_FILE is a pipe or descriptor
+  // that cannot be opened later, or if it may have the client's intermediate certificates.
   const bool is_transient =
       is_pipe(file) || file.starts_with("/dev/") || file.starts_with("/proc/");
   if (!has_hashed || is_transient || (has_client_certificate && !file.empty()))
     load_system_bundle();
 }
 
-/// As in OpenSSL, unusable files are ignored.
+/// Loads the first usable system bundle. As in OpenSSL, unusable files are ignored.
 bool TrustStore::load_system_bundle() {
   const auto loads = [this](const std::string& bundle) { return !load(bundle).has_value(); };
   const bool loaded = std::ranges::any_of(system_bundles_, loads);
@@ -229,7 +229,7 @@ std::optional<Error> TrustStore::load(const std::string& bundle) {
 }
 
 int TrustStore::verify(X509_STORE_CTX* handshake) {
-  // Reading a pipe again would block the event loop.
+  // Reload changed files, but not a pipe, because reading it again would block the event loop.
   if (!is_pipe(bundle_)) load(bundle_);
   const int result = verify_chain(store_.get(), handshake);
   if (result == X509_V_OK || !bundle_.empty() || !load_system_bundle()) return result;
@@ -321,7 +321,7 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         "the server certificate is not trusted: {}; {}", ::X509_verify_cert_error_string(result),
         is_date_error ? "renew it or correct the clock" : "specify its CA with --cacert"));
   }
-  // The server's alert may have been lost when the connection was reset.
+  // Assume the missing certificate is the cause: a reset connection can lose the server's alert.
   if (lacks_certificate_ && !has_replied) {
     return refused("the server requires a client certificate; see --cert");
   }
@@ -353,7 +353,7 @@ std::optional<Error> Tls::update_context() {
   if (context == nullptr) {
     return Error{"cannot initialize OpenSSL: " + openssl_error_text(::ERR_peek_last_error())};
   }
-  // The system configuration may require a newer version.
+  // Require TLS 1.2, but keep a newer minimum from the system configuration.
   if (::SSL_CTX_get_min_proto_version(context) < TLS1_2_VERSION) {
     ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
   }
@@ -382,14 +382,14 @@ std::optional<Error> Tls::update_context() {
 }
 
 std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool sentinel) {
-  // A pipe can be read only once.
+  // Reload a changed client certificate, unless it came from a pipe, which can be read only once.
   if (is_regular_file(options_.certificate) && is_regular_file(options_.key)) update_context();
   ::ERR_clear_error();
   // The trailing dot of a fully qualified name is not part of the name in a certificate.
   for (std::string& name : names) {
     if (name.size() > 1 && name.ends_with('.')) name.pop_back();
   }
-  // Sentinels report the master by address, but their own names are in the URL.
+  // --sni replaces the names. A Sentinel keeps its own, because the option is meant for the master.
   if (!options_.server_name.empty() && !sentinel) names.clear();
   if (!options_.server_name.empty()) names.push_back(options_.server_name);
   SSL* const ssl = ::SSL_new(context_.get());
@@ -404,12 +404,12 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
 }
 
 Result<std::unique_ptr<Tls>> Tls::open(TlsOptions options) {
-  // The configuration file can load providers, which a static build cannot use.
+  // A static build skips OpenSSL's configuration file, which can load shared libraries.
   ::OPENSSL_init_ssl(is_static_build() ? OPENSSL_INIT_NO_LOAD_CONFIG : OPENSSL_INIT_LOAD_CONFIG,
                      nullptr);
   Result<TrustStore> trust = TrustStore::open(options);
   if (!trust.ok()) return trust.error();
-  // The files may be reloaded after the working directory has changed.
+  // Make the paths absolute, because the files may be reloaded after a change of directory.
   for (std::string* path : {&options.certificate, &options.key}) {
     if (!path->empty()) *path = absolute_path(*path);
   }

@@ -45,7 +45,6 @@ class TlsSession {
 
   /// Attaches the session to `context`. Returns false if the handshake fails immediately.
   bool begin(redisContext& context);
-  /// Continues the handshake.
   Step handshake();
   /// When the server's certificate expires, in seconds since the epoch; nullopt if it has none.
   std::optional<std::int64_t> certificate_expiry() const;
@@ -58,7 +57,7 @@ class TlsSession {
   std::optional<Failure> failure(bool has_replied) const;
 
  private:
-  /// It installs the OpenSSL callbacks.
+  /// Tls installs the OpenSSL callback below.
   friend class Tls;
   static TlsSession& from(const ssl_st* ssl);
   static int on_server_certificate(x509_store_ctx_st* chain, void*);
@@ -88,7 +87,7 @@ class Tls {
   const TlsOptions options_;
   const std::unique_ptr<TrustStore> trust_;
   std::shared_ptr<ssl_ctx_st> context_;
-  /// Of the client certificate and key in `context_`.
+  /// Detects a change to the files of the client certificate and key in `context_`.
   FileStamp stamp_;
 };
 

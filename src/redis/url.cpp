@@ -47,7 +47,6 @@ Error bad_url(std::string_view what, std::string_view example) {
   return Error{fmt::format("invalid Redis URL: {}; example: {}", what, example)};
 }
 
-/// Null if `text` does not start with a supported scheme.
 const Scheme* find_scheme(std::string_view text) {
   const std::size_t end = text.find("://");
   if (end == std::string_view::npos) return nullptr;
@@ -84,7 +83,7 @@ bool has_control_characters(std::string_view text) {
   });
 }
 
-/// nullopt on success.
+/// The message for an invalid part of a URL; nullopt on success.
 using ParseError = std::optional<std::string>;
 
 constexpr const char* kBadPercent =
@@ -176,10 +175,9 @@ ParseError parse_path(std::string_view path, Url& url) {
   return path.empty() ? std::nullopt : parse_db(path, url);
 }
 
-// The query parameters of other Redis clients are accepted, so that an application's URL can be
-// reused.
+// Query parameters of other Redis clients are accepted, so that an application's URL works.
 
-/// These affect neither the location of the lock nor the security of the connection.
+/// These parameters are ignored: they affect neither the location of the lock nor its security.
 constexpr std::string_view kTuningParameters =
     "client_name,clientname,connectionname,protocol,family,encoding,decode_responses,persistent,"
     "timeout,socket_timeout,socket_connect_timeout,connect_timeout,connecttimeout,dial_timeout,"
@@ -250,7 +248,7 @@ std::optional<std::string> apply_query_parameter(std::string_view name, const st
   return "is not supported; remove it";
 }
 
-/// `has_db`: the path specifies a database.
+/// Applies the query of a URL to `url`. `has_db` is set if the path has specified a database.
 ParseError parse_query(std::string_view query, bool has_db, Url& url) {
   if (has_control_characters(query)) return "the query contains a control character";
   for (int position = 1; !query.empty(); ++position) {
@@ -375,7 +373,7 @@ std::string with_database(const std::string& name, std::uint32_t db) {
 }
 
 bool is_same_server(const Url& a, const Url& b) {
-  // Sentinels may watch several masters, and the URL of a cluster may lead to any of its nodes.
+  // Compare the kind and the master name, and then look for a common Sentinel or cluster node.
   if (a.kind != b.kind || a.master != b.master) return false;
   return std::any_of(a.endpoints.begin(), a.endpoints.end(), [&b](const Endpoint& one) {
     return std::any_of(b.endpoints.begin(), b.endpoints.end(),
@@ -388,7 +386,7 @@ bool is_url(std::string_view text) {
 }
 
 Result<Url> parse_url(std::string_view text) {
-  // Lists of URLs are separated by spaces, and password redaction relies on that.
+  // Reject spaces, because they separate the URLs in a list, and password redaction relies on that.
   const std::size_t space = text.find(' ');
   if (space != std::string_view::npos) {
     const bool several = text.find("://", space) != std::string_view::npos;

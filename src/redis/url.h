@@ -29,9 +29,9 @@ struct Url {
   std::vector<Endpoint> endpoints = {};
   /// The master name in the Sentinel configuration.
   std::string master = {};
-  /// Empty: the server's default user.
+  /// Empty for the server's default user.
   std::string user = {};
-  /// Never empty.
+  /// The password in the URL or from the options; never an empty string.
   std::optional<std::string> password = {};
   /// The password is fetched for every reconnection, and initially if `password` is not set.
   bool password_changes = false;

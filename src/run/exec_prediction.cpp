@@ -18,7 +18,7 @@
 namespace redlock::run {
 namespace {
 
-/// After this time the run proceeds, and the guard limits an exec that hangs.
+/// After this time the run proceeds without a result. The guard limits an exec that hangs.
 constexpr Duration kExecCheckTimeout = Duration::seconds(1);
 /// The kernel follows at least this many nested #! lines.
 constexpr int kMaxInterpreterDepth = 4;
@@ -33,7 +33,7 @@ int exec_open_error(const std::string& path) {
     return certain ? errno : 0;
   }
   if (!S_ISREG(file.st_mode) || (file.st_mode & (S_IXUSR | S_IXGRP | S_IXOTH)) == 0) return EACCES;
-  // Not faccessat(3): its emulation for kernels before 5.8 disregards capabilities.
+  // Call the kernel directly: before Linux 5.8, faccessat(3) is emulated and ignores capabilities.
   const bool denied =
       ::syscall(SYS_faccessat2, AT_FDCWD, path.c_str(), X_OK, AT_EACCESS) != 0 && errno == EACCES;
   return denied ? EACCES : 0;
@@ -61,20 +61,20 @@ int execve_error(const std::string& path, int depth) {
   return execve_error(std::string(take_field(rest, " \t")), depth + 1);
 }
 
-/// For a script whose exec succeeds: the errno with which `#!/usr/bin/env PROGRAM` then fails.
+/// For a script with `#!/usr/bin/env PROGRAM`, the errno with which env would fail; otherwise 0.
 int env_program_error(const std::string& path, int depth) {
   const std::string line = depth < kMaxInterpreterDepth ? interpreter_line(path) : "";
   std::string_view rest = line;
   if (!in_comma_list(take_field(rest, " \t"), "/usr/bin/env,/bin/env")) return 0;
   const std::string program(trim_blanks(rest));
-  // Options, assignments and the default PATH depend on the implementation of env.
+  // Check only a bare program name in an explicit PATH, because versions of env differ in the rest.
   const bool is_plain = !program.empty() && !program.starts_with('-') &&
                         program.find_first_of("= \t") == std::string::npos;
   return is_plain && std::getenv("PATH") != nullptr ? execvp_error(program, depth + 1) : 0;
 }
 
-/// Follows glibc: the search continues after a file that is missing or denied, even if the cause is
-/// its interpreter, and a denial takes precedence in the result.
+/// Searches PATH as glibc does: it continues after a file that is missing or denied, even if the
+/// cause is the file's interpreter, and reports EACCES if any file was denied.
 int execvp_error(const std::string& command, int depth) {
   int error = 0;
   bool denied = false;
@@ -95,7 +95,8 @@ int predict_exec_error(const std::string& command) {
           .value_or("")
           .empty())
     return 0;
-  // The file system responds, so repeat the check here, where a path such as /dev/fd/3 exists.
+  // The child has found an error, but it had closed its descriptors, so a path such as /dev/fd/3
+  // was missing there. Repeat the check here, now that the file system is known to respond.
   return execvp_error(command, 0);
 }
 

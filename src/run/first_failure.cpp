@@ -14,7 +14,7 @@
 namespace redlock::run {
 namespace {
 
-/// Sends the parts of a release that do not access the lock key.
+/// Writes the history entry and the start with the release script, but does not touch the lock key.
 class FailureUpdate : public client::Pipeline {
  public:
   FailureUpdate(const store::LeaseParameters& lease, int error, std::size_t /*index*/)
@@ -43,7 +43,7 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const std::int64_t now = os::wall_ms() / 1000;
   const bool is_scheduled = !occurrence.details.schedule.empty();
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
-  // A run that would have been skipped anyway is no failure of the job.
+  // Store nothing for a late run or an unavailable lock: such a run would have been skipped anyway.
   const bool is_late = Duration::seconds(now - occurrence.details.due) > occurrence.max_delay;
   if (is_monitored || is_late || job.is_available != job::Answer::yes) return;
 

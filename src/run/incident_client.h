@@ -1,4 +1,4 @@
-// The connections for the requests that a run sends after it has ended.
+// The client with which a run reads and stores incidents after it has released the lock.
 #pragma once
 
 #include <algorithm>
@@ -10,8 +10,8 @@
 
 namespace redlock::run {
 
-/// Connects only to the servers with these `indexes`, and with a short timeout, because signals are
-/// blocked. `context` must outlive it.
+/// Connects only to the servers with these `indexes`; `context` must outlive it. The timeout is
+/// short, because signals are blocked, and a failure costs only a duplicate report or a detail.
 class IncidentClient {
  public:
   IncidentClient(const config::Config& config, const ProcessContext& context,

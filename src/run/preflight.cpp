@@ -45,20 +45,20 @@ bool is_nested(const config::Config& config, const ProcessContext& context) {
   return !leases.empty() && !query_job(config, context, find_lease).empty();
 }
 
-/// The results of resolve_exec_error() other than the origin of a success.
+/// resolve_exec_error() runs in a child process, so it returns its decision as text.
 constexpr const char* kProceed = "proceed";
 constexpr const char* kFail = "";
 
-/// Decides what becomes of a run whose COMMAND cannot be executed. Returns where and when its
-/// occurrence has succeeded, kProceed or kFail.
+/// Decides the result of a run whose COMMAND cannot be executed. If its occurrence has already
+/// succeeded, returns where and when; otherwise kProceed or kFail.
 std::string resolve_exec_error(const config::Config& config, const job::Job& job,
                                client::BatchClient& client) {
   const bool is_done = config.lock.occurrence.exists() && job.occurrence &&
                        job.occurrence->state == job::OccurrenceStatus::State::done;
   if (is_done) return report::origin_text(job.occurrence->starts.front());
-  // A deployment may be replacing the program, while it holds the lock or pauses the job.
+  // Wait if the lock is held or paused, because a deployment may be replacing the program.
   if (config.lock.wait > Duration() && job.is_available == job::Answer::no) return kProceed;
-  // It may also have ended since the first check.
+  // Check again, because such a deployment may have finished since the first check.
   const int error = predict_exec_error(config.tree.command.front());
   if (error == 0) return kProceed;
   record_first_failure(config, job, error, client);

@@ -12,8 +12,7 @@ namespace redlock::run {
 /// The result of the run if a step has ended it; nullopt if the run proceeds to the next step.
 using StepResult = std::optional<report::RunResult>;
 
-/// Logs the reason if it ends the run. May set `context.rechecks_command`. Requires
-/// os::block_signals().
+/// Logs the reason if it ends the run. May set `context.rechecks_command`. Signals must be blocked.
 StepResult preflight(const config::Config& config, ProcessContext& context, Log& log);
 
 }  // namespace redlock::run

@@ -21,7 +21,7 @@ class BreakLookup : public client::Pipeline {
            [this](const redis::Reply& reply) { on_history(reply); });
   }
 
-  /// See store::HistoryEntry::broken_by.
+  /// Set if this server's history shows a --break of the run; see store::HistoryEntry::broken_by.
   std::optional<std::string> broken_by;
 
  private:
@@ -40,9 +40,8 @@ class BreakLookup : public client::Pipeline {
 void report_break(const config::Config& config, const ProcessContext& context,
                   const report::Incidents& incidents, Log& log) {
   if (incidents.servers_after_loss.empty()) return;
-  // A failure costs only a detail.
   IncidentClient client(config, context, incidents.servers_after_loss);
-  // Some servers may have missed the --break, or have had no room for the name.
+  // Prefer an entry with a name: some servers may have missed the --break, or had no room for it.
   std::optional<std::string> by;
   for (const BreakLookup& one :
        client.get().query<BreakLookup>(client::Scope::one, config.lock.key, incidents.run))

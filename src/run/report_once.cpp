@@ -27,7 +27,7 @@ class NoticeUpdate : public client::Pipeline {
                                  report::kQuietPeriod, lock.occurrence.id),
            [this, i](const redis::Reply& reply) { reporters[i] = store::parse_reporter(reply); });
       if (incident.unfinished_run.empty()) continue;
-      // If this fails, the next holder merely repeats the report.
+      // Record the unfinished run as unknown. If that fails, the next holder reports it again.
       for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
         send(store::record_unknown_command(lock.key, which, incident.unfinished_run),
              [](const redis::Reply&) {});
@@ -35,7 +35,7 @@ class NoticeUpdate : public client::Pipeline {
     }
   }
 
-  /// By incident; nullopt if the request has failed.
+  /// For each incident, the run that this server has selected to report it; nullopt after an error.
   std::vector<std::optional<std::string>> reporters;
 };
 
@@ -55,8 +55,8 @@ class RepeatUpdate : public client::Pipeline {
   bool is_recurring = false;
 };
 
-/// Notes a repeated start on the servers, and removes its incident unless it is the first repeat of
-/// this occurrence and one of them remembers an earlier one.
+/// Stores a repeated start on the servers. Keeps it in `incidents` only if the repeat that it
+/// replaces on some server was of another, recent occurrence: a single one may be a manual run.
 void filter_repeated_start(const config::LockConfig& lock, std::vector<report::Incident>& incidents,
                            client::BatchClient& client) {
   const auto repeat = std::ranges::find_if(incidents, [](const report::Incident& incident) {
@@ -73,7 +73,6 @@ void filter_repeated_start(const config::LockConfig& lock, std::vector<report::I
 void report_once(const config::Config& config, const ProcessContext& context,
                  report::Incidents& incidents, Log& log) {
   if (incidents.all.empty()) return;
-  // A failure costs only a duplicate report.
   IncidentClient client(config, context, incidents.servers);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;

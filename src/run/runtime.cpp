@@ -71,8 +71,8 @@ bool was_killed(const core::Verdict& verdict) {
   RR_UNREACHABLE();
 }
 
-/// At or below this CPU quota, a busy COMMAND can delay the guard beyond the default kill margin.
-/// The required margin is estimated as kKillWorkMs divided by the quota.
+/// A run warns about a CPU quota (in CPUs) at or below this, because a busy COMMAND can then delay
+/// the guard beyond the kill margin. The margin that it needs is about kKillWorkMs / quota.
 constexpr double kLowCpuQuota = 0.2;
 constexpr int kKillWorkMs = 400;
 
@@ -166,7 +166,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
     names.push_back(clients_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
-    // Programs compare these names, so they do not include the database.
+    // The report files name the servers without their database, because programs compare the names.
     std::vector<std::string> servers;
     servers.reserve(names.size());
     for (const redis::Url& url : config.servers.urls) servers.push_back(url.display());
@@ -211,7 +211,7 @@ std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
   const auto known = std::find_if(attempts_.rbegin(), attempts_.rend(),
                                   [attempt](const auto& entry) { return entry.first == attempt; });
   if (known != attempts_.rend()) return known->second;
-  // An old attempt may still have to be released on a server that was unreachable for a long time.
+  // Keep many attempts: an old one may still have to be released on a server that was unreachable.
   constexpr std::size_t kMaxCachedAttempts = 100'000;
   if (attempts_.size() == kMaxCachedAttempts) attempts_.pop_front();
   attempts_.emplace_back(attempt, os::wall_ms());
@@ -265,7 +265,7 @@ report::Incidents Runtime::incidents() const {
 void Runtime::process_events() {
   now_ = os::boot_now();
   feed_connection_events();
-  // Must precede the Tick, because a clock jump changes the remaining lease time.
+  // Detect a clock jump before the timers run, because it shortens the remaining lease time.
   detect_clock_jump();
   feed(core::Tick{});
   feed_guard();
@@ -280,8 +280,8 @@ void Runtime::process_events() {
   if (check_quota_at_ <= now_) check_quota();
 }
 
-/// The time for which a virtual machine was frozen may be missing from CLOCK_BOOTTIME, but appears
-/// as a jump of the wall clock when that is corrected.
+/// Tells the core if the wall clock has jumped ahead of CLOCK_BOOTTIME. A virtual machine may have
+/// been frozen: CLOCK_BOOTTIME can miss that time, but the wall clock is corrected later.
 void Runtime::detect_clock_jump() {
   const Duration offset = wall_clock_offset();
   const Duration missed = offset - std::exchange(wall_clock_offset_, offset);
@@ -312,8 +312,8 @@ void Runtime::feed(const core::RunInput& input) {
   }
 }
 
-/// Handle connection events before timeouts, so that an aborted attempt knows which requests were
-/// sent.
+/// Feeds only the queued changes of connections. They precede the timers, so that an attempt that
+/// times out knows which of its requests were sent.
 void Runtime::feed_connection_events() {
   for (std::size_t i = 0; i < server_events_.size();) {
     const core::RunInput input = server_events_[i];
@@ -335,7 +335,7 @@ void Runtime::feed_server_events() {
   }
 }
 
-/// Deferred until after COMMAND's startup, so that it does not slow short jobs.
+/// Warns if a CPU quota requires a larger kill margin. It is deferred so as not to slow short jobs.
 void Runtime::check_quota() {
   check_quota_at_ = TimePoint::never();
   if (!log_.is_enabled(LogLevel::warning)) return;
@@ -347,7 +347,7 @@ void Runtime::check_quota() {
 }
 
 void Runtime::perform(const core::RunEffect& effect) {
-  // No catch-all handler, so that a new effect is a compile error.
+  // There is no catch-all handler, so that an effect without a handler is a compile error.
   const EffectHandlers handlers{
       [this](const core::Send& send) { clients_.at(send.server.get())->send(send.request); },
       [this](const core::Spawn& request) { spawn(request); },
@@ -379,7 +379,7 @@ void Runtime::perform(const core::RunEffect& effect) {
       },
       [this](const core::SuspendSelf& request) { suspend_self(request.signal); },
       [this](const core::Finish& finish) { verdict_ = finish.verdict; },
-      // Informational: these are only for the observers in feed().
+      // These effects require no action; they are only for the observers in feed().
       [](const core::Granted&) {},
       [](const core::Extended&) {},
       [](const core::Lost&) {},
@@ -421,7 +421,8 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 
 void Runtime::spawn(const core::Spawn& effect) {
   if (context_.rechecks_command) {
-    // A failed exec would use no attempt either, but that of `#!/usr/bin/env PROGRAM` succeeds.
+    // Check before the exec, which succeeds for `#!/usr/bin/env PROGRAM` even if PROGRAM is
+    // missing. Such a start would count for --attempts.
     const int error = predict_exec_error(config_.tree.command.front());
     if (error != 0) return feed(core::ExecFailed{error});
   }
@@ -429,7 +430,7 @@ void Runtime::spawn(const core::Spawn& effect) {
   const TimePoint latest_start =
       std::min(effect.start_by - config_.lock.timing.renew_interval, run_.lease().late_at());
   record_foreign_children();
-  // A guard remains from the previous attempt if that was too late to start COMMAND.
+  // Replace the guard of the previous attempt, which exists if it was too late to start COMMAND.
   if (guard_ && guard_->fd() >= 0) loop_.unwatch(guard_->fd());
   guard_ = std::make_unique<guard::Controller>(guard_spec_);
   if (const int error = guard_->start(command, effect.deadlines, latest_start); error != 0) {
@@ -439,7 +440,7 @@ void Runtime::spawn(const core::Spawn& effect) {
   loop_.watch(guard_->fd(), {.readable = true}, [this](os::Readiness) { guard_ready_ = true; });
 }
 
-/// Once COMMAND has inherited the descriptors and working directory, the runner must not hold them.
+/// Gives up the descriptors and the working directory, so that only COMMAND keeps them in use.
 void Runtime::release_inherited_resources() {
   os::close_inherited_descriptors();
   os::detach_stdio(false);
@@ -501,7 +502,8 @@ bool Runtime::command_received(const os::Signal& signal) const {
 }
 
 void Runtime::feed_signals() {
-  // Always poll before COMMAND starts, so that a signal that arrives with the grant is seen first.
+  // Until the guard exists, read on every call, so that a signal prevents COMMAND's start even if
+  // it arrives together with the grant.
   if (!std::exchange(signals_ready_, false) && guard_) return;
   // Bounded, so that a flood of signals cannot starve other events.
   constexpr int kMaxSignals = 64;
@@ -509,14 +511,14 @@ void Runtime::feed_signals() {
     const std::optional<os::Signal> signal = inbox_.next();
     if (!signal) return;
     if (signal->number == SIGCHLD) {
-      // The guard may have died; its socket reports no EOF while COMMAND is blocked in exec.
+      // Check whether the guard has died. Its socket reports no EOF while COMMAND hangs in exec.
       guard_ready_ = guard_ != nullptr;
       // If a foreign child has exited, its children may have been reparented to the runner.
       if (foreign_children_.possible()) foreign_children_.reap(own_children());
       record_foreign_children();
       continue;
     }
-    // Caused by the runner's own write to a closed pipe or socket.
+    // Ignore a SIGPIPE from the runner's own write to a closed pipe or socket.
     if (signal->number == SIGPIPE && signal->sender == ::getpid()) continue;
     const bool from_tree =
         signal->sender > 0 && guard_ && os::descends_from(signal->sender, guard_->pid());
@@ -542,7 +544,8 @@ std::vector<pid_t> Runtime::own_children() const {
   return children;
 }
 
-/// Orphans adopted while the guard is alive are foreign, because the guard adopts COMMAND's.
+/// Records the runner's other children, which must be spared if it ever has to kill the tree. While
+/// the guard is alive, none of them is from the tree, because the guard adopts COMMAND's orphans.
 void Runtime::record_foreign_children() {
   if (!foreign_children_.possible()) return;
   foreign_children_.refresh(own_children(), [this] { return !guard_ || guard_->alive(); });

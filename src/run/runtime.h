@@ -1,6 +1,6 @@
-// The event loop of one run; src/README.md lists its steps.
+// The event loop of a run, from the first request for the lock until its release.
 //
-// The runtime makes no decisions. Each iteration reads the clock, feeds events to the core and
+// The runtime makes no decisions. Each iteration reads the clock, feeds events to core::Run and
 // performs the resulting effects. The order is connections, timers, guard, signals, replies, so an
 // expired deadline takes precedence over a reply that would extend it.
 #pragma once
@@ -57,7 +57,7 @@ class Runtime {
   core::Verdict run();
   /// nullopt unless a result file or metrics file is configured.
   std::optional<report::RunRecord> record() const;
-  /// Call after run().
+  /// What report_once() and report_break() have to report. Call it after run().
   report::Incidents incidents() const;
 
  private:
@@ -110,7 +110,7 @@ class Runtime {
   Duration wall_clock_offset_;
   std::deque<std::pair<core::Attempt, std::int64_t>> attempts_;
   const std::string host_;
-  /// Empty without --note.
+  /// The user name for the token; empty without --note.
   const std::string user_;
   /// Caches the last result of token().
   Token token_;

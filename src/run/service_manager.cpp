@@ -33,13 +33,13 @@ bool applies_to_self(const char* pid) {
   return pid == nullptr || std::atol(pid) == ::getpid() || ::getpid() == 1;
 }
 
-/// By default only the process that systemd started sends notifications.
+/// The address to notify, or nullptr. By default only the process that systemd has started does so.
 const char* socket_of(const config::TreeConfig& tree, config::GetEnv get_env) {
   const bool enabled = tree.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
   return tree.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
 }
 
-/// Zero if no watchdog is enabled for this process.
+/// The timeout of systemd's watchdog; zero if none is enabled for this process.
 Duration watchdog_of(config::GetEnv get_env) {
   const char* const usec = get_env("WATCHDOG_USEC");
   if (usec == nullptr || !applies_to_self(get_env("WATCHDOG_PID"))) return Duration();
@@ -111,7 +111,7 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
       return socket_.send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
   } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
-    // Otherwise a signal was only forwarded, and COMMAND may keep running.
+    // Without the stop signal, another one was only forwarded, and COMMAND may keep running.
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();

@@ -31,13 +31,13 @@ class NotifySocket {
   UniqueFd socket_;
 };
 
-/// For a run that finds its occurrence done without a ServiceManager.
+/// Notifies systemd that the occurrence is done, if the run ends before it has a ServiceManager.
 void notify_already_done(const config::TreeConfig& tree, config::GetEnv get_env);
 
 class ServiceManager {
  public:
-  /// Inactive unless NOTIFY_SOCKET is set and --notify is `self`; a subprocess of a service needs
-  /// that option explicitly. `run` must outlive this object.
+  /// Sends nothing unless NOTIFY_SOCKET is set and --notify is `self`. A process that systemd has
+  /// not started itself needs that option explicitly. `run` must outlive this object.
   ServiceManager(const config::Config& config, const core::Run& run, config::GetEnv get_env);
 
   /// Call before the run processes `input`.
