@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <cstddef>
-#include <vector>
 
 #include "os/clock.h"
 #include "os/entropy.h"

@@ -1,11 +1,9 @@
 #include "run/runtime.h"
 
-#include <fmt/format.h>
 #include <signal.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cmath>
 #include <iterator>
 #include <optional>
@@ -13,7 +11,6 @@
 #include <variant>
 
 #include "base/assert.h"
-#include "base/printable.h"
 #include "guard/environment.h"
 #include "os/clock.h"
 #include "os/descriptors.h"
@@ -47,28 +44,9 @@ bool shares_group(config::Group choice, const os::Terminal& terminal) {
 
 /// Whether COMMAND may have been unable to restore the terminal before it ended.
 bool was_killed(const core::Verdict& verdict) {
-  switch (verdict.ending) {
-    case core::Ending::command_killed:
-    case core::Ending::max_run:
-    case core::Ending::lost:
-    case core::Ending::survivors:
-      return true;
-    case core::Ending::command_exited:
-    case core::Ending::held:
-    case core::Ending::paused:
-    case core::Ending::already_done:
-    case core::Ending::exhausted:
-    case core::Ending::late:
-    case core::Ending::unavailable:
-    case core::Ending::denied:
-    case core::Ending::misconfigured:
-    case core::Ending::interrupted:
-    case core::Ending::not_executable:
-    case core::Ending::not_started:
-    case core::Ending::not_joined:
-      return false;
-  }
-  RR_UNREACHABLE();
+  const core::Ending ending = verdict.ending;
+  return ending == core::Ending::command_killed || ending == core::Ending::max_run ||
+         ending == core::Ending::lost || ending == core::Ending::survivors;
 }
 
 /// A run warns about a CPU quota (in CPUs) at or below this, because a busy COMMAND can then delay
