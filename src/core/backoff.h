@@ -1,44 +1,65 @@
-// Randomized delays between the attempts to acquire the lock.
+// Decides when the backoff after a failed attempt ends, and so how the lock is handed over.
+//
+// A waiter joins the wait queue of each server that has another holder, and sleeps. A release
+// reserves the key for the first waiter for one *turn* of 200 ms, and notifies it. In case that
+// waiter is stuck, up to three others are told to try after one, two or three turns
+// (lua/lib/notify.lua in store). Notifications may be lost, so a waiter also retries when the
+// holder's lease expires, and polls: rarely if it expects a notification. A run without --wait only
+// polls.
 #pragma once
 
-#include <algorithm>
-#include <cstdint>
-#include <functional>
-
-#include "base/assert.h"
-#include "base/time.h"
+#include "core/retry_policy.h"
 
 namespace redlock::core {
 
-/// Returns 64 uniformly distributed bits per call: from getrandom(2) in the program, and from a
-/// seed in tests.
-using Random = std::function<std::uint64_t()>;
-
-/// A nearly uniform duration in [min, max].
-inline Duration random_between(const Random& random, Duration min, Duration max) {
-  RR_ASSERT(min <= max);
-  const auto width = static_cast<std::uint64_t>((max - min).ns()) + 1;
-  return min + Duration::nanoseconds(static_cast<std::int64_t>(random() % width));
-}
-
-/// Delays between attempts: randomized to desynchronize contenders, growing to limit server load,
-/// and capped so that a free lock is noticed soon. The cap scales with the TTL: short leases tend
-/// to change holder often, and back-to-back jobs leave the lock free only briefly.
 class Backoff {
  public:
-  explicit Backoff(Duration ttl)
-      : cap_(std::clamp(ttl / 10, Duration::milliseconds(200), Duration::seconds(2))) {}
+  /// Begins the backoff. `poll_interval` applies if no notification is expected.
+  Backoff(const LeaseContext& context, Duration poll_interval, bool is_throttled);
 
-  /// Starts at 100 ms and grows by 1.5x up to TTL/10 (200 ms to 2 s), with +-50 % jitter.
-  Duration next(const Random& random) {
-    const Duration base = base_;
-    base_ = std::min(base_ + base_ / 2, cap_);
-    return random_between(random, base / 2, base + base / 2);
-  }
+  /// Joins the queue of `server` with `ticket` (see Request::ticket), unless that was done before.
+  /// A server that is free or has not replied is skipped, because it would send no notification.
+  void join(LeaseContext& context, const AttemptReplies& replies, std::size_t server,
+            std::uint64_t ticket);
+  /// Records our place in a queue.
+  void set_entry(std::size_t server, const QueueEntry& entry) { queues_[server].entry = entry; }
+  /// Forgets our place after a disconnect. Returns whether a notification was expected from there.
+  bool drop_entry(const LeaseContext& context, std::size_t server);
+  /// Makes the next attempt due soon, or after the turns of the waiters ahead of us.
+  void on_notified(const LeaseContext& context, const Notified& notification,
+                   Duration vote_duration);
+  /// Makes the next attempt due now.
+  void expedite(TimePoint now) { notified_attempt_at_ = now; }
+  /// Updates end() after the calls above: the next poll, the holder's expiry, or our turn after a
+  /// notification, whichever comes first.
+  void plan(const LeaseContext& context, const AttemptReplies& replies, const RetryPolicy& retry);
+
+  /// When the next attempt begins, or the run gives up.
+  TimePoint end() const { return end_; }
+  /// The slot that the last notification has announced as free.
+  std::optional<std::uint32_t> notified_slot() const { return notified_slot_; }
 
  private:
-  const Duration cap_;
-  Duration base_ = Duration::milliseconds(100);
+  /// Our state in the queue of one server.
+  struct Queue {
+    bool is_requested = false;
+    bool has_notified = false;
+    QueueEntry entry;
+  };
+
+  std::int64_t waiters_ahead() const;
+
+  std::vector<Queue> queues_;
+  TimePoint began_;  ///< the poll intervals count from here
+  Duration poll_interval_;
+  TimePoint throttled_until_;      ///< no attempt begins before this, even after a notification
+  Duration queued_poll_interval_;  ///< applies if a notification is expected
+  Duration jitter_;                ///< spreads the contenders that wait for the same expiry
+  TimePoint notified_attempt_at_ = TimePoint::never();  ///< after a notification that we are next
+  /// When the waiters that were notified ahead of us have had their turns.
+  TimePoint standby_until_ = TimePoint::never();
+  std::optional<std::uint32_t> notified_slot_;
+  TimePoint end_ = TimePoint::never();
 };
 
 }  // namespace redlock::core

@@ -1,6 +1,7 @@
 // How long a lease on N servers is valid, and when COMMAND therefore gets the stop signal (SIGTERM
 // by default) and SIGKILL. One rule covers acquiring, renewing, partial renewals, late replies and
-// N = 1: the lease is valid until the Q-th largest of the servers' lease ends.
+// N = 1: the lease is valid until the Q-th largest of the servers' lease ends, where Q is the
+// quorum size.
 #pragma once
 
 #include <algorithm>

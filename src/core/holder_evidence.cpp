@@ -2,33 +2,33 @@
 
 namespace redlock::core {
 
-void HolderEvidence::observe(const LeaseContext& context, const Tally& tally,
+void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& replies,
                              const ServerReport& report) {
   // Ignore the key of a contender on a minority if a quorum reports the real holder.
   const bool in_minority = report.reply_code == ReplyCode::held &&
-                           tally.holder_count(context, report.holder.id) < context.quorum();
-  if (in_minority && tally.max_holder_count(context) >= context.quorum()) return;
+                           replies.holder_count(context, report.holder.id) < context.quorum();
+  if (in_minority && replies.max_holder_count(context) >= context.quorum()) return;
   // Servers may have missed a --pause or --resume, so the more common kind of report is kept.
   const std::size_t held = context.count(
       [&](std::size_t i) { return context.servers[i].report.reply_code == ReplyCode::held; });
   const std::size_t paused = paused_count(context);
-  const bool is_paused = paused > 0 && paused * 2 >= held;
-  if (report.holder.is_pause == is_paused) latest_ = report;
+  const bool is_mostly_paused = paused > 0 && paused * 2 >= held;
+  if (report.holder.is_pause == is_mostly_paused) latest_ = report;
 }
 
-void HolderEvidence::confirm(const LeaseContext& context, const Tally& tally) {
-  if (tally.max_holder_count(context) < context.quorum()) return;
+void HolderEvidence::confirm(const LeaseContext& context, const AttemptReplies& replies) {
+  if (replies.max_holder_count(context) < context.quorum()) return;
   std::vector<TimePoint> times;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
-    if (!tally.has_replied(context, i, ReplyCode::held)) continue;
+    if (!replies.has_replied(context, i, ReplyCode::held)) continue;
     const ServerReport& report = context.servers[i].report;
     times.push_back(report.received_at);
-    if (tally.holder_count(context, report.holder.id) >= context.quorum()) confirmed_ = report;
+    if (replies.holder_count(context, report.holder.id) >= context.quorum()) confirmed_ = report;
   }
   // The evidence is as old as the oldest reply that is needed for a quorum.
   std::ranges::sort(times, std::greater());
   confirmed_at_ = std::max(confirmed_at_, times[context.quorum() - 1]);
-  if (tally.is_held(context)) first_held_at_ = std::min(first_held_at_, context.now);
+  if (replies.is_held_by_other(context)) first_held_at_ = std::min(first_held_at_, context.now);
 }
 
 void HolderEvidence::prefer_confirmed() {
@@ -40,26 +40,26 @@ bool HolderEvidence::is_among(const Starts& starts) const {
   return latest_ && std::ranges::count(starts, latest_->holder.id, &Start::run) > 0;
 }
 
-bool HolderEvidence::awaits_start(const LeaseContext& context, const Tally& tally,
-                                  const Starts& other_starts, bool is_after_outage) const {
+bool HolderEvidence::awaits_start(const LeaseContext& context, const AttemptReplies& replies,
+                                  const Starts& other_starts, bool had_recent_outage) const {
   if (!context.config.once || !latest_ || is_among(other_starts)) return false;
   const KeyHolder& holder = latest_->holder;
   const bool is_reservation =
       holder.notifies_next && !holder.is_running && !holder.is_retained && !holder.is_pause;
-  // A single server records the start together with the key, and several servers just after it.
+  // With one server, a start is recorded together with the key; with more, only after the vote.
   const bool may_be_starting = holder.is_running && context.servers.size() > 1;
   if (!is_reservation && !may_be_starting) return false;
-  if (is_after_outage) return true;
+  if (had_recent_outage) return true;
   // The holder needs one node timeout for the records of slow servers, and one to record its start.
   const Duration limit = context.config.timing.node_timeout * 2;
-  return context.now < first_held_at_ + limit && !tally.has_held_for(holder.id, limit);
+  return context.now < first_held_at_ + limit && !replies.has_held_for(holder.id, limit);
 }
 
-Refusal HolderEvidence::conclude(const LeaseContext& context, const Tally& tally, Refusal refusal,
-                                 TimePoint give_up_at) const {
+Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptReplies& replies,
+                                 Refusal refusal, TimePoint give_up_at) const {
   const TimePoint end = std::min(context.now, give_up_at);
   const bool is_recent = confirmed_at_ + max_evidence_age(context) >= end;
-  if (is_recent && tally.is_held(context)) return Refusal::held;
+  if (is_recent && replies.is_held_by_other(context)) return Refusal::held;
   if (refusal == Refusal::unavailable) return Refusal::unavailable;
   // A running holder renews its key, but a pause or a retained lock ends when its TTL does.
   const bool has_expired = latest_ && (latest_->holder.is_pause || latest_->holder.is_retained) &&

@@ -1,11 +1,11 @@
-// Decides whom a run blames when it gives up: another holder, or the lack of servers. It remembers
-// what the attempts have seen of other holders, and when.
+// Decides which reason a run reports when its time is up: another holder, or the lack of servers.
+// It remembers what the attempts have seen of other holders, and when.
 //
 // Invariant: the result is `held` or `contended` only if a quorum has reported one holder, or a
 // pause, just before the end of the wait, and no attempt has failed for lack of servers since.
 #pragma once
 
-#include "core/tally.h"
+#include "core/attempt_replies.h"
 
 namespace redlock::core {
 
@@ -14,28 +14,28 @@ class HolderEvidence {
 
  public:
   /// Makes `report` the latest(), unless the other servers describe the holder better.
-  void observe(const LeaseContext& context, const Tally& tally, const ServerReport& report);
-  /// Notes the holder, and the time, if a quorum in `tally` reports the same one.
-  void confirm(const LeaseContext& context, const Tally& tally);
-  /// Makes the holder that a quorum has confirmed the latest(), if there is none because the
-  /// replies were late, or if only a minority has reported a pause.
+  void observe(const LeaseContext& context, const AttemptReplies& replies,
+               const ServerReport& report);
+  /// Notes the holder, and the time, if a quorum in `replies` reports the same one.
+  void confirm(const LeaseContext& context, const AttemptReplies& replies);
+  /// Replaces latest() with the holder that a quorum has confirmed, if latest() is empty or is a
+  /// pause that only a minority has reported.
   void prefer_confirmed();
   /// Resets was_held(), for a run that begins anew after it was suspended.
   void restart() { first_held_at_ = TimePoint::never(); }
 
   /// The latest report of another holder, if any.
   const std::optional<ServerReport>& latest() const { return latest_; }
-  /// Whether any attempt has found the lock held (Tally::is_held).
+  /// Whether any attempt has found the lock held (AttemptReplies::is_held_by_other).
   bool was_held() const { return !first_held_at_.is_never(); }
   /// Whether the latest() holder has made one of these starts.
   bool is_among(const Starts& starts) const;
   /// Whether the holder may be about to record a start of our occurrence, or to release the lock
   /// without one. Until then it is unknown whether giving up would drop the occurrence.
-  bool awaits_start(const LeaseContext& context, const Tally& tally, const Starts& other_starts,
-                    bool is_after_outage) const;
-  /// The result of a run whose time ends at `give_up_at`, and whose last attempt has failed with
-  /// `refusal`, although a later one could succeed.
-  Refusal conclude(const LeaseContext& context, const Tally& tally, Refusal refusal,
+  bool awaits_start(const LeaseContext& context, const AttemptReplies& replies,
+                    const Starts& other_starts, bool had_recent_outage) const;
+  /// The reason to report if the time ends at `give_up_at`. `refusal` is that of the last attempt.
+  Refusal conclude(const LeaseContext& context, const AttemptReplies& replies, Refusal refusal,
                    TimePoint give_up_at) const;
 
  private:
@@ -46,7 +46,7 @@ class HolderEvidence {
 };
 
 /// How old a quorum's report of the holder may be when the wait ends, for the result to be `held`.
-/// An attempt takes at most half of this time.
+/// It is meant to be twice as long as an attempt, which needs up to two round trips.
 Duration max_evidence_age(const LeaseContext& context);
 
 }  // namespace redlock::core

@@ -15,7 +15,7 @@ namespace redlock::core {
 /// Whether the run has dropped its occurrence, because Lease::last_held() is not working on it.
 bool is_dropped(const Lease& lease, const Verdict& verdict);
 
-/// The start that has used the last attempt of an exhausted occurrence, if it has no result.
+/// The last start of an occurrence that has used up --attempts, if that start has no result.
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict);
 
 /// Each run that observes an incident registers with the servers, which reply with the first run

@@ -44,8 +44,9 @@ void KeyRelease::send_due(LeaseContext& context, const OccurrenceProgress& occur
   }
 }
 
-/// The next attempt cannot replace them: a restarted server may refuse its acquire, and then gets
-/// no release. The earlier attempt would stay in its history, and be reported as a dead run.
+/// A new acquire does not make a failed release unnecessary: a restarted server may refuse it, and
+/// then gets no release. The earlier attempt would stay in its history, and be reported as a dead
+/// run.
 void KeyRelease::repeat_failed(LeaseContext& context, const OccurrenceProgress& occurrence) {
   for (ServerState& server : context.servers) server.retry_at = context.now;
   send_due(context, occurrence);
@@ -74,7 +75,7 @@ Duration KeyRelease::kept_for(TimePoint now) const {
   return keep_until_.is_never() ? Duration::infinite() : std::max(keep_until_, now) - now;
 }
 
-bool KeyRelease::on_reply(LeaseContext& context, HeldKeys& keys, OccurrenceProgress& occurrence,
+bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgress& occurrence,
                           const CompletedRequest& reply, bool is_outage) {
   ServerState& server = context.servers[reply.server];
   Errors& errors = errors_[reply.server];
@@ -96,11 +97,12 @@ bool KeyRelease::on_reply(LeaseContext& context, HeldKeys& keys, OccurrenceProgr
   }
   if (is_for_last_key) server.may_have_key = server.in_history = false;
   occurrence.confirm_release(context, reply);
-  if (code == ReplyCode::granted || !keys[reply.server].is_held) return false;
-  // A missing key proves no loss if an earlier release, whose reply was lost, may have deleted it.
-  // A release that keeps the lock never deletes the key.
-  const bool is_kept = kept_for(context.now) > Duration();
-  if (errors.retryable && !(is_kept && code == ReplyCode::gone)) return false;
+  if (code == ReplyCode::granted || !keys[reply.server].is_ours) return false;
+  // If the reply to an earlier release was lost, that release may have deleted the key, so nothing
+  // is proved. It cannot have done so if the lock is to be kept.
+  const bool was_kept = kept_for(context.now) > Duration() && code == ReplyCode::gone;
+  const bool may_have_deleted_it = errors.retryable && !was_kept;
+  if (may_have_deleted_it) return false;
   if (is_final_) context.record_reply(reply);
   keys.mark_lost(reply);
   return true;
@@ -112,18 +114,19 @@ bool KeyRelease::is_lagging(const LeaseContext& context, std::size_t server) con
   const ServerState& state = context.servers[server];
   if (!state.pending_release) return errors_[server].retryable;
   if (state.pending_release->sent + context.config.timing.max_linger() <= context.now) return true;
-  const bool is_written = !state.pending_release->written_at.is_never();
-  return is_written ? state.pending.has_value() : !state.may_have_key;
+  const bool is_connecting = state.pending_release->written_at.is_never();
+  if (is_connecting) return !state.may_have_key;
+  return state.pending.has_value();
 }
 
-bool KeyRelease::is_settled(const LeaseContext& context, const HeldKeys& keys,
+bool KeyRelease::is_settled(const LeaseContext& context, const OwnKeys& keys,
                             const OccurrenceProgress& occurrence) const {
   const bool is_kept = kept_for(context.now) > Duration();
   std::size_t released = 0;
   bool is_any_needed = false;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     // A lock that is to be kept counts only the servers that have the key.
-    if (!context.servers[i].may_have_key && (keys[i].is_held || !is_kept)) ++released;
+    if (!context.servers[i].may_have_key && (keys[i].is_ours || !is_kept)) ++released;
     if (!is_needed(context, occurrence, i)) continue;
     if (!is_lagging(context, i)) return false;
     is_any_needed = true;

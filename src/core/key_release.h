@@ -1,15 +1,16 @@
-// Decides which servers get a release, and how long the run waits for their replies. That is needed
-// both to roll back a failed attempt and at the end of the run.
+// Decides which servers get a release, and when enough of them have replied. That is needed both to
+// roll back a failed attempt and at the end of the run.
 //
 // Invariants
-// - Each server that may have our key gets a release, also after a timeout or an error. It is sent
-//   after every request that could set the key.
-// - A release that hands over (Request::hand_over) makes the server notify the next waiter if the
-//   lock is then free. A run hands over when it has had a quorum, or leaves the wait queues.
+// - Each server that may have our key, our start, or our entry in the history gets a release, also
+//   after a timeout or an error. It is sent after every request that could set the key.
+// - A release that may free the lock for a waiter hands over (Request::hand_over): the run has had
+// a
+//   quorum, it leaves the wait queues, or its acquire is still pending on that server.
 #pragma once
 
-#include "core/held_keys.h"
 #include "core/occurrence_progress.h"
+#include "core/own_keys.h"
 
 namespace redlock::core {
 
@@ -36,13 +37,13 @@ class KeyRelease {
   /// Handles the reply to a release. After a retryable error it is repeated shortly or, if
   /// `is_outage`, by repeat_failed(). Returns whether our key was missing, although the server
   /// should have had it.
-  bool on_reply(LeaseContext& context, HeldKeys& keys, OccurrenceProgress& occurrence,
+  bool on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgress& occurrence,
                 const CompletedRequest& reply, bool is_outage);
 
   bool hands_over() const { return hands_over_; }
   TimePoint deadline() const { return deadline_; }
   /// Whether all releases are done, or a quorum is free and only lagging servers remain.
-  bool is_settled(const LeaseContext& context, const HeldKeys& keys,
+  bool is_settled(const LeaseContext& context, const OwnKeys& keys,
                   const OccurrenceProgress& occurrence) const;
   /// Whether a quorum has stored the result of our start; true if there is none.
   bool is_result_recorded(const LeaseContext& context, const OccurrenceProgress& occurrence) const;

@@ -3,36 +3,39 @@
 // It implements the Redlock algorithm from the Redis documentation, refined by tracking a lease end
 // per server (core/deadlines.h).
 //
-//   idle --> acquiring --> held --> releasing --> ended
-//             ^    |        `-> lost --^            ^
-//             |    v                                |
-//             |  rolling_back ----------------------' (GaveUp)
+//   idle --> acquiring --> holding --> releasing --> ended
+//             ^    |          `-> lost --^             ^
+//             |    v                                   |
+//             |- rolling_back -------------------------' (GaveUp)
 //             |    v
-//            backing_off or suspended
+//             `- backing_off or suspended
 //
-// 1. Acquiring. An attempt asks every server to set the key to a new token. Tally counts the
-//    replies, and Vote decides whether a quorum has granted the key. If so, the lease emits
-//    Granted.
+// In addition, Release leads to `releasing` from any state, and TryAgain from `holding` or `lost`
+// to `rolling_back`.
+//
+// 1. Acquiring. An attempt asks every server to set the key to a new token. OwnKeys records the
+// keys
+//    that it gets, AttemptReplies what the servers say about other runs, and Vote decides from
+//    both. If the vote is won, the lease emits Granted.
 // 2. Rolling back. Otherwise KeyRelease deletes the keys that the attempt did get, and RetryPolicy
-//    decides whether to try again. If not, HolderEvidence decides the reason in GaveUp.
-// 3. Backing off. QueueWait joins the wait queues, and decides when the next attempt begins.
-// 4. Holding. Renewal renews the keys, and restores missing ones. HeldKeys decides how long the
+//    decides whether to try again or to emit GaveUp. HolderEvidence helps it to choose the reason.
+// 3. Backing off. Backoff joins the wait queues, and decides when the next attempt begins.
+// 4. Holding. Renewal renews the keys, and restores missing ones. OwnKeys decides how long the
 //    lease is valid. If that time passes, or too many keys are gone, the lease emits Lost.
-// 5. Releasing. KeyRelease deletes the keys. Each server then notifies the first waiter in its
-//    queue, whose backoff ends: that is how the lock is handed over.
+// 5. Releasing. KeyRelease deletes the keys. To hand the lock over, each server then reserves its
+//    key for the first waiter in its queue and notifies that waiter, which ends its backoff.
 // With an occurrence, OccurrenceProgress makes the same requests read and write its record.
 //
 // Each of these classes owns its state, and its header has its invariants. Lease passes each input
 // to the classes that the current state concerns, and changes the state. Its own invariants are:
 // - Granted is emitted only after a won vote, and the validity is checked before every input.
 // - Each attempt has its own token, so a late release never affects a later attempt.
-// - The keys of an attempt are released before the lease backs off, gives up or ends.
+// - The releases of an attempt are sent before the lease backs off, gives up or ends.
 // - Lost is final: nothing is acquired or renewed after it, unless COMMAND never ran (TryAgain).
 #pragma once
 
-#include "core/holder_evidence.h"
+#include "core/backoff.h"
 #include "core/key_release.h"
-#include "core/queue_wait.h"
 #include "core/renewal.h"
 #include "core/vote.h"
 
@@ -50,8 +53,8 @@ class Lease {
     rolling_back,  ///< releasing the keys of a failed attempt
     backing_off,   ///< until the next attempt
     suspended,     ///< after Suspend, until TryAgain
-    held,          ///< granted, renewing
-    lost,          ///< no longer held; waiting for Release
+    holding,       ///< granted, renewing
+    lost,          ///< the lease has ended; waiting for Release
     releasing,     ///< after Release
     ended,         ///< final: every input is ignored
   };
@@ -69,7 +72,7 @@ class Lease {
   /// The current timeout for connecting or for one reply, after which the connection is replaced.
   Duration connect_limit() const;
   /// past() unless a quorum has our key.
-  TimePoint valid_until() const { return attempt_.keys.valid_until(); }
+  TimePoint valid_until() const { return current_.keys.valid_until(); }
   /// LeaseConfig::late_at, corrected for forward jumps of the wall clock.
   TimePoint late_at() const { return context_.late_at; }
   /// Whether late_at() had been reached at the last step.
@@ -82,19 +85,21 @@ class Lease {
   bool may_have_key(ServerIndex server) const { return state_of(server).may_have_key; }
   /// The latest report of another holder, if any.
   const std::optional<ServerReport>& last_held() const { return evidence_.latest(); }
-  /// Whether the last failed attempt had enough replies, so that last_held() explains the wait.
+  /// False if the last attempt has failed for lack of servers, so that last_held() is outdated.
   bool is_last_seen_held() const { return retry_.refusal() != Refusal::unavailable; }
   /// Whether an attempt has failed for lack of servers, and is repeated within the outage limit.
   bool waits_for_servers() const { return is_contending() && retry_.waits_for_servers(now()); }
   /// The previous holder, if the last attempt has shown that it ended without recording a result.
-  std::optional<PastRun> unfinished_run() const { return attempt_.tally.unfinished_run(context_); }
+  std::optional<PastRun> unfinished_run() const {
+    return current_.replies.unfinished_run(context_);
+  }
 
   // The occurrence.
   /// The success of another run, or the end of our own start; nullopt until there is either.
   const std::optional<Start>& result() const { return occurrence_.result(); }
-  /// The starts by other runs that count, merged from the replies to the last attempt.
-  Starts other_starts() const { return occurrence_.other_starts(context_, attempt_.tally); }
-  /// Whether last_held() has made one of those starts.
+  /// The starts by other runs that count towards --attempts, from the replies to the last attempt.
+  Starts other_starts() const { return occurrence_.other_starts(context_, current_.replies); }
+  /// Whether last_held() is a run that has started our occurrence.
   bool is_held_for_occurrence() const { return evidence_.is_among(other_starts()); }
   /// Whether `server` has yet to store result(), or the cancellation of our start.
   bool needs_record(ServerIndex server) const;
@@ -103,14 +108,18 @@ class Lease {
   /// Everything that ends with an attempt. begin_attempt() replaces it as a whole.
   struct CurrentAttempt {
     CurrentAttempt(TimePoint began, std::size_t servers)
-        : tally(began, servers), vote(servers), keys(servers), renewal(servers), release(servers) {}
+        : replies(began, servers),
+          vote(servers),
+          keys(servers),
+          renewal(servers),
+          release(servers) {}
 
-    Tally tally;
+    AttemptReplies replies;
     Vote vote;
-    HeldKeys keys;
+    OwnKeys keys;
     Renewal renewal;
     KeyRelease release;
-    std::optional<QueueWait> wait;  ///< set by begin_backoff()
+    std::optional<Backoff> backoff;  ///< set by begin_backoff()
   };
 
   // The handlers of the inputs, which core/lease_types.h describes.
@@ -151,7 +160,7 @@ class Lease {
   }
   /// Whether the state is acquiring, rolling_back or backing_off.
   bool is_contending() const;
-  /// Whether the state is held, lost or releasing.
+  /// Whether the state is holding, lost or releasing.
   bool is_granted_or_ending() const;
   bool is_release_settled() const;
   bool has_other_slot(std::size_t server) const;
@@ -160,7 +169,7 @@ class Lease {
 
   State state_ = State::idle;
   LeaseContext context_;
-  CurrentAttempt attempt_;
+  CurrentAttempt current_;
   RetryPolicy retry_;
   HolderEvidence evidence_;
   OccurrenceProgress occurrence_;

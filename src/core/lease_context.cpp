@@ -9,7 +9,7 @@ namespace {
 /// reply arrives.
 void mark_written(ServerState& server, PendingRequest& request, TimePoint now) {
   request.written_at = now;
-  if (request.records == Start::State::running) server.may_have_start = true;
+  if (request.start_state == Start::State::running) server.may_have_start = true;
   if (!request.sets_key()) return;
   server.may_have_key = true;
   server.key_attempt = request.attempt;
@@ -43,7 +43,7 @@ void LeaseContext::send(std::size_t server, Request request) {
              .fence = request.fence,
              .sent = now,
              .hand_over = request.hand_over};
-  if (request.start) pending->records = request.start->state;
+  if (request.start) pending->start_state = request.start->state;
   if (state.up) mark_written(state, *pending, now);
   if (!is_release && state.report.awaiting_since.is_never()) state.report.awaiting_since = now;
   effects.emplace_back(Send{ServerIndex(server), std::move(request)});
@@ -76,7 +76,7 @@ CompletedRequest LeaseContext::complete(const ServerReply& reply) {
   const ReplyCode code = reply.outcome.reply_code;
   if (request.sets_key() && is_rejection(code)) {
     if (server.key_attempt == request.attempt) server.may_have_key = false;
-    if (request.records) server.may_have_start = false;
+    if (request.start_state) server.may_have_start = false;
   }
   if (request.sets_key() && code != ReplyCode::unknown && !request.written_at.is_never()) {
     server.report.round_trip = now - request.written_at;

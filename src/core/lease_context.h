@@ -5,9 +5,9 @@
 // one release. An overdue request is not sent again, because its late reply still counts.
 #pragma once
 
-#include "core/backoff.h"
 #include "core/deadlines.h"
 #include "core/lease_types.h"
+#include "core/random_delay.h"
 
 namespace redlock::model {
 class LeaseText;  // the model checker in tests/model compares private state
@@ -24,8 +24,8 @@ struct PendingRequest {
   TimePoint sent;      ///< the lease end counts from here
   /// When the request was passed to an established connection; never() until then.
   TimePoint written_at = TimePoint::never();
-  bool hand_over = false;                    ///< see Request::hand_over
-  std::optional<Start::State> records = {};  ///< the state of Request::start
+  bool hand_over = false;                        ///< see Request::hand_over
+  std::optional<Start::State> start_state = {};  ///< the state of Request::start
 
   bool sets_key() const { return kind == RequestKind::acquire || kind == RequestKind::heal; }
 };
@@ -65,7 +65,8 @@ struct LeaseContext {
 
   /// Gives `request` an ID, records it as pending, and emits Send.
   void send(std::size_t server, Request request);
-  /// Records that a connection was lost, or established, which writes the buffered requests.
+  /// Records that a connection was lost, or established; the buffered requests then count as
+  /// written.
   void set_link(const ServerLink& link);
   /// Removes the pending request to which `reply` belongs, and returns both.
   CompletedRequest complete(const ServerReply& reply);

@@ -19,17 +19,19 @@ struct LeaseConfig {
   /// Maximum number of concurrent holders, each with its own key.
   std::uint32_t slots = 1;
   Timing timing;
-  /// How long to retry while the lock is unavailable; may be infinite. Zero: until a definite
-  /// result, within timing.connect_timeout.
+  /// How long to retry while the lock is unavailable; may be infinite. If zero, only inconclusive
+  /// attempts are repeated, for up to timing.connect_timeout.
   Duration wait;
   /// For this long after Begin, an attempt that fails for lack of servers is repeated, even after
   /// `wait` and timing.connect_timeout. Permanent errors are not retried. May be zero or infinite.
   Duration outage_limit = {};
-  /// Whether to use the servers' wait queues. Without them a waiter only polls.
+  /// Whether to use the servers' wait queues. Without them a waiter only polls, which some tests
+  /// use.
   bool use_queue = true;
   /// Whether to reacquire the key if too many servers lose it during a lease.
   bool retakes = false;
-  /// The key outlives its holder until this long after the grant. The validity is not affected.
+  /// The key stays set for at least this long after the grant, even if the holder exits. The
+  /// validity of the lease is not affected.
   Duration min_hold = {};
   /// This run's KeyHolder::id, which breaks the tie after a split vote. If empty, random
   /// backoff does.

@@ -31,7 +31,7 @@ struct Start {
   std::string run = {};  ///< as KeyHolder::id
   Attempt attempt = {};
   State state = State::running;
-  /// failed: result_name() the verdict, and its value.
+  /// failed: the result_name() of the verdict, and its value.
   std::string result = {};
   int value = 0;
   /// The run's token, not sanitized. Empty in a request for this run's own start.

@@ -21,7 +21,7 @@ void OccurrenceProgress::add_to_release(const LeaseContext& context, std::size_t
   const bool has_succeeded = result_ && result_->state == Start::State::succeeded;
   request.notifies_all = has_succeeded ? !has_result_[server] : is_exhausted_;
   const std::optional<PendingRequest>& pending = context.servers[server].pending;
-  const bool follows_start = pending && pending->records;
+  const bool follows_start = pending && pending->start_state;
   if (!needs_record(context, server) && !follows_start) return;
   request.start = result_.value_or(Start{
       .run = context.config.id, .attempt = context.attempt, .state = Start::State::cancelled});
@@ -40,14 +40,14 @@ void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
 }
 
 void OccurrenceProgress::confirm_release(LeaseContext& context, const CompletedRequest& reply) {
-  if (reply.request.records == Start::State::cancelled) {
+  if (reply.request.start_state == Start::State::cancelled) {
     context.servers[reply.server].may_have_start = false;
-  } else if (reply.request.records) {
+  } else if (reply.request.start_state) {
     has_result_[reply.server] = true;
   }
 }
 
-void OccurrenceProgress::finish_start(const LeaseContext& context, const Tally& tally,
+void OccurrenceProgress::finish_start(const LeaseContext& context, const AttemptReplies& replies,
                                       const Verdict& verdict) {
   if (!context.config.once) return;
   // Another host may be able to execute COMMAND, so the release cancels this start instead.
@@ -57,11 +57,12 @@ void OccurrenceProgress::finish_start(const LeaseContext& context, const Tally& 
              .state = verdict.is_success() ? Start::State::succeeded : Start::State::failed,
              .result = result_name(verdict),
              .value = verdict.value};
-  is_exhausted_ = other_starts(context, tally).size() + 1 == context.config.max_starts;
+  is_exhausted_ = other_starts(context, replies).size() + 1 == context.config.max_starts;
 }
 
-Starts OccurrenceProgress::other_starts(const LeaseContext& context, const Tally& tally) const {
-  Starts all = tally.starts(result_ ? Starts{*result_} : Starts());
+Starts OccurrenceProgress::other_starts(const LeaseContext& context,
+                                        const AttemptReplies& replies) const {
+  Starts all = replies.starts(result_ ? Starts{*result_} : Starts());
   std::erase_if(
       all, [&](const Start& start) { return !start.counts() || start.run == context.config.id; });
   return all;

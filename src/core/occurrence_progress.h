@@ -1,8 +1,8 @@
 // Decides what the requests of a run read from and write to the record of its occurrence
 // (--once-for, --schedule). Without an occurrence, it adds nothing to any request.
 //
-// Every acquire of a vote reads the record. A single server records our start in the same request.
-// Several servers record it with a renewal after the vote is won, so that a lost vote leaves
+// Every acquire of a vote reads the record. With one server, the same request records our start.
+// With more, a renewal does so once a quorum has granted the key, so that a lost vote leaves
 // nothing behind, and any one copy of a start counts. A release carries the result, or cancels a
 // start whose COMMAND was not executed.
 //
@@ -10,7 +10,7 @@
 // The next holder's quorum shares a server with ours, and so it reads that start.
 #pragma once
 
-#include "core/tally.h"
+#include "core/attempt_replies.h"
 
 namespace redlock::core {
 
@@ -33,12 +33,13 @@ class OccurrenceProgress {
   /// Records whether the last attempt has failed because --attempts is used up.
   void set_exhausted(bool exhausted) { is_exhausted_ = exhausted; }
   /// Makes the end of our start the result, unless COMMAND was not executed.
-  void finish_start(const LeaseContext& context, const Tally& tally, const Verdict& verdict);
+  void finish_start(const LeaseContext& context, const AttemptReplies& replies,
+                    const Verdict& verdict);
 
   /// The success of another run, or the end of our own start; nullopt until there is either.
   const std::optional<Start>& result() const { return result_; }
   /// The starts of other runs that count towards --attempts.
-  Starts other_starts(const LeaseContext& context, const Tally& tally) const;
+  Starts other_starts(const LeaseContext& context, const AttemptReplies& replies) const;
   /// Whether `server` has yet to store result(), or the cancellation of our start.
   bool needs_record(const LeaseContext& context, std::size_t server) const;
   /// Whether a quorum has stored result(); true if there is none.

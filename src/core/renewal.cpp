@@ -19,22 +19,22 @@ bool accepts_request(const ServerState& server) {
 
 }  // namespace
 
-void Renewal::start(LeaseContext& context, const HeldKeys& keys, const Tally& tally) {
+void Renewal::start(LeaseContext& context, const OwnKeys& keys, const AttemptReplies& replies) {
   const LeaseConfig& config = context.config;
-  round_began_ = tally.began();
+  round_began_ = replies.began();
   next_round_at_ = round_began_ + config.timing.renew_interval;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     TimePoint& retry_at = context.servers[i].retry_at;
     retry_at = TimePoint::never();
-    if (keys[i].is_held) continue;
-    if (!tally.has_replied(i)) {
+    if (keys[i].is_ours) continue;
+    if (!replies.has_replied(i)) {
       // A request of an earlier attempt, or the release of another slot, may still be pending. Send
       // the acquire as soon as that completes.
       retry_at = context.now;
-    } else if (tally.has_replied(context, i, ReplyCode::below_min_uptime)) {
+    } else if (replies.has_replied(context, i, ReplyCode::below_min_uptime)) {
       // Only a heal can set the key there, so begin the round that confirms the lease early.
       next_round_at_ = round_began_ + min_round_interval(context);
-    } else if (tally.has_replied(context, i, ReplyCode::held)) {
+    } else if (replies.has_replied(context, i, ReplyCode::held)) {
       retry_at =
           context.now + random_between(context.random, kMinContendedRetry, kMaxContendedRetry);
     } else {
@@ -51,7 +51,7 @@ void Renewal::start(LeaseContext& context, const HeldKeys& keys, const Tally& ta
   }
 }
 
-void Renewal::send_due(LeaseContext& context, const HeldKeys& keys) {
+void Renewal::send_due(LeaseContext& context, const OwnKeys& keys) {
   const TimePoint now = context.now;
   if (next_round_at_ <= now) {
     ++round_;
@@ -61,15 +61,15 @@ void Renewal::send_due(LeaseContext& context, const HeldKeys& keys) {
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     ServerState& server = context.servers[i];
     if (!accepts_request(server)) continue;
-    const HeldKeys::Key& key = keys[i];
-    std::uint64_t& last_round = key.is_held ? progress_[i].renewed_in : progress_[i].restored_in;
-    const bool awaits_confirmations = !key.is_held && key.missing_at > TimePoint::past() &&
+    const OwnKeys::Key& key = keys[i];
+    std::uint64_t& last_round = key.is_ours ? progress_[i].renewed_in : progress_[i].restored_in;
+    const bool awaits_confirmations = !key.is_ours && key.missing_at > TimePoint::past() &&
                                       !is_retaking() && !is_confirmed(context, keys, i);
     const bool is_due = server.retry_at <= now || (last_round < round_ && !awaits_confirmations);
     if (!is_due) continue;
     last_round = round_;
     server.retry_at = TimePoint::never();
-    context.send(i, {.kind = key.is_held ? RequestKind::renew : restore_kind(context, keys, i),
+    context.send(i, {.kind = key.is_ours ? RequestKind::renew : restore_kind(context, keys, i),
                      .attempt = context.attempt,
                      .fence = keys.fence(),
                      .keep = std::max(hold_until_, now) - now});
@@ -79,9 +79,9 @@ void Renewal::send_due(LeaseContext& context, const HeldKeys& keys) {
 /// Selects the request for a server without our key. A heal is sent only over an established
 /// connection, because the server could restart again before the next one. Until a heal is allowed,
 /// a server that has lost the key gets a renewal, which cannot create one.
-RequestKind Renewal::restore_kind(const LeaseContext& context, const HeldKeys& keys,
+RequestKind Renewal::restore_kind(const LeaseContext& context, const OwnKeys& keys,
                                   std::size_t server) const {
-  const HeldKeys::Key& key = keys[server];
+  const OwnKeys::Key& key = keys[server];
   const bool may_heal = key.missing_at > TimePoint::past() && is_confirmed(context, keys, server);
   const bool may_retake = is_retaking() && key.is_lost;
   if ((may_heal || may_retake) && context.servers[server].up) return RequestKind::heal;
@@ -90,11 +90,11 @@ RequestKind Renewal::restore_kind(const LeaseContext& context, const HeldKeys& k
 
 /// Whether a quorum has renewed the key in this round, through requests sent no earlier than the
 /// one that found it missing on `server`, if any.
-bool Renewal::is_confirmed(const LeaseContext& context, const HeldKeys& keys,
+bool Renewal::is_confirmed(const LeaseContext& context, const OwnKeys& keys,
                            std::size_t server) const {
   const TimePoint since = std::max(round_began_, keys[server].missing_at);
   const auto confirms = [&](std::size_t i) {
-    return keys[i].is_held && keys[i].confirmed_at >= since;
+    return keys[i].is_ours && keys[i].confirmed_at >= since;
   };
   return context.count(confirms) >= context.quorum();
 }
@@ -111,21 +111,21 @@ void Renewal::request_confirmations(const LeaseContext& context,
   if (round_ == 0 || round_began_ < found_missing.sent) renew_soon(context);
 }
 
-void Renewal::on_renew_reply(LeaseContext& context, HeldKeys& keys, const CompletedRequest& reply) {
+void Renewal::on_renew_reply(LeaseContext& context, OwnKeys& keys, const CompletedRequest& reply) {
   keys.on_renew_reply(context, reply);
   if (reply.code() == ReplyCode::granted) {
     progress_[reply.server].errors = 0;
   } else if (lacks_our_key(reply.code())) {
     context.servers[reply.server].retry_at = TimePoint::never();
+    // A retake cannot wait for the next round.
     if (is_retaking()) progress_[reply.server].restored_in = 0;
+    request_confirmations(context, reply.request);
   } else {
     schedule_retry(context, keys, reply.server);
   }
-  if (keys[reply.server].missing_at == reply.request.sent)
-    request_confirmations(context, reply.request);
 }
 
-void Renewal::on_restore_reply(LeaseContext& context, HeldKeys& keys,
+void Renewal::on_restore_reply(LeaseContext& context, OwnKeys& keys,
                                const CompletedRequest& reply) {
   const std::size_t index = reply.server;
   ServerState& server = context.servers[index];
@@ -150,16 +150,16 @@ void Renewal::on_restore_reply(LeaseContext& context, HeldKeys& keys,
   }
 }
 
-void Renewal::on_disconnect(LeaseContext& context, const HeldKeys& keys, std::size_t server) {
+void Renewal::on_disconnect(LeaseContext& context, const OwnKeys& keys, std::size_t server) {
   const ServerState& state = context.servers[server];
-  if (keys[server].is_held && !state.pending && state.retry_at.is_never())
+  if (keys[server].is_ours && !state.pending && state.retry_at.is_never())
     schedule_retry(context, keys, server);
 }
 
 /// Retries quickly while the server may be needed for a quorum. Otherwise the delay doubles with
 /// each error, until the next round comes first. It doubles only twice if the server has the key of
 /// a contender, which may be released soon.
-void Renewal::schedule_retry(LeaseContext& context, const HeldKeys& keys, std::size_t server) {
+void Renewal::schedule_retry(LeaseContext& context, const OwnKeys& keys, std::size_t server) {
   ServerState& state = context.servers[server];
   const int max_doublings = state.report.reply_code == ReplyCode::held ? 2 : 8;
   const int doublings = std::min(progress_[server].errors++, max_doublings);
@@ -168,7 +168,7 @@ void Renewal::schedule_retry(LeaseContext& context, const HeldKeys& keys, std::s
   state.retry_at = context.now + delay < next_round_at_ ? context.now + delay : TimePoint::never();
 }
 
-std::optional<Loss> Renewal::check_validity(LeaseContext& context, HeldKeys& keys,
+std::optional<Loss> Renewal::check_validity(LeaseContext& context, OwnKeys& keys,
                                             TimePoint before) {
   if (const TimePoint until = keys.valid_until(); until > context.now) {
     if (is_retaking()) {
@@ -194,7 +194,7 @@ std::optional<Loss> Renewal::check_validity(LeaseContext& context, HeldKeys& key
   return loss;
 }
 
-TimePoint Renewal::wakeup(const LeaseContext& context, const HeldKeys& keys) const {
+TimePoint Renewal::wakeup(const LeaseContext& context, const OwnKeys& keys) const {
   TimePoint when = is_retaking() ? retake_until_ : keys.valid_until();
   for (const ServerState& server : context.servers) {
     if (accepts_request(server)) when = std::min({when, next_round_at_, server.retry_at});

@@ -7,15 +7,15 @@
 // Invariants
 // - A key that a server has lost is restored (a heal) only after a quorum of other servers has
 //   confirmed the lease, through renewals sent no earlier than the request that found it missing.
-// - A server that never had the key gets a plain acquire. If it has restarted and lost the key of a
-//   contender, it refuses that for as long as it is below minimum uptime.
+// - A server that never had the key gets a plain acquire. It refuses that while it is below minimum
+//   uptime, because its restart may have erased a contender's key; it is then healed instead.
 // - With `retakes`, a key that too many servers have lost is restored without confirmations (a
 //   retake), but only within the previous validity and while no other holder is seen.
 // - A pause (--pause) and the record of the occurrence do not affect a granted lease.
 #pragma once
 
-#include "core/held_keys.h"
-#include "core/tally.h"
+#include "core/attempt_replies.h"
+#include "core/own_keys.h"
 
 namespace redlock::core {
 
@@ -26,25 +26,26 @@ class Renewal {
   explicit Renewal(std::size_t servers) : progress_(servers) {}
 
   /// Plans the first round, and the acquires for the servers without our key, after a won vote.
-  void start(LeaseContext& context, const HeldKeys& keys, const Tally& tally);
+  void start(LeaseContext& context, const OwnKeys& keys, const AttemptReplies& replies);
   /// Sends each idle server the request that is due, if any.
-  void send_due(LeaseContext& context, const HeldKeys& keys);
-  /// Makes the next round due immediately, or as soon as the rate limit allows.
+  void send_due(LeaseContext& context, const OwnKeys& keys);
+  /// Makes the next round due immediately.
   void renew_now(TimePoint now) { next_round_at_ = now; }
+  /// Makes the next round due as soon as the rate limit allows.
   void renew_soon(const LeaseContext& context);
 
   /// Handles the reply to a renewal of this attempt. The vote also sends renewals, before start().
-  void on_renew_reply(LeaseContext& context, HeldKeys& keys, const CompletedRequest& reply);
+  void on_renew_reply(LeaseContext& context, OwnKeys& keys, const CompletedRequest& reply);
   /// Handles the reply to an acquire or heal of this attempt while the lease is held.
-  void on_restore_reply(LeaseContext& context, HeldKeys& keys, const CompletedRequest& reply);
+  void on_restore_reply(LeaseContext& context, OwnKeys& keys, const CompletedRequest& reply);
   /// Renews early after a disconnect, because the server may have restarted and lost the key.
-  void on_disconnect(LeaseContext& context, const HeldKeys& keys, std::size_t server);
+  void on_disconnect(LeaseContext& context, const OwnKeys& keys, std::size_t server);
 
   /// Returns the cause if the lease is lost. Otherwise emits Extended or Retaken, or begins a
   /// retake, as needed. `before` is keys.valid_until() before the current input.
-  std::optional<Loss> check_validity(LeaseContext& context, HeldKeys& keys, TimePoint before);
+  std::optional<Loss> check_validity(LeaseContext& context, OwnKeys& keys, TimePoint before);
   /// When send_due() or check_validity() has something to do.
-  TimePoint wakeup(const LeaseContext& context, const HeldKeys& keys) const;
+  TimePoint wakeup(const LeaseContext& context, const OwnKeys& keys) const;
   /// The end of --min-hold; past() unless that exceeds the TTL.
   TimePoint hold_until() const { return hold_until_; }
 
@@ -57,11 +58,11 @@ class Renewal {
   };
 
   bool is_retaking() const { return retake_until_ > TimePoint::past(); }
-  bool is_confirmed(const LeaseContext& context, const HeldKeys& keys, std::size_t server) const;
-  RequestKind restore_kind(const LeaseContext& context, const HeldKeys& keys,
+  bool is_confirmed(const LeaseContext& context, const OwnKeys& keys, std::size_t server) const;
+  RequestKind restore_kind(const LeaseContext& context, const OwnKeys& keys,
                            std::size_t server) const;
   void request_confirmations(const LeaseContext& context, const PendingRequest& found_missing);
-  void schedule_retry(LeaseContext& context, const HeldKeys& keys, std::size_t server);
+  void schedule_retry(LeaseContext& context, const OwnKeys& keys, std::size_t server);
 
   std::vector<Progress> progress_;
   std::uint64_t round_ = 0;  ///< the vote is round 0

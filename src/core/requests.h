@@ -49,13 +49,15 @@ struct Request {
   /// unchanged and only records `end`.
   /// acquire, heal, renew: the key's lifetime, if longer than the TTL.
   Duration keep = {};
-  /// release: how the run ended; nullopt if COMMAND never ran, which discards the attempt's record.
+  /// release: how the run ended; nullopt if COMMAND never ran, which discards its entry in the
+  /// history.
   std::optional<RunEnd> end = {};
   /// acquire: report the starts of the occurrence, and do not set the key if one has succeeded.
   bool reads_starts = false;
-  /// acquire with `reads_starts`: nor if this many starts of other runs count. 0: no limit.
+  /// acquire with `reads_starts`: do not set the key if other runs have this many starts. 0: no
+  /// limit.
   std::uint32_t max_starts = 0;
-  /// acquire with `reads_starts`: nor in any other case. A free lock is reported as `finished`.
+  /// acquire with `reads_starts`: never set the key. A free lock is reported as `finished`.
   bool reads_only = false;
   /// Merged into the occurrence's record: by acquire and renew if granted, by release always.
   std::optional<Start> start = {};
@@ -112,13 +114,14 @@ struct PastRun {
   std::string id;  ///< a prefix of its KeyHolder::id
   /// Time since it acquired the lock, by the server's clock.
   Duration age;
-  /// It has recorded no result, and nobody has reported that.
+  /// It has recorded no result, and no later run has reported it as dead.
   bool unfinished = false;
   /// Where and when it started, as in its token; empty if that is unknown.
   std::string origin = {};
 };
 
-/// What occupies the lock on one server: a run, a reservation, a pause or another program.
+/// What occupies the lock on one server: a run, a pause, another program, or a reservation, which
+/// keeps the key for the next waiter after a release.
 struct KeyHolder {
   /// The value of the key. Empty when that is not a plain string.
   std::string token;
@@ -145,9 +148,9 @@ struct KeyHolder {
 /// The parsed reply to one request. Member comments name the requests and replies they apply to.
 struct Outcome {
   ReplyCode reply_code = ReplyCode::unknown;
-  /// acquire, heal, granted: the resulting fencing counter.
-  /// renew, granted: `raised` is set if the counter has reached the requested value.
+  /// acquire or heal, if granted: the resulting fencing counter.
   FencingToken fence;
+  /// renew, if granted: the counter has reached the requested value.
   bool raised = false;
   /// held, foreign: what occupies the key.
   KeyHolder holder;

@@ -27,12 +27,18 @@ constexpr Duration kMaxTieRoundTrip = Duration::seconds(1);
 
 /// Whether this run retries first after a split vote. The contenders that have a key see each
 /// other in their replies, and the one with the smallest ID wins.
-bool wins_tie(const LeaseContext& context, const Tally& tally, const HeldKeys& keys) {
+bool wins_tie(const LeaseContext& context, const AttemptReplies& replies, const OwnKeys& keys) {
   const auto has_smaller_id = [&](std::size_t i) {
-    return tally.has_replied(context, i, ReplyCode::held) &&
+    return replies.has_replied(context, i, ReplyCode::held) &&
            context.servers[i].report.holder.id < context.config.id;
   };
   return keys.count() > 0 && context.count(has_smaller_id) == 0;
+}
+
+/// Whether no later attempt can have another result.
+bool is_definite(Refusal why) {
+  return why == Refusal::already_done || why == Refusal::exhausted || why == Refusal::late ||
+         why == Refusal::denied || why == Refusal::misconfigured;
 }
 
 }  // namespace
@@ -42,18 +48,13 @@ void RetryPolicy::start(const LeaseContext& context) {
   began_at_ = std::min(began_at_, context.now);
   outage_deadline_ = began_at_ + config.outage_limit;
   Duration timeout = config.timing.connect_timeout;
-  // A shorter outage limit, such as --max-delay, also shortens a long --connect-timeout. The run
-  // keeps the default time, which even healthy servers may need.
+  // If the outage limit, such as --max-delay, is shorter than --connect-timeout, the timeout is at
+  // most its default. It is not cut further, because even healthy servers may need that long.
   if (config.outage_limit > Duration() && config.outage_limit < timeout)
     timeout = std::min(timeout, kDefaultConnectTimeout);
   const TimePoint last_attempt = std::max(context.now + timeout, outage_deadline_);
   give_up_at_ = waits_ ? context.now + config.wait : last_attempt + kLastAttemptGrace;
   failing_since_ = TimePoint::never();
-}
-
-void RetryPolicy::stop_waiting() {
-  waits_ = false;
-  give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
 }
 
 void RetryPolicy::count_attempt(Duration interval) {
@@ -65,11 +66,12 @@ bool RetryPolicy::is_throttled() const {
 }
 
 void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& failure,
-                             const Tally& tally, const HeldKeys& keys, bool was_held) {
+                             const AttemptReplies& replies, const OwnKeys& keys,
+                             const HolderEvidence& evidence) {
   const TimePoint now = context.now;
   const Retry retry = failure.retry;
   refusal_ = failure.why;
-  vote_duration_ = now - tally.began();
+  vote_duration_ = now - replies.began();
   failing_since_ = retry == Retry::briefly ? std::min(failing_since_, now) : TimePoint::never();
   TimePoint last = give_up_at_ - kLastAttemptGrace;
   if (retry == Retry::until_outage_limit) last = std::min(last, outage_deadline_);
@@ -79,46 +81,78 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
 
   const bool is_outage = !failure.was_granted && waits_for_servers(now);
   if (is_outage) has_seen_outage_ = true;
-  if (breaks_tie(context, was_held)) {
-    skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie(context, tally, keys);
+  if (breaks_tie(context, evidence)) {
+    skips_backoff_ = ++ties_ <= kMaxQuickTies && wins_tie(context, replies, keys);
     return;
   }
-  // After a stall of the servers, all hosts retry at once. With random delays, a short job could
-  // finish on one host before another retries, and that host would run it again. The record of an
-  // occurrence prevents that, so such a run backs off during an outage.
+  // Retry at once after a stall of the servers, so that all hosts compete at the same time. With
+  // random delays, one host could finish a short job before another retries and runs it again. An
+  // occurrence cannot be repeated like that, so during an outage such a run backs off to spare the
+  // servers.
   const bool has_stalled = refusal_ == Refusal::unavailable && keys.count() == 0 &&
                            !context.config.timing.strict_node_timeout &&
                            vote_duration_ >= kMaxQuickBackoff;
   skips_backoff_ = has_stalled && !(context.config.once && is_outage);
 }
 
-void RetryPolicy::on_already_done() {
-  if (refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
+NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& replies,
+                             const HolderEvidence& evidence, const OccurrenceProgress& occurrence,
+                             bool sees_free_slot) {
+  // A reply that arrived during the rollback may have shown a success.
+  if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
+  if (is_definite(refusal_)) return refusal_;
+
+  // Another holder ends a run without --wait, unless it may be about to start our occurrence.
+  const Starts starts = occurrence.other_starts(context, replies);
+  const bool awaits_start =
+      evidence.awaits_start(context, replies, starts, had_recent_outage(context.now));
+  const bool is_blocked = replies.is_held_by_other(context) && !awaits_start;
+  // A late run cannot start COMMAND, so it waits only for the result of its own occurrence.
+  const bool waits_in_vain =
+      is_blocked && replies.began_late(context) && !evidence.is_among(starts);
+  const bool tries_again = (waits_ && !waits_in_vain) || (may_retry() && !is_blocked);
+  if (tries_again && context.now < give_up_at_) {
+    // A free slot is tried at once, except after a split vote: all contenders would choose it.
+    const bool tries_slot = sees_free_slot && !is_throttled() && !breaks_tie(context, evidence);
+    if (tries_slot || skips_backoff_) return RetryNow{};
+    return BackOff{};
+  }
+
+  const Refusal why = evidence.conclude(context, replies, refusal_, give_up_at_);
+  const bool is_conclusive = (why == Refusal::held || why == Refusal::contended) && !awaits_start;
+  const bool may_continue = (waits_ || may_retry()) && context.now < outage_deadline_;
+  if (is_conclusive || !may_continue) return why;
+  // It is still unknown whether the job runs, so continue until the outage limit, as without
+  // --wait.
+  waits_ = false;
+  give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
+  return RetryNow{};
 }
 
 bool RetryPolicy::waits_for_servers(TimePoint now) const {
   const bool lacks_servers = refusal_ == Refusal::unavailable || refusal_ == Refusal::unconfirmed;
-  return lacks_servers && may_retry() && is_within_outage_limit(now);
+  return lacks_servers && may_retry() && now < outage_deadline_;
 }
 
-bool RetryPolicy::breaks_tie(const LeaseContext& context, bool was_held) const {
-  return refusal_ == Refusal::split && !was_held && !context.config.id.empty();
+/// Whether the last vote was split, and the run IDs decide who retries first. Once the lock has had
+/// a holder, the wait queue determines the order instead.
+bool RetryPolicy::breaks_tie(const LeaseContext& context, const HolderEvidence& evidence) const {
+  return refusal_ == Refusal::split && !evidence.was_held() && !context.config.id.empty();
 }
 
-Duration RetryPolicy::next_backoff(const LeaseContext& context, const Tally& tally,
-                                   const HeldKeys& keys, bool was_held) {
-  Duration backoff = backoff_.next(context.random);
+Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const AttemptReplies& replies,
+                                         const OwnKeys& keys, const HolderEvidence& evidence) {
+  Duration backoff = delay_.next(context.random);
   if (!waits_ && backoff > kMaxQuickBackoff)
     backoff = random_between(context.random, kMaxQuickBackoff / 2, kMaxQuickBackoff);
-  if (!breaks_tie(context, was_held))
-    return is_after_outage(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
-  if (wins_tie(context, tally, keys)) return backoff;
+  if (!breaks_tie(context, evidence))
+    return had_recent_outage(context.now) ? std::max(backoff, outage_backoff(context)) : backoff;
+  if (wins_tie(context, replies, keys)) return backoff;
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : context.servers)
     round_trip = std::clamp(server.report.round_trip, round_trip, kMaxTieRoundTrip);
-  // After a first tie, retry while the winner holds the lock, so that this run does not repeat its
-  // job. The winner's keys are set after half a round trip, and released after at least a whole
-  // one.
+  // The loser of a first tie retries while the winner holds the lock, so that it skips the job.
+  // That is from half a round trip, when the winner's acquires arrive, until at least a whole one.
   if (ties_ == 1 && !waits_) return round_trip * 3 / 4;
   return backoff + round_trip * std::min(ties_, kMaxQuickTies);
 }

@@ -2,17 +2,18 @@
 // affects only whether the job runs, never mutual exclusion.
 #pragma once
 
-#include "core/held_keys.h"
-#include "core/tally.h"
+#include "core/holder_evidence.h"
+#include "core/occurrence_progress.h"
+#include "core/own_keys.h"
 
 namespace redlock::core {
 
 /// How long a run without --wait retries after a failed attempt.
 enum class Retry {
   never,               ///< the result is definite
-  until_outage_limit,  ///< servers are below minimum uptime, or exceed --node-timeout
-  briefly,             ///< an error that a restart would explain: 1 s, or until the outage limit
-  until_timeout,       ///< there is no result yet
+  until_outage_limit,  ///< for servers that are below minimum uptime, or exceed --node-timeout
+  briefly,        ///< 1 s, or until the outage limit, for an error that a restart would explain
+  until_timeout,  ///< until --connect-timeout or the outage limit, if nothing is known yet
 };
 
 struct FailedAttempt {
@@ -22,28 +23,35 @@ struct FailedAttempt {
   bool was_granted = false;
 };
 
+struct RetryNow {};
+struct BackOff {};
+/// A Refusal means that the run gives up for that reason.
+using NextStep = std::variant<RetryNow, BackOff, Refusal>;
+
 class RetryPolicy {
   friend class model::LeaseText;
 
  public:
   explicit RetryPolicy(const LeaseConfig& config)
-      : waits_(config.wait > Duration()), backoff_(config.timing.ttl) {}
+      : waits_(config.wait > Duration()), delay_(config.timing.ttl) {}
 
   /// Starts the time for acquiring the lock: --wait or, without it, --connect-timeout and the
   /// outage limit. A later call starts it again, but does not extend the outage limit.
   void start(const LeaseContext& context);
-  /// Continues until the outage limit like a run without --wait, instead of giving up.
-  void stop_waiting();
   /// Counts an attempt that begins `interval` after the previous one, for is_throttled().
   void count_attempt(Duration interval);
-  /// Plans the next attempt. `was_held` is HolderEvidence::was_held(), here and below.
-  void on_failure(const LeaseContext& context, const FailedAttempt& failure, const Tally& tally,
-                  const HeldKeys& keys, bool was_held);
-  /// Replaces refusal() when a late reply shows that the occurrence has succeeded.
-  void on_already_done();
-  /// The delay before the next attempt if no notification arrives. It grows with each call.
-  Duration next_backoff(const LeaseContext& context, const Tally& tally, const HeldKeys& keys,
-                        bool was_held);
+  /// Records a failure, before its rollback.
+  void on_failure(const LeaseContext& context, const FailedAttempt& failure,
+                  const AttemptReplies& replies, const OwnKeys& keys,
+                  const HolderEvidence& evidence);
+  /// Decides what follows the rollback. `sees_free_slot`: a quorum has reported another slot free.
+  NextStep decide(const LeaseContext& context, const AttemptReplies& replies,
+                  const HolderEvidence& evidence, const OccurrenceProgress& occurrence,
+                  bool sees_free_slot);
+  /// The poll interval of the next Backoff, if that expects no notification. It grows with each
+  /// call.
+  Duration next_poll_interval(const LeaseContext& context, const AttemptReplies& replies,
+                              const OwnKeys& keys, const HolderEvidence& evidence);
 
   /// Why the last attempt has failed, and how long it took.
   Refusal refusal() const { return refusal_; }
@@ -51,32 +59,25 @@ class RetryPolicy {
   /// Whether the run waits for another holder (--wait).
   bool waits() const { return waits_; }
   TimePoint give_up_at() const { return give_up_at_; }
-  /// Whether a run without --wait may make another attempt.
-  bool may_retry() const { return !retry_by_.is_never(); }
   /// The latest time at which the backoff ends.
   TimePoint backoff_limit() const { return waits_ ? give_up_at_ : retry_by_; }
-  /// Whether the next attempt begins right after the rollback.
-  bool skips_backoff() const { return skips_backoff_; }
   /// Whether so many attempts have followed each other at once that a backoff is mandatory.
   bool is_throttled() const;
-  /// Whether the last vote was split, and the run IDs decide who retries first. Once the lock has
-  /// had a holder, the wait queue determines the order instead.
-  bool breaks_tie(const LeaseContext& context, bool was_held) const;
 
-  bool is_within_outage_limit(TimePoint now) const { return now < outage_deadline_; }
-  /// Whether the last attempt has failed for lack of servers, and is repeated.
+  /// Whether the last attempt has failed for lack of servers, and is repeated: an outage.
   bool waits_for_servers(TimePoint now) const;
-  /// Whether waits_for_servers() was true after any attempt.
   bool has_seen_outage() const { return has_seen_outage_; }
-  /// Whether other runs may still be recovering from that outage, with a key or a start from a
-  /// request whose reply was lost.
-  bool is_after_outage(TimePoint now) const { return has_seen_outage_ && now < outage_deadline_; }
+  /// Whether this run has seen an outage, and its outage limit has not ended. Other runs may then
+  /// still be retrying, and have a key or a start from a request whose reply was lost.
+  bool had_recent_outage(TimePoint now) const { return has_seen_outage_ && now < outage_deadline_; }
 
  private:
+  bool may_retry() const { return !retry_by_.is_never(); }
+  bool breaks_tie(const LeaseContext& context, const HolderEvidence& evidence) const;
   Duration outage_backoff(const LeaseContext& context) const;
 
   bool waits_;
-  Backoff backoff_;
+  GrowingDelay delay_;
   TimePoint began_at_ = TimePoint::never();  ///< the first call of start()
   TimePoint outage_deadline_ = TimePoint::past();
   TimePoint give_up_at_ = TimePoint::never();
@@ -86,9 +87,9 @@ class RetryPolicy {
   TimePoint failing_since_ = TimePoint::never();
   Refusal refusal_ = Refusal::unavailable;
   Duration vote_duration_;
-  int rapid_attempts_ = 0;  ///< consecutive attempts, each begun right after the previous one
-  int ties_ = 0;            ///< split votes for which breaks_tie() was true
-  bool skips_backoff_ = false;
+  int rapid_attempts_ = 0;      ///< consecutive attempts, each begun right after the previous one
+  int ties_ = 0;                ///< split votes for which breaks_tie() was true
+  bool skips_backoff_ = false;  ///< the next attempt begins right after the rollback
   bool has_seen_outage_ = false;
 };
 

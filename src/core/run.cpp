@@ -11,7 +11,6 @@ Run::Run(const RunConfig& config, const Random& random)
 
 RunEffects Run::step(TimePoint now, const RunInput& input) {
   now_ = now;
-  effects_.clear();
   std::visit(
       [this]<class T>(const T& event) {
         if constexpr (std::is_convertible_v<T, LeaseInput>) feed_lease(event);

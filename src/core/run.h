@@ -21,7 +21,7 @@ using RunInput = std::variant<Begin, ServerLink, ServerReply, Notified, ClockJum
                               StopDeadlineReached, Unkillable, GuardDied, CommandStopped,
                               CommandContinued, Resumed, SignalArrived, Tick>;
 
-/// The caller performs the effects up to Finish; the others only report what has happened.
+/// The caller performs the alternatives from Send to Finish; the others report what has happened.
 using RunEffect = std::variant<Send, Spawn, Publish, StopTree, Forward, AdoptDescendants,
                                EndLeftovers, KillGuard, KillTree, SuspendSelf, Finish, Granted,
                                Extended, Lost, Retaken, GaveUp, Released, Suspended>;

@@ -21,7 +21,7 @@ constexpr Duration kWaitReportDelay = Duration::seconds(1);
 }  // namespace
 
 TimePoint StopSequence::kill_deadline(const Deadlines& deadlines) const {
-  return deadlines.kill.is_never() ? deadlines.kill : deadlines.kill - kill_lead_time_;
+  return deadlines.kill - kill_lead_time_;
 }
 
 TimePoint StopSequence::unkillable_from_now() const {

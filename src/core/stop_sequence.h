@@ -106,7 +106,8 @@ class StopSequence {
   State state() const { return state_; }
   /// Once true, it stays true.
   bool past_stop_deadline() const { return past_stop_deadline_; }
-  /// Whether processes that have left the session may keep running.
+  /// Whether processes that have left the session may keep running, which is so until the whole
+  /// tree has to be stopped.
   bool ends_session_only() const { return kill_at_.is_never(); }
 
  private:

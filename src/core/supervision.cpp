@@ -64,7 +64,6 @@ bool terminates_by_default(int signal) {
 
 SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& input) {
   now_ = now;
-  effects_.clear();
   if (state_ != State::done) {
     std::visit([this](const auto& event) { on(event); }, input);
   }
@@ -72,17 +71,7 @@ SupervisionEffects Supervision::step(TimePoint now, const SupervisionInput& inpu
 }
 
 bool Supervision::has_command() const {
-  switch (state_) {
-    case State::running:
-    case State::stopping:
-    case State::killing:
-      return true;
-    case State::waiting:
-    case State::releasing:
-    case State::done:
-      return false;
-  }
-  RR_UNREACHABLE();
+  return state_ == State::running || state_ == State::stopping || state_ == State::killing;
 }
 
 void Supervision::on(const Granted& granted) {
@@ -120,7 +109,7 @@ void Supervision::on(const Lost& lost) {
   if (lost.why == Loss::expired) return;
   deadlines_.stop = now_;
   deadlines_.kill = std::min(deadlines_.kill, now_ + config_.timing.kill_after);
-  effects_.emplace_back(Publish{deadlines_, true});
+  effects_.emplace_back(Publish{deadlines_, /*urgent=*/true});
 }
 
 void Supervision::on(const GaveUp& gave_up) {
@@ -158,7 +147,8 @@ void Supervision::on(const StartDeclined&) {
     release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
     return;
   }
-  // The run has become late since GaveUp, and the lease has ended.
+  // A start without the lock is declined only if the run has become late. Report why it had no
+  // lock.
   if (unlocked_) return finish(verdict_);
   // Nothing ran, so nothing was lost.
   state_ = State::waiting;
@@ -230,7 +220,7 @@ void Supervision::on(const Tick&) {
   max_run_reached_ = true;
   if (state_ != State::running) return;
   state_ = State::stopping;
-  stop_tree(true);
+  stop_tree(/*signal=*/true);
 }
 
 /// After the lease's kill deadline the guard has half of the margin to kill the tree; the other
@@ -337,8 +327,8 @@ void Supervision::perform_pending() {
       effects_.emplace_back(SuspendSelf{pending.signal});
       break;
     case Pending::Action::resume: {
-      const bool all = std::exchange(session_stopped_, false);
-      effects_.emplace_back(Forward{SIGCONT, all ? Recipient::session : Recipient::main});
+      const bool was_stopped = std::exchange(session_stopped_, false);
+      effects_.emplace_back(Forward{SIGCONT, was_stopped ? Recipient::session : Recipient::main});
       break;
     }
   }
@@ -394,7 +384,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.from_tree) return;
   if (requests_termination(signal.number)) stop_requested_ = true;
   if (status_) return forward_to_leftovers(signal);
-  // A key press is excluded, because interactive programs handle it and continue.
+  // A signal from a key press is not reported, because interactive programs handle it and continue.
   if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
   // Recorded even if the kernel also delivered it to COMMAND: the start may still be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
@@ -438,7 +428,7 @@ void Supervision::forward_termination(int signal) {
   if (config_.kill_after_signal) {
     // StopTree comes first; otherwise the other processes would escape it if COMMAND exits
     // immediately. By default, every process that SIGKILL would reach gets the signal.
-    stop_tree(false);
+    stop_tree(/*signal=*/false);
     to = Recipient::all;
   }
   // The whole session is continued, because COMMAND may wait for children that are stopped.

@@ -7,7 +7,8 @@
 // (1) COMMAND is spawned only after Granted, or without a lock if that is allowed (runs_unlocked),
 //     and never after a signal has ended the wait.
 // (2) The lock is not released while a process that has to terminate first may still be alive.
-// (3) A loss is final: the exit status is 122 regardless of any later success, exit status or
+// (3) A loss is final once COMMAND runs, unless `outlives_lease` is set: the exit status is 122
+// regardless of any later success, exit status or
 //     signal. Only a surviving process (123) takes precedence.
 #pragma once
 
@@ -23,8 +24,8 @@
 
 namespace redlock::core {
 
-/// How long the lock stays taken after a success with --once-per: by then every host has tried for
-/// this period, and none for the next.
+/// How long the lock stays taken after a success with --once-per: 90 % of the period. By then every
+/// host has tried for this period, and none for the next.
 inline Duration cooldown_of(Duration period) {
   return period / 10 * 9;
 }
@@ -99,7 +100,7 @@ using SupervisionInput =
                  Tick>;
 
 // Effects.
-/// Attempt 0: without a lock.
+/// Starts COMMAND. `attempt` is 0 if it runs without a lock.
 struct Spawn {
   Attempt attempt;
   FencingToken fence;
@@ -122,8 +123,9 @@ struct Forward {
   int signal = 0;
   Recipient to = Recipient::session;
 };
-/// Adds all current descendants of COMMAND to its session, even those in another one, before a
-/// termination signal is forwarded. Programs such as su(1) orphan their children when terminated.
+/// Adds all current descendants of COMMAND to its session, including those that have called
+/// setsid(), before a termination signal is forwarded. Programs such as su(1) orphan their children
+/// when terminated.
 struct AdoptDescendants {};
 /// The guard has failed: it is still blocked between fork and exec at the stop deadline (a hung
 /// file system), or the tree has outlived the kill deadline (the guard was stopped). Killing it
@@ -168,7 +170,7 @@ class Supervision {
   bool started() const { return started_; }
 
  private:
-  /// Applies after a loss or a signal; keys that are not released in time expire.
+  /// The time for the release after a loss or a signal; keys that are not released in time expire.
   static constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 
   void on(const Granted& granted);

@@ -5,13 +5,13 @@
 namespace redlock::core {
 
 Timing Timing::for_ttl(Duration ttl) {
-  const auto twentieth = std::clamp(ttl / 20, Duration::milliseconds(50), Duration::seconds(2));
+  const auto margin = std::clamp(ttl / 20, Duration::milliseconds(50), Duration::seconds(2));
   return {
       .ttl = ttl,
       .renew_interval = ttl / 3,
-      .node_timeout = twentieth,
+      .node_timeout = margin,
       .kill_after = std::min(Duration::seconds(5), ttl / 4),
-      .kill_margin = twentieth,
+      .kill_margin = margin,
   };
 }
 

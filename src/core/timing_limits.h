@@ -25,12 +25,14 @@ struct Timing {
   Duration kill_margin;
   /// The budget for reaching the servers and getting a definite result, independent of the TTL.
   Duration connect_timeout = kDefaultConnectTimeout;
-  /// node_timeout was set explicitly: a server that exceeds it is not given connect_timeout.
+  /// --node-timeout was given: a slower reply is a failure. Otherwise the timeout adapts to the
+  /// server.
   bool strict_node_timeout = false;
 
   /// The defaults for a TTL; they satisfy check() for every TTL of at least kMinTtl.
   static Timing for_ttl(Duration ttl);
-  /// For recommending a TTL: the defaults for it, except for the members that were overridden.
+  /// For recommending a TTL: the defaults for it, but with any node_timeout, kill_after and
+  /// kill_margin that the user has chosen.
   Timing with_longer_ttl(Duration longer) const;
 
   /// Allowance for clock drift and for the server's millisecond resolution: ceil(ttl/100) + 2 ms

@@ -19,8 +19,8 @@ constexpr FailedAttempt kInconclusive{Refusal::unavailable, Retry::until_timeout
 
 void send_for_vote(const Vote::Inputs& in, std::size_t server, RequestKind kind) {
   Request request{.kind = kind, .attempt = in.context.attempt, .fence = in.keys.fence()};
-  // Several servers get --min-hold only after the grant, because a key that a failed attempt leaves
-  // behind would block other hosts for that long.
+  // With more than one server, --min-hold applies only after the vote, because a key that a failed
+  // attempt leaves behind would block other hosts for that long.
   if (in.context.servers.size() == 1) request.keep = in.context.config.min_hold;
   request.checks_pause = kind == RequestKind::acquire;
   in.occurrence.add_to_vote(in.context, request);
@@ -29,12 +29,13 @@ void send_for_vote(const Vote::Inputs& in, std::size_t server, RequestKind kind)
 
 /// When the server's reply becomes overdue; never() if none is expected. Unless --node-timeout is
 /// given, the timeout adapts to the observed latency, up to the renewal interval.
-TimePoint overdue_at(const LeaseContext& context, const Tally& tally, const ServerState& server) {
+TimePoint overdue_at(const LeaseContext& context, const AttemptReplies& replies,
+                     const ServerState& server) {
   const std::optional<PendingRequest>& awaited =
       server.pending ? server.pending : server.pending_release;
   if (!awaited || server.report.overdue) return TimePoint::never();
   const Timing& timing = context.config.timing;
-  if (!timing.strict_node_timeout && tally.reply_count() == 0) {
+  if (!timing.strict_node_timeout && replies.reply_count() == 0) {
     // No server has replied, so a new attempt would be no faster. Give up just before the
     // connection is replaced, so that the release is sent on the same connection and executes after
     // the acquire.
@@ -47,7 +48,7 @@ TimePoint overdue_at(const LeaseContext& context, const Tally& tally, const Serv
   if (!awaited->written_at.is_never())
     return awaited->written_at + timeout(server.report.round_trip);
   // The server is still connecting. Do not wait long if a contender may need the keys that we have.
-  if (tally.max_holder_count(context) > 0) return awaited->sent + timeout(server.report.latency);
+  if (replies.max_holder_count(context) > 0) return awaited->sent + timeout(server.report.latency);
   if (timing.strict_node_timeout) return TimePoint::never();
   return awaited->sent + std::max(timeout(server.report.latency), kConnectWait);
 }
@@ -56,7 +57,7 @@ TimePoint overdue_at(const LeaseContext& context, const Tally& tally, const Serv
 template <class Predicate>
 std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
   return in.context.count([&](std::size_t i) {
-    return in.tally.has_replied(in.context, i, ReplyCode::held) &&
+    return in.replies.has_replied(in.context, i, ReplyCode::held) &&
            predicate(in.context.servers[i].report);
   });
 }
@@ -64,8 +65,9 @@ std::size_t count_held(const Vote::Inputs& in, const Predicate& predicate) {
 /// Whether the list names a server twice, which would vote twice, or a Sentinel, which cannot vote.
 bool detect_invalid_list(const Vote::Inputs& in) {
   const auto is_invalid = [&in](std::size_t i) {
-    return in.tally.has_replied(i) && (in.context.detect_duplicate(i) ||
-                                       in.tally.has_replied(in.context, i, ReplyCode::is_sentinel));
+    return in.replies.has_replied(i) &&
+           (in.context.detect_duplicate(i) ||
+            in.replies.has_replied(in.context, i, ReplyCode::is_sentinel));
   };
   return in.context.count(is_invalid) > 0;
 }
@@ -81,9 +83,9 @@ bool holder_outlasts_ttl(const Vote::Inputs& in) {
   return count_held(in, outlasts) > 0;
 }
 
-/// Whether a late attempt has had the replies with which a timely one would have won.
+/// Whether a late attempt has found the lock free on a quorum.
 bool is_free_too_late(const Vote::Inputs& in) {
-  return in.tally.began_late(in.context) && in.tally.free_count() >= in.context.quorum() &&
+  return in.replies.began_late(in.context) && in.replies.free_count() >= in.context.quorum() &&
          !holder_outlasts_ttl(in);
 }
 
@@ -95,17 +97,17 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
   // that is.
   const bool is_free = in.keys.count() >= context.quorum() || is_free_too_late(in);
   const bool knows_holders =
-      is_free || (in.tally.record_count() >= context.quorum() && paused_count(context) == 0);
+      is_free || (in.replies.record_count() >= context.quorum() && paused_count(context) == 0);
   std::vector<std::string> holders;
   for (std::size_t i = 0; i < context.servers.size() && !is_free; ++i) {
-    if (in.tally.has_replied(i)) holders.push_back(context.servers[i].report.holder.id);
+    if (in.replies.has_replied(i)) holders.push_back(context.servers[i].report.holder.id);
   }
-  const Starts starts = in.occurrence.other_starts(context, in.tally);
+  const Starts starts = in.occurrence.other_starts(context, in.replies);
   if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
     // After an outage, a run whose reply was lost may still cancel its start, or complete it.
     const bool has_unfinished =
         std::ranges::count(starts, Start::State::running, &Start::state) > 0;
-    if (has_unfinished && in.retry.is_after_outage(context.now)) return kInconclusive;
+    if (has_unfinished && in.retry.had_recent_outage(context.now)) return kInconclusive;
     return {{Refusal::exhausted, Retry::never}};
   }
   if (is_free_too_late(in)) return {{Refusal::late, Retry::never}};
@@ -116,19 +118,20 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
 bool may_reach_quorum(const Vote::Inputs& in) {
   const LeaseContext& context = in.context;
   const std::size_t quorum = context.quorum();
-  const std::size_t outstanding = in.tally.outstanding_count(context);
+  const std::size_t outstanding = in.replies.outstanding_count(context);
   const auto is_within_reach = [&](std::size_t count) {
     return count < quorum && count + outstanding >= quorum;
   };
-  const bool may_be_exhausted = in.tally.reply_count(context, ReplyCode::finished) > 0 &&
-                                is_within_reach(in.tally.record_count());
+  const bool may_be_exhausted = in.replies.reply_count(context, ReplyCode::finished) > 0 &&
+                                is_within_reach(in.replies.record_count());
   // After one permanent error, wait for the others. Otherwise a wrong password would be taken for
   // an outage whenever one server is down.
-  const std::size_t usable = in.tally.usable_count(context);
+  const std::size_t usable = in.replies.usable_count(context);
+  const bool has_permanent_error = usable < context.servers.size();
   const bool may_be_denied =
-      usable < context.servers.size() && usable >= quorum && usable < quorum + outstanding;
-  return is_within_reach(in.keys.count()) || is_within_reach(in.tally.max_holder_count(context)) ||
-         may_be_exhausted || may_be_denied;
+      has_permanent_error && usable >= quorum && usable - outstanding < quorum;
+  return is_within_reach(in.keys.count()) ||
+         is_within_reach(in.replies.max_holder_count(context)) || may_be_exhausted || may_be_denied;
 }
 
 /// Whether a holder may have a quorum that includes servers which this host cannot use. Its token
@@ -139,9 +142,9 @@ bool may_be_held_on_unreachable(const Vote::Inputs& in) {
   };
   if (count_held(in, has_changed) > 0) return false;
   const std::size_t unknown = in.context.count([&in](std::size_t i) {
-    return !in.keys[i].is_held && !in.tally.has_replied(in.context, i, ReplyCode::held);
+    return !in.keys[i].is_ours && !in.replies.has_replied(in.context, i, ReplyCode::held);
   });
-  return in.tally.max_holder_count(in.context) + unknown >= in.context.quorum();
+  return in.replies.max_holder_count(in.context) + unknown >= in.context.quorum();
 }
 
 /// How long to retry if too few servers have voted, judged by the errors of the others.
@@ -152,7 +155,7 @@ Retry retry_for_errors(const Vote::Inputs& in) {
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
     const ReplyCode code = server.report.reply_code;
-    if (!in.tally.has_replied(i)) {
+    if (!in.replies.has_replied(i)) {
       const bool timed_out =
           context.config.timing.strict_node_timeout && server.report.overdue && server.up;
       if (!timed_out) ++expected;
@@ -162,26 +165,31 @@ Retry retry_for_errors(const Vote::Inputs& in) {
     } else if (code == ReplyCode::failed || code == ReplyCode::unknown) {
       // After a lost reply the server may have our key, which makes other hosts skip the job.
       const bool may_block_others = code == ReplyCode::unknown && server.may_have_key;
-      ++(server.report.transient || may_block_others ? expected : failing);
+      if (server.report.transient || may_block_others) {
+        ++expected;
+      } else {
+        ++failing;
+      }
     }
   }
   if (expected >= context.quorum()) return Retry::until_timeout;
   if (expected + failing >= context.quorum()) return Retry::briefly;
-  const bool may_recover = in.tally.usable_count(context) >= context.quorum();
+  const bool may_recover = in.replies.usable_count(context) >= context.quorum();
   return may_recover ? Retry::until_outage_limit : Retry::never;
 }
 
 /// Why fewer than a quorum have granted the key.
 FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
   const LeaseContext& context = in.context;
-  const auto replies = [&](ReplyCode code) { return in.tally.reply_count(context, code); };
-  if (in.tally.max_holder_count(context) >= context.quorum())
-    return {in.tally.is_held(context) ? Refusal::held : Refusal::contended, Retry::until_timeout};
+  const auto count = [&](ReplyCode code) { return in.replies.reply_count(context, code); };
+  if (in.replies.max_holder_count(context) >= context.quorum())
+    return {in.replies.is_held_by_other(context) ? Refusal::held : Refusal::contended,
+            Retry::until_timeout};
   const std::size_t blocking = context.servers.size() - context.quorum() + 1;
-  if (replies(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
-  if (replies(ReplyCode::refused) >= blocking) return {Refusal::denied, Retry::never};
-  const std::size_t finished = replies(ReplyCode::finished);
-  if (in.keys.count() + replies(ReplyCode::held) + finished < context.quorum())
+  if (count(ReplyCode::misconfigured) >= blocking) return {Refusal::misconfigured, Retry::never};
+  if (count(ReplyCode::refused) >= blocking) return {Refusal::denied, Retry::never};
+  const std::size_t finished = count(ReplyCode::finished);
+  if (in.keys.count() + count(ReplyCode::held) + finished < context.quorum())
     return {Refusal::unavailable, retry_for_errors(in)};
   if (finished > 0 && !context.is_late()) {
     // Some servers have counted too many starts, although the merged records permit one.
@@ -212,7 +220,7 @@ void Vote::send_acquire(const Inputs& in, std::size_t server) {
 
 void Vote::mark_overdue(const Inputs& in) {
   for (ServerState& server : in.context.servers) {
-    if (overdue_at(in.context, in.tally, server) <= in.context.now) server.report.overdue = true;
+    if (overdue_at(in.context, in.replies, server) <= in.context.now) server.report.overdue = true;
   }
 }
 
@@ -220,7 +228,7 @@ VoteResult Vote::evaluate(const Inputs& in) {
   if (detect_invalid_list(in)) return FailedAttempt{Refusal::misconfigured, Retry::never};
   if (waits_for_records(in)) return VoteUndecided{};
   if (const std::optional<FailedAttempt> failure = check_occurrence(in)) return *failure;
-  const Duration elapsed = in.context.now - in.tally.began();
+  const Duration elapsed = in.context.now - in.replies.began();
   if (in.keys.count() >= in.context.quorum()) {
     if (holder_outlasts_ttl(in)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
     // The run has become late during the vote. The replies may be old, so the next attempt decides
@@ -230,17 +238,17 @@ VoteResult Vote::evaluate(const Inputs& in) {
     return agree_on_fence(in);
   }
   if (may_reach_quorum(in)) return VoteUndecided{};
-  // The vote is lost. A waiter joins only the queues of servers that have replied, so it waits for
-  // the slow ones for as long again as the attempt has taken.
+  // The vote is lost. A waiter joins only the queues of servers that have replied, so it gives the
+  // slow ones as much time as the attempt has taken, up to kMaxStragglerWait.
   const bool joins_queues = in.context.config.use_queue && in.retry.waits();
   if (joins_queues && waits_for_stragglers(in, elapsed)) return VoteUndecided{};
   return explain_lost_vote(in);
 }
 
 /// COMMAND may start once a quorum of the servers that have our key have a counter of at least the
-/// maximum seen on them. The next holder's quorum intersects that quorum, so its token is larger.
-/// Taking the maximum without raising the other counters, or counting servers that do not have our
-/// key, would produce duplicate tokens.
+/// maximum seen on them. The next holder's quorum intersects that quorum, so its fencing token is
+/// larger. Taking the maximum without raising the other counters, or counting servers that do not
+/// have our key, would produce duplicates.
 VoteResult Vote::agree_on_fence(const Inputs& in) {
   const LeaseContext& context = in.context;
   in.keys.adopt_highest_counter();
@@ -249,16 +257,16 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
   std::size_t outstanding = 0;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerState& server = context.servers[i];
-    const HeldKeys::Key& key = in.keys[i];
-    if (key.is_held && key.counter >= fence && (key.has_start || !context.config.once)) {
+    const OwnKeys::Key& key = in.keys[i];
+    if (key.is_ours && key.counter >= fence && (key.has_start || !context.config.once)) {
       ++agreeing;
       continue;
     }
-    if (key.is_held && !server.pending && raise_targets_[i] < fence) {
+    if (key.is_ours && !server.pending && raise_targets_[i] < fence) {
       raise_targets_[i] = fence;
       send_for_vote(in, i, RequestKind::renew);
     }
-    if ((server.pending || !in.tally.has_replied(i)) && !server.report.overdue) ++outstanding;
+    if ((server.pending || !in.replies.has_replied(i)) && !server.report.overdue) ++outstanding;
   }
   if (agreeing + outstanding < context.quorum()) return kInconclusive;
   if (agreeing < context.quorum()) return VoteUndecided{};
@@ -274,12 +282,12 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
 bool Vote::waits_for_records(const Inputs& in) {
   const LeaseContext& context = in.context;
   const bool is_done = in.occurrence.result().has_value();
-  if (!is_done && in.tally.record_count() < context.quorum()) return false;
+  if (!is_done && in.replies.record_count() < context.quorum()) return false;
   Duration limit = context.config.timing.node_timeout;
-  if (is_done || in.tally.is_held(context))
+  if (is_done || in.replies.is_held_by_other(context))
     limit = std::min(context.config.timing.max_linger(), (in.retry.give_up_at() - context.now) / 2);
   records_until_ = std::min(records_until_, context.now + limit);
-  return context.now < records_until_ && in.tally.outstanding_count(context) > 0;
+  return context.now < records_until_ && in.replies.outstanding_count(context) > 0;
 }
 
 /// Whether a decided vote still waits for slow servers. The first call gives them about `time`.
@@ -292,25 +300,25 @@ bool Vote::waits_for_stragglers(const Inputs& in, Duration time) {
     // No reply is imminent from a server that is disconnected or has a release pending.
     if (!server.up || server.pending_release) return false;
     const bool has_time = context.now < stragglers_until_ || server.suspect;
-    return has_time && !in.tally.has_replied(i) && !server.report.overdue;
+    return has_time && !in.replies.has_replied(i) && !server.report.overdue;
   };
   return context.count(is_awaited) > 0;
 }
 
 /// An attempt that has a quorum of keys may exceed --wait, to read the remaining records and then
 /// record its start. Skipping the records could repeat the job, and giving up would miss it.
-TimePoint Vote::deadline(const LeaseContext& context, const HeldKeys& keys,
+TimePoint Vote::deadline(const LeaseContext& context, const OwnKeys& keys,
                          TimePoint give_up_at) const {
   if (records_until_.is_never() || keys.count() < context.quorum()) return give_up_at;
   return std::max(give_up_at, records_until_ + context.config.timing.node_timeout);
 }
 
-TimePoint Vote::wakeup(const LeaseContext& context, const Tally& tally) const {
+TimePoint Vote::wakeup(const LeaseContext& context, const AttemptReplies& replies) const {
   TimePoint when = TimePoint::never();
   if (stragglers_until_ > context.now) when = stragglers_until_;
   if (records_until_ > context.now) when = std::min(when, records_until_);
   for (const ServerState& server : context.servers)
-    when = std::min(when, overdue_at(context, tally, server));
+    when = std::min(when, overdue_at(context, replies, server));
   return when;
 }
 

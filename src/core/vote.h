@@ -1,9 +1,11 @@
 // Decides whether one attempt obtains the lock, and with which fencing token. It sends an acquire
-// to each server, and ends as soon as no outstanding reply can change the result.
+// to each server, and waits until no outstanding reply can change the result, and then
+// briefly for the other replies.
 //
 // Invariants
 // - The vote is won only while a quorum has the token of this attempt, and a fencing counter of at
 //   least our fencing token. A server on which the job is paused (--pause) grants no key.
+// - No vote is won while any server has a running holder whose key outlives our TTL.
 // - For an occurrence, the replies must also show no success and fewer than `max_starts` starts.
 // - Once the run is late (--max-delay), no vote is won and no acquire can set a key. The result is
 //   `late` only if an attempt that began late has found the lock free on a quorum.
@@ -28,9 +30,9 @@ class Vote {
   /// What a vote works with. It changes only the objects that are not const.
   struct Inputs {
     LeaseContext& context;
-    HeldKeys& keys;
+    OwnKeys& keys;
     OccurrenceProgress& occurrence;
-    const Tally& tally;
+    const AttemptReplies& replies;
     const RetryPolicy& retry;
   };
 
@@ -43,9 +45,9 @@ class Vote {
   VoteResult evaluate(const Inputs& in);
 
   /// When the attempt is aborted, given that the run gives up at `give_up_at`.
-  TimePoint deadline(const LeaseContext& context, const HeldKeys& keys, TimePoint give_up_at) const;
+  TimePoint deadline(const LeaseContext& context, const OwnKeys& keys, TimePoint give_up_at) const;
   /// When the result may change without a reply, apart from deadline().
-  TimePoint wakeup(const LeaseContext& context, const Tally& tally) const;
+  TimePoint wakeup(const LeaseContext& context, const AttemptReplies& replies) const;
 
  private:
   VoteResult agree_on_fence(const Inputs& in);

@@ -180,7 +180,7 @@ bool RunLogger::waiting() const {
 }
 
 bool RunLogger::holds_lease() const {
-  return run_.lease().state() == core::Lease::State::held;
+  return run_.lease().state() == core::Lease::State::holding;
 }
 
 void RunLogger::on_notice(const std::string& text) {

@@ -88,13 +88,13 @@ std::string LeaseText::common(const core::Lease& lease) {
   const auto& [state, context, current, retry, evidence, occurrence, ticket, suspending,
                found_key_missing] = lease;
   const auto& [config, random, now, late_at, attempt, servers, next_request, effects] = context;
-  const auto& [waits, backoff, began_at, outage_deadline, give_up, retry_by, failing_since,
+  const auto& [waits, delay, began_at, outage_deadline, give_up, retry_by, failing_since,
                last_refusal, vote_duration, rapid_attempts, ties, skips_backoff, has_seen_outage] =
       retry;
   const auto& [last_held, confirmed_holder, confirmed_at, first_held_at] = evidence;
   const auto& [result, has_result, is_exhausted, ignores_server_counts] = occurrence;
-  const auto& [tally, vote, keys, renewal, release, wait] = current;
-  const auto& [attempt_began, ballots] = tally;
+  const auto& [replies, vote, keys, renewal, release, backoff] = current;
+  const auto& [attempt_began, answers] = replies;
   const auto& [raise_targets, records_until, stragglers] = vote;
   const auto& [fence, held_keys] = keys;
   const auto& [progress, round, round_began, next_round, retake_until, hold_until] = renewal;
@@ -107,7 +107,7 @@ std::string LeaseText::common(const core::Lease& lease) {
   (void)std::tie(confirmed_at, confirmed_holder);  // select only the reason for giving up
   // These affect only wait queues, without which the end of a backoff is computed only once.
   (void)std::tie(vote_duration, hands_over, is_exhausted);
-  RR_ASSERT(ticket == 0 && (!wait || !wait->notified_slot()));
+  RR_ASSERT(ticket == 0 && (!backoff || !backoff->notified_slot()));
   RR_ASSERT(keep_until == TimePoint::past() &&
             retake_until == TimePoint::past());              // kept locks are not modelled
   RR_ASSERT(!suspending && state != LeaseState::suspended);  // nor is Suspend
@@ -147,15 +147,15 @@ std::string LeaseText::common(const core::Lease& lease) {
     const TimePoint long_ago = now - config.timing.node_timeout * 10;
     write(text, std::max(attempt_began, long_ago), now);
   }
-  core::Backoff next_backoff = backoff;
-  write(text, static_cast<std::uint64_t>(next_backoff.next([] { return 0U; }).ns()));
+  core::GrowingDelay next_delay = delay;
+  write(text, static_cast<std::uint64_t>(next_delay.next([] { return 0U; }).ns()));
   write(text, round);
-  if (state == LeaseState::held) {
+  if (state == LeaseState::holding) {
     write(text, round_began, now);
     write_until(text, next_round, now);
   }
   if (sends_releases(state)) {
-    write(text, state == LeaseState::backing_off ? wait->end() : deadline, now);
+    write(text, state == LeaseState::backing_off ? backoff->end() : deadline, now);
     write_until(text, linger_until, now);
   }
   if (state == LeaseState::rolling_back) {
@@ -171,10 +171,10 @@ std::string LeaseText::server(const core::Lease& lease, std::size_t node) {
   std::string text;
   if (state == LeaseState::ended) return text;
   const TimePoint now = lease.now();
-  const core::Lease::CurrentAttempt& current = lease.attempt_;
+  const core::Lease::CurrentAttempt& current = lease.current_;
   const auto& [report, id, up, suspect, pending, pending_release, retry_at, may_have_key,
                key_attempt, may_have_start, in_history, in_queue] = lease.context_.servers[node];
-  const auto& [replied, was_free, previous_run, starts] = current.tally.ballots_[node];
+  const auto& [replied, was_free, previous_run, starts] = current.replies.answers_[node];
   const auto& [holds, lost_key, foreign, has_start, counter, end, confirmed, missing] =
       current.keys[node];
   const auto& [renewed_in, healed_in, errors] = current.renewal.progress_[node];
@@ -245,11 +245,11 @@ core::Lease LeaseText::permuted(const core::Lease& lease, const Permutation& ord
   core::Lease other = lease;
   permute(other.context_.servers, order);
   permute(other.occurrence_.has_result_, order);
-  permute(other.attempt_.tally.ballots_, order);
-  permute(other.attempt_.vote.raise_targets_, order);
-  permute(other.attempt_.keys.keys_, order);
-  permute(other.attempt_.renewal.progress_, order);
-  permute(other.attempt_.release.errors_, order);
+  permute(other.current_.replies.answers_, order);
+  permute(other.current_.vote.raise_targets_, order);
+  permute(other.current_.keys.keys_, order);
+  permute(other.current_.renewal.progress_, order);
+  permute(other.current_.release.errors_, order);
   return other;
 }
 
@@ -267,8 +267,8 @@ Duration LeaseText::sent_before(const core::Lease& lease, std::size_t node, bool
 }
 
 bool LeaseText::agrees(const core::Lease& lease, std::size_t node) {
-  const core::HeldKeys& keys = lease.attempt_.keys;
-  return keys[node].is_held && keys[node].counter >= keys.fence();
+  const core::OwnKeys& keys = lease.current_.keys;
+  return keys[node].is_ours && keys[node].counter >= keys.fence();
 }
 
 }  // namespace redlock::model

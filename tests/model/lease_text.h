@@ -34,7 +34,7 @@ class LeaseText {
   /// Whether the server counts towards the quorum for the fencing token.
   static bool agrees(const core::Lease& lease, std::size_t node);
   static unsigned attempt(const core::Lease& lease) { return lease.context_.attempt.get(); }
-  static std::uint64_t round(const core::Lease& lease) { return lease.attempt_.renewal.round_; }
+  static std::uint64_t round(const core::Lease& lease) { return lease.current_.renewal.round_; }
   static core::Refusal refusal(const core::Lease& lease) { return lease.retry_.refusal(); }
   static TimePoint now(const core::Lease& lease) { return lease.now(); }
 };

@@ -58,14 +58,14 @@ State World::initial() const {
 }
 
 bool World::considers_lease_valid(const Client& client) const {
-  return client.lease != 0 && summary(client).state == Phase::held &&
+  return client.lease != 0 && summary(client).state == Phase::holding &&
          summary(client).valid_for > client.age;
 }
 
 bool World::at_search_bound(const Client& client) const {
   const LeaseSummary& now = summary(client);
   if (now.state == Phase::backing_off) return now.attempt >= rules_.attempts;
-  if (now.state != Phase::held || now.round < rules_.rounds) return false;
+  if (now.state != Phase::holding || now.round < rules_.rounds) return false;
   return !rules_.timed || next_tick(client) <= 0;
 }
 
@@ -151,7 +151,7 @@ void World::client_actions(const State& state, std::uint8_t index,
       (rules_.timed ? due <= 0 : may_advance_clock(client))) {
     list.push_back({Action::tick, index});
   }
-  const bool may_release = rules_.releases_early || now.state == Phase::held ||
+  const bool may_release = rules_.releases_early || now.state == Phase::holding ||
                            now.state == Phase::lost || at_search_bound(client);
   if (client.job != Job::none) {
     job_actions(state, index, list);

@@ -121,7 +121,7 @@ bool World::can_prune_run(const Client& client) const {
       return summary(client).attempt >= rules_.attempts ||
              summary(client).refusal == core::Refusal::already_done ||
              summary(client).refusal == core::Refusal::exhausted;
-    case core::Lease::State::held:
+    case core::Lease::State::holding:
       return rules_.rounds == 0;
     case core::Lease::State::idle:
     case core::Lease::State::suspended:

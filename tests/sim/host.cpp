@@ -147,7 +147,7 @@ void Host::feed(const core::RunInput& input) {
   const core::RunEffects effects = run_->step(local(), input);
   const core::Lease::State state = run_->lease().state();
   const bool has_lease =
-      state == core::Lease::State::acquiring || state == core::Lease::State::held;
+      state == core::Lease::State::acquiring || state == core::Lease::State::holding;
   valid_until_ = has_lease ? run_->lease().valid_until() : TimePoint::past();
   for (const core::RunEffect& effect : effects) {
     ++effects_;

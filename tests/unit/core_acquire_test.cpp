@@ -25,7 +25,7 @@ TEST_CASE("a running holder with a longer TTL blocks the grant even from a minor
       d.grant(1);
       d.grant(2);
       d.after_stragglers();
-      CHECK((d.lease.state() == Lease::State::held) == !(longer && runs));
+      CHECK((d.lease.state() == Lease::State::holding) == !(longer && runs));
     }
   }
 }
@@ -38,7 +38,7 @@ TEST_CASE("one free server grants, and validity counts from before the request w
   REQUIRE(granted);
   CHECK(granted->fence == FencingToken(99));
   CHECK(granted->valid_until == kStart + ms(3000 - 32));
-  CHECK(d.lease.state() == Lease::State::held);
+  CHECK(d.lease.state() == Lease::State::holding);
 }
 
 TEST_CASE("a grant too close to its stop deadline for one renewal is released and retried") {

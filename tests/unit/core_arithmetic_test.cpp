@@ -5,8 +5,8 @@
 #include <random>
 #include <vector>
 
-#include "core/backoff.h"
 #include "core/deadlines.h"
+#include "core/random_delay.h"
 #include "core/timing_limits.h"
 #include "support/ms.h"
 #include "support/seed.h"
@@ -119,7 +119,7 @@ TEST_CASE("backoff delays grow, are random, and stay within 50 % of their base")
   for (const auto& [ttl, cap] :
        {std::pair{ms(500), ms(200)}, std::pair{ms(5'000), ms(500)},
         std::pair{ms(30'000), ms(2'000)}, std::pair{ms(600'000), ms(2'000)}}) {
-    Backoff backoff(ttl);
+    GrowingDelay backoff(ttl);
     Duration base = ms(100);
     for (int i = 0; i < 50; ++i) {
       const Duration pause = backoff.next(random);
@@ -128,7 +128,7 @@ TEST_CASE("backoff delays grow, are random, and stay within 50 % of their base")
       base = std::min(base + base / 2, cap);
     }
   }
-  CHECK(Backoff(ms(500)).next(random) != Backoff(ms(500)).next(random));
+  CHECK(GrowingDelay(ms(500)).next(random) != GrowingDelay(ms(500)).next(random));
 }
 
 }  // namespace

@@ -18,7 +18,7 @@ using core::RequestKind;
 void hold_and_wake(LeaseDriver& d, std::size_t servers) {
   d.begin();
   for (std::size_t i = 0; i < servers; ++i) d.grant(i);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.wake();
 }
 
@@ -113,7 +113,7 @@ TEST_CASE("the lease survives key loss on one server at a time, but not on a maj
     d.reply(victim, ReplyCode::gone);
     REQUIRE(has_pending(d, victim, RequestKind::heal));
     d.grant(victim);
-    CHECK(d.lease.state() == Lease::State::held);
+    CHECK(d.lease.state() == Lease::State::holding);
     d.wake();
   }
   d.reply(0, ReplyCode::gone);
@@ -136,7 +136,7 @@ TEST_CASE("a heal never overwrites another holder's key, and is retried") {
   d.wake();
   CHECK(has_pending(d, 0, RequestKind::heal));
   d.grant(0);
-  CHECK(d.lease.state() == Lease::State::held);
+  CHECK(d.lease.state() == Lease::State::holding);
 }
 
 TEST_CASE("servers that did not grant are retried early with an acquire, without confirmations") {
@@ -145,7 +145,7 @@ TEST_CASE("servers that did not grant are retried early with an acquire, without
   d.held(3, ms(100));
   d.reply(4, ReplyCode::failed);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   while (!d.pending(3) || !d.pending(4)) d.wake();
   CHECK(d.now - kStart <= ms(300));
   CHECK(has_pending(d, 3, RequestKind::acquire));
@@ -180,7 +180,7 @@ TEST_CASE("a minimal quorum tolerates a failure once a previously held server is
       if (d.pending(alive)) d.grant(alive);
     }
     if (d.pending(1)) d.reply(1, ReplyCode::unknown);
-    REQUIRE(d.lease.state() == Lease::State::held);
+    REQUIRE(d.lease.state() == Lease::State::holding);
   }
 }
 
@@ -190,7 +190,7 @@ TEST_CASE("a key requested before the current round is renewed as soon as it is 
   d.grant(0);
   d.grant(1);
   d.after_stragglers();
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.wake();
   d.grant(0);
   d.grant(1);
@@ -227,7 +227,7 @@ TEST_CASE("retries to an unreachable server back off to once per round") {
       ++tries;
       d.reply(0, ReplyCode::unknown);
     }
-    REQUIRE(d.lease.state() == Lease::State::held);
+    REQUIRE(d.lease.state() == Lease::State::holding);
   }
   CHECK(tries >= 59);
   CHECK(tries <= 75);
@@ -238,7 +238,7 @@ TEST_CASE("with a minimal quorum, one lost key loses the lease immediately") {
   d.begin();
   for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) d.reply(i, ReplyCode::failed);
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   while (!has_pending(d, 0, RequestKind::renew)) {
     d.wake();
     for (const std::size_t i : {std::size_t{3}, std::size_t{4}}) {

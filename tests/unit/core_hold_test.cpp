@@ -16,7 +16,7 @@ LeaseDriver held_lease(std::size_t servers = 1) {
   LeaseDriver d(lease_config(servers));
   d.begin();
   for (std::size_t i = 0; i < servers; ++i) d.grant(i);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   return d;
 }
 
@@ -136,10 +136,10 @@ TEST_CASE("a forward wall clock jump triggers an immediate renewal that verifies
     d.step(core::ClockJumped{Duration::seconds(3600)});
     REQUIRE(d.pending(0));
     CHECK(d.pending(0)->kind == RequestKind::renew);
-    CHECK(d.lease.state() == Lease::State::held);
+    CHECK(d.lease.state() == Lease::State::holding);
     d.reply(0, reply_code);
     const bool kept = reply_code == ReplyCode::granted;
-    CHECK(d.lease.state() == (kept ? Lease::State::held : Lease::State::lost));
+    CHECK(d.lease.state() == (kept ? Lease::State::holding : Lease::State::lost));
     if (kept) CHECK(d.lease.valid_until() == kStart + ms(50 + 3000 - 32));
   }
 }
@@ -196,7 +196,7 @@ TEST_CASE("a server that granted too late for the attempt is renewed with the ot
   d.grant(0);
   d.grant(1);
   d.after_stragglers();
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.now = d.now + ms(300);
   d.grant(2, 3);
   d.wake();

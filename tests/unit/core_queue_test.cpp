@@ -279,7 +279,7 @@ TEST_CASE("releasing a lease notifies the next waiter; rolling back a lost vote 
   d.held(1, kLongTtl);
   SUBCASE("held") {
     d.grant(2);
-    REQUIRE(d.lease.state() == Lease::State::held);
+    REQUIRE(d.lease.state() == Lease::State::holding);
     d.step(Release{ms(1000)});
     CHECK(kind(d) == RequestKind::release);
     CHECK(d.pending(0)->hand_over);

@@ -196,7 +196,7 @@ TEST_CASE("stragglers are awaited for an eighth of the time that the quorum took
   SUBCASE("the time elapses") {
     d.wake();
     CHECK(d.now == kStart + ms(9));
-    CHECK(d.lease.state() == Lease::State::held);
+    CHECK(d.lease.state() == Lease::State::holding);
   }
   SUBCASE("all servers reply earlier") {
     CHECK(only<Granted>(d.grant(2)));
@@ -222,7 +222,7 @@ TEST_CASE("a possible duplicate is awaited until its reply is overdue") {
   CHECK_FALSE(only<Granted>(d.tick()));
   d.wake();
   CHECK(d.now == kStart + ms(150));
-  CHECK(d.lease.state() == Lease::State::held);
+  CHECK(d.lease.state() == Lease::State::holding);
 }
 
 TEST_CASE("the release after a short job does not wait for a minority that never replied") {
@@ -231,7 +231,7 @@ TEST_CASE("the release after a short job does not wait for a minority that never
   d.begin();
   for (std::size_t i = 0; i < 3; ++i) d.grant(i);
   d.after_stragglers();
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.step(core::Release{ms(2000)});
   d.reply(0, ReplyCode::granted);
   d.reply(1, ReplyCode::granted);
@@ -327,7 +327,7 @@ TEST_CASE("a server with a pending release is acquired after it, and released at
   while (d.lease.state() != Lease::State::acquiring) d.wake();
   d.grant(1);
   d.grant(2);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.after(ms(400));
   CHECK(d.pending_count(0) == 1);
   d.reply(0, ReplyCode::granted);
@@ -355,10 +355,10 @@ TEST_CASE("a renewal reply for an earlier attempt does not affect a later attemp
   d.grant(1);
   d.grant(2);
   d.after_stragglers();
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.reply(0, ReplyCode::gone);
   CHECK(d.lease.report(ServerIndex(0)).reply_code != ReplyCode::gone);
-  CHECK(d.lease.state() == Lease::State::held);
+  CHECK(d.lease.state() == Lease::State::holding);
 }
 
 TEST_CASE("an unsent acquire does not cancel the release of an earlier attempt") {

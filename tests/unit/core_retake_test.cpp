@@ -18,7 +18,7 @@ using core::Retaken;
 void lose_key(LeaseDriver& d, std::size_t servers) {
   d.begin();
   for (std::size_t i = 0; i < servers; ++i) d.grant(i);
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   d.wake();
   for (std::size_t i = 0; i <= servers / 2; ++i)
     CHECK_FALSE(only<Lost>(d.reply(i, ReplyCode::gone)));
@@ -48,7 +48,7 @@ TEST_CASE("a lost key is reacquired with a larger fencing token") {
     }
     CHECK(retaken == 1);
     CHECK(d.lease.valid_until() == kStart + ms(1000 + 3000 - 32));
-    CHECK(d.lease.state() == Lease::State::held);
+    CHECK(d.lease.state() == Lease::State::holding);
   }
 }
 
@@ -59,7 +59,7 @@ TEST_CASE("a server that never had the key gets an acquire, so minimum uptime ap
   d.reply(2, ReplyCode::failed);
   d.grant(1);
   d.after_stragglers();
-  REQUIRE(d.lease.state() == Lease::State::held);
+  REQUIRE(d.lease.state() == Lease::State::holding);
   while (!d.pending(0) || !d.pending(1)) {
     if (d.pending(2)) d.reply(2, ReplyCode::failed);
     d.wake();
@@ -104,12 +104,12 @@ TEST_CASE("a retake retries errors only within the previous validity") {
   lose_key(d, 1);
   const TimePoint end = kStart + ms(3000 - 32);
   std::size_t tries = 0;
-  while (d.lease.state() == Lease::State::held && d.now <= end) {
+  while (d.lease.state() == Lease::State::holding && d.now <= end) {
     if (d.pending(0)) {
       d.reply(0, ReplyCode::failed);
       ++tries;
     }
-    if (d.lease.state() == Lease::State::held) d.wake();
+    if (d.lease.state() == Lease::State::holding) d.wake();
   }
   CHECK(d.lease.state() == Lease::State::lost);
   CHECK(d.now == end);

@@ -9,13 +9,13 @@
 
 namespace redlock::core {
 
-class HeldKeys {
+class OwnKeys {
   friend class model::LeaseText;
 
  public:
   /// Our key on one server.
   struct Key {
-    bool is_held = false;                     ///< the server has the token of this attempt
+    bool is_ours = false;                     ///< the server has the token of this attempt
     bool is_lost = false;                     ///< a renewal or release did not find that token
     bool is_foreign = false;                  ///< the server has another holder's token
     bool has_start = false;                   ///< the server has recorded our start
@@ -28,7 +28,7 @@ class HeldKeys {
     TimePoint missing_at = TimePoint::past();
   };
 
-  explicit HeldKeys(std::size_t servers) : keys_(servers) {}
+  explicit OwnKeys(std::size_t servers) : keys_(servers) {}
 
   /// Records the reply to an acquire or heal of this attempt.
   void on_acquire_reply(LeaseContext& context, const CompletedRequest& reply);
@@ -45,7 +45,7 @@ class HeldKeys {
   void increment_fence() { fence_ = FencingToken(fence_.get() + 1); }
 
   const Key& operator[](std::size_t server) const { return keys_[server]; }
-  /// Our fencing token; 0 until the vote is won.
+  /// Our fencing token; 0 until a quorum has granted the key.
   FencingToken fence() const { return fence_; }
   /// How many servers have our key.
   std::size_t count() const;

@@ -7,25 +7,25 @@
 
 namespace redlock::core {
 
-class Tally {
+class AttemptReplies {
   friend class model::LeaseText;
 
  public:
-  Tally(TimePoint began, std::size_t servers) : began_(began), ballots_(servers) {}
+  AttemptReplies(TimePoint began, std::size_t servers) : began_(began), answers_(servers) {}
 
   /// Counts a reply to an acquire of this attempt that has arrived during the vote.
   void add_vote(const LeaseContext& context, const CompletedRequest& reply);
   /// Records that no further reply is expected from `server`.
-  void mark_replied(std::size_t server) { ballots_[server].has_replied = true; }
+  void mark_replied(std::size_t server) { answers_[server].has_replied = true; }
   /// Stores the starts of the occurrence that `server` has reported.
-  void add_starts(std::size_t server, const Starts& starts) { ballots_[server].starts = starts; }
+  void add_starts(std::size_t server, const Starts& starts) { answers_[server].starts = starts; }
 
   /// When the attempt began.
   TimePoint began() const { return began_; }
   /// Whether the attempt began after --max-delay, so that it only reads.
   bool began_late(const LeaseContext& context) const { return began_ >= context.late_at; }
 
-  bool has_replied(std::size_t server) const { return ballots_[server].has_replied; }
+  bool has_replied(std::size_t server) const { return answers_[server].has_replied; }
   bool has_replied(const LeaseContext& context, std::size_t server, ReplyCode code) const;
   /// How many servers have replied at all, or with `code`.
   std::size_t reply_count() const;
@@ -45,7 +45,7 @@ class Tally {
   /// The highest holder_count() of any other holder.
   std::size_t max_holder_count(const LeaseContext& context) const;
   /// Whether a quorum reports the same holder; with several slots, for every slot.
-  bool is_held(const LeaseContext& context) const;
+  bool is_held_by_other(const LeaseContext& context) const;
   /// How many servers have reported that `slot` is free.
   std::size_t free_slot_count(const LeaseContext& context, std::uint32_t slot) const;
   /// The slot that most servers report free. A tie is broken randomly, so that runs which start
@@ -61,7 +61,7 @@ class Tally {
 
  private:
   /// What one server has replied.
-  struct Ballot {
+  struct Answer {
     bool has_replied = false;
     bool was_free = false;                ///< it had no other holder
     std::optional<PastRun> previous_run;  ///< with its age at `began_`
@@ -69,7 +69,7 @@ class Tally {
   };
 
   TimePoint began_;
-  std::vector<Ballot> ballots_;
+  std::vector<Answer> answers_;
 };
 
 /// How many servers have reported a pause (--pause) in their latest reply.

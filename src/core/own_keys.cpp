@@ -1,8 +1,8 @@
-#include "core/held_keys.h"
+#include "core/own_keys.h"
 
 namespace redlock::core {
 
-void HeldKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& reply) {
+void OwnKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
   // The server does not have our key, and its restart may have erased that of a contender.
   if (reply.code() == ReplyCode::below_min_uptime) key.missing_at = reply.request.sent;
@@ -15,7 +15,7 @@ void HeldKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& r
   extend(context, reply);
 }
 
-void HeldKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& reply) {
+void OwnKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
   if (reply.code() == ReplyCode::granted) {
     extend(context, reply);
@@ -29,45 +29,45 @@ void HeldKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& rep
   }
 }
 
-void HeldKeys::extend(const LeaseContext& context, const CompletedRequest& reply) {
+void OwnKeys::extend(const LeaseContext& context, const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
-  key.is_held = true;
+  key.is_ours = true;
   key.is_lost = false;
   key.is_foreign = false;
   key.lease_end = std::max(key.lease_end, lease_end(reply.request.sent, context.config.timing));
-  if (reply.request.records == Start::State::running) key.has_start = true;
+  if (reply.request.start_state == Start::State::running) key.has_start = true;
 }
 
-void HeldKeys::mark_lost(const CompletedRequest& reply) {
+void OwnKeys::mark_lost(const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
-  key.is_held = false;
+  key.is_ours = false;
   key.is_lost = true;
   key.is_foreign = reply.code() != ReplyCode::gone;
   key.lease_end = TimePoint::past();
 }
 
-void HeldKeys::backdate(Duration missed) {
+void OwnKeys::backdate(Duration missed) {
   for (Key& key : keys_) key.lease_end = key.lease_end - missed;
 }
 
-void HeldKeys::adopt_highest_counter() {
+void OwnKeys::adopt_highest_counter() {
   for (const Key& key : keys_) {
-    if (key.is_held) fence_ = std::max(fence_, key.counter);
+    if (key.is_ours) fence_ = std::max(fence_, key.counter);
   }
 }
 
-std::size_t HeldKeys::count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(keys_, &Key::is_held));
+std::size_t OwnKeys::count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(keys_, &Key::is_ours));
 }
 
-TimePoint HeldKeys::valid_until() const {
+TimePoint OwnKeys::valid_until() const {
   std::vector<TimePoint> ends;
   ends.reserve(keys_.size());
   for (const Key& key : keys_) ends.push_back(key.lease_end);
   return core::valid_until(std::move(ends));
 }
 
-Loss HeldKeys::cause_of_loss() const {
+Loss OwnKeys::cause_of_loss() const {
   const auto is_replaced = [](const Key& key) { return key.is_lost && key.is_foreign; };
   return std::ranges::any_of(keys_, is_replaced) ? Loss::foreign : Loss::gone;
 }

@@ -1,75 +1,76 @@
-#include "core/tally.h"
+#include "core/attempt_replies.h"
 
 #include <map>
 
 namespace redlock::core {
 
-void Tally::add_vote(const LeaseContext& context, const CompletedRequest& reply) {
-  Ballot& ballot = ballots_[reply.server];
-  ballot.was_free = reply.code() == ReplyCode::granted || reply.code() == ReplyCode::finished;
-  ballot.previous_run = reply.outcome.previous_run;
-  if (ballot.previous_run)
-    ballot.previous_run->age = ballot.previous_run->age - (context.now - began_);
+void AttemptReplies::add_vote(const LeaseContext& context, const CompletedRequest& reply) {
+  Answer& answer = answers_[reply.server];
+  answer.was_free = reply.code() == ReplyCode::granted || reply.code() == ReplyCode::finished;
+  answer.previous_run = reply.outcome.previous_run;
+  if (answer.previous_run)
+    answer.previous_run->age = answer.previous_run->age - (context.now - began_);
 }
 
-bool Tally::has_replied(const LeaseContext& context, std::size_t server, ReplyCode code) const {
+bool AttemptReplies::has_replied(const LeaseContext& context, std::size_t server,
+                                 ReplyCode code) const {
   return has_replied(server) && context.servers[server].report.reply_code == code;
 }
 
-std::size_t Tally::reply_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(ballots_, &Ballot::has_replied));
+std::size_t AttemptReplies::reply_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(answers_, &Answer::has_replied));
 }
 
-std::size_t Tally::reply_count(const LeaseContext& context, ReplyCode code) const {
+std::size_t AttemptReplies::reply_count(const LeaseContext& context, ReplyCode code) const {
   return context.count([&](std::size_t i) { return has_replied(context, i, code); });
 }
 
-std::size_t Tally::outstanding_count(const LeaseContext& context) const {
+std::size_t AttemptReplies::outstanding_count(const LeaseContext& context) const {
   return context.count(
       [&](std::size_t i) { return !has_replied(i) && !context.servers[i].report.overdue; });
 }
 
-std::size_t Tally::usable_count(const LeaseContext& context) const {
+std::size_t AttemptReplies::usable_count(const LeaseContext& context) const {
   return context.count([&](std::size_t i) {
     return !has_replied(i) || !is_permanent_error(context.servers[i].report.reply_code);
   });
 }
 
-std::size_t Tally::free_count() const {
-  return static_cast<std::size_t>(std::ranges::count_if(ballots_, &Ballot::was_free));
+std::size_t AttemptReplies::free_count() const {
+  return static_cast<std::size_t>(std::ranges::count_if(answers_, &Answer::was_free));
 }
 
-std::size_t Tally::record_count() const {
-  const auto has_record = [](const Ballot& ballot) { return ballot.starts.has_value(); };
-  return static_cast<std::size_t>(std::ranges::count_if(ballots_, has_record));
+std::size_t AttemptReplies::record_count() const {
+  const auto has_record = [](const Answer& answer) { return answer.starts.has_value(); };
+  return static_cast<std::size_t>(std::ranges::count_if(answers_, has_record));
 }
 
-Starts Tally::starts(Starts known) const {
-  for (const Ballot& ballot : ballots_) {
-    if (ballot.starts) merge(known, *ballot.starts);
+Starts AttemptReplies::starts(Starts known) const {
+  for (const Answer& answer : answers_) {
+    if (answer.starts) merge(known, *answer.starts);
   }
   return known;
 }
 
-std::size_t Tally::holder_count(const LeaseContext& context, const std::string& id) const {
+std::size_t AttemptReplies::holder_count(const LeaseContext& context, const std::string& id) const {
   return context.count([&](std::size_t i) {
     return has_replied(context, i, ReplyCode::held) && context.servers[i].report.holder.id == id;
   });
 }
 
-std::size_t Tally::max_holder_count(const LeaseContext& context) const {
+std::size_t AttemptReplies::max_holder_count(const LeaseContext& context) const {
   std::size_t max_count = 0;
   for (const ServerState& server : context.servers)
     max_count = std::max(max_count, holder_count(context, server.report.holder.id));
   return max_count;
 }
 
-bool Tally::is_held(const LeaseContext& context) const {
+bool AttemptReplies::is_held_by_other(const LeaseContext& context) const {
   if (max_holder_count(context) < context.quorum()) return false;
   for (std::uint32_t slot = 0; context.config.slots > 1 && slot < context.config.slots; ++slot) {
     std::map<std::string, std::size_t> counts;
     std::size_t max_count = 0;
-    for (std::size_t i = 0; i < ballots_.size(); ++i) {
+    for (std::size_t i = 0; i < answers_.size(); ++i) {
       const std::vector<std::string>& holders = context.servers[i].report.holder.slots;
       if (has_replied(i) && slot < holders.size() && !holders[slot].empty())
         max_count = std::max(max_count, ++counts[holders[slot]]);
@@ -79,14 +80,14 @@ bool Tally::is_held(const LeaseContext& context) const {
   return true;
 }
 
-std::size_t Tally::free_slot_count(const LeaseContext& context, std::uint32_t slot) const {
+std::size_t AttemptReplies::free_slot_count(const LeaseContext& context, std::uint32_t slot) const {
   return context.count([&](std::size_t i) {
     const std::vector<std::string>& holders = context.servers[i].report.holder.slots;
     return has_replied(i) && slot < holders.size() && holders[slot].empty();
   });
 }
 
-std::uint32_t Tally::best_slot(const LeaseContext& context) const {
+std::uint32_t AttemptReplies::best_slot(const LeaseContext& context) const {
   const std::uint32_t slots = context.config.slots;
   const auto first = static_cast<std::uint32_t>(context.random() % slots);
   std::uint32_t best = first;
@@ -97,18 +98,18 @@ std::uint32_t Tally::best_slot(const LeaseContext& context) const {
   return best;
 }
 
-bool Tally::has_held_for(const std::string& id, Duration age) const {
-  return std::ranges::any_of(ballots_, [&](const Ballot& ballot) {
-    const std::optional<PastRun>& run = ballot.previous_run;
+bool AttemptReplies::has_held_for(const std::string& id, Duration age) const {
+  return std::ranges::any_of(answers_, [&](const Answer& answer) {
+    const std::optional<PastRun>& run = answer.previous_run;
     return run && id.starts_with(run->id) && run->age >= age;
   });
 }
 
 /// A server removes a run's key and completes its history entry in one script. An unfinished entry
 /// on a free server therefore belongs to a run that has died, or whose release missed this server.
-std::optional<PastRun> Tally::unfinished_run(const LeaseContext& context) const {
+std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& context) const {
   if (free_count() < context.quorum()) return std::nullopt;
-  for (const Ballot& candidate : ballots_) {
+  for (const Answer& candidate : answers_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;
     // Count the servers on which the run has possibly, or certainly, held the lock. Without a
@@ -117,11 +118,11 @@ std::optional<PastRun> Tally::unfinished_run(const LeaseContext& context) const 
     std::size_t certain = 0;
     bool ended = false;
     bool superseded = false;
-    for (const Ballot& ballot : ballots_) {
-      const std::optional<PastRun>& other = ballot.previous_run;
-      if (!ballot.was_free || (other && other->unfinished)) {
+    for (const Answer& answer : answers_) {
+      const std::optional<PastRun>& other = answer.previous_run;
+      if (!answer.was_free || (other && other->unfinished)) {
         ++possible;
-        if (ballot.was_free && other->id == run->id) ++certain;
+        if (answer.was_free && other->id == run->id) ++certain;
       } else if (other) {
         ended = ended || other->id == run->id;
         // The node timeout allows for the delays with which different servers record one event.

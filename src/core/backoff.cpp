@@ -1,8 +1,6 @@
-#include "core/queue_wait.h"
+#include "core/backoff.h"
 
 #include <utility>
-
-#include "core/holder_evidence.h"
 
 namespace redlock::core {
 namespace {
@@ -41,11 +39,11 @@ T quorum_bound(std::vector<T> values) {
 }
 
 /// When enough of the blocking keys will have expired for a quorum to be free.
-TimePoint quorum_free_at(const LeaseContext& context, const Tally& tally) {
+TimePoint quorum_free_at(const LeaseContext& context, const AttemptReplies& replies) {
   std::vector<TimePoint> free_at;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
     const ServerReport& report = context.servers[i].report;
-    const bool is_blocking = tally.has_replied(context, i, ReplyCode::held);
+    const bool is_blocking = replies.has_replied(context, i, ReplyCode::held);
     free_at.push_back(is_blocking ? report.received_at + report.holder.remaining + kExpiryMargin
                                   : report.received_at);
   }
@@ -54,7 +52,7 @@ TimePoint quorum_free_at(const LeaseContext& context, const Tally& tally) {
 
 }  // namespace
 
-QueueWait::QueueWait(const LeaseContext& context, Duration poll_interval, bool is_throttled)
+Backoff::Backoff(const LeaseContext& context, Duration poll_interval, bool is_throttled)
     : queues_(context.servers.size()),
       began_(context.now),
       poll_interval_(poll_interval),
@@ -62,10 +60,10 @@ QueueWait::QueueWait(const LeaseContext& context, Duration poll_interval, bool i
       queued_poll_interval_(random_between(context.random, kMinQueuedPoll, kMaxQueuedPoll)),
       jitter_(random_between(context.random, Duration(), kMaxExpiryJitter)) {}
 
-void QueueWait::join(LeaseContext& context, const Tally& tally, std::size_t server,
-                     std::uint64_t ticket) {
+void Backoff::join(LeaseContext& context, const AttemptReplies& replies, std::size_t server,
+                   std::uint64_t ticket) {
   ServerState& state = context.servers[server];
-  if (!tally.has_replied(context, server, ReplyCode::held)) return;
+  if (!replies.has_replied(context, server, ReplyCode::held)) return;
   if (queues_[server].is_requested || !state.up || !state.is_idle()) return;
   queues_[server].is_requested = true;
   state.in_queue = true;
@@ -75,7 +73,7 @@ void QueueWait::join(LeaseContext& context, const Tally& tally, std::size_t serv
                         .checks_pause = state.report.holder.is_pause});
 }
 
-bool QueueWait::drop_entry(const LeaseContext& context, std::size_t server) {
+bool Backoff::drop_entry(const LeaseContext& context, std::size_t server) {
   if (!std::exchange(queues_[server].entry, {}).subscribed) return false;
   // All waiters on this server see the disconnect at once; a random delay spreads their retries.
   began_ = context.now;
@@ -83,8 +81,8 @@ bool QueueWait::drop_entry(const LeaseContext& context, std::size_t server) {
   return true;
 }
 
-void QueueWait::on_notified(const LeaseContext& context, const Notified& notification,
-                            Duration vote_duration) {
+void Backoff::on_notified(const LeaseContext& context, const Notified& notification,
+                          Duration vote_duration) {
   notified_slot_ = notification.slot;
   if (notification.turns > 0) {
     standby_until_ = context.now + kTurnDuration * notification.turns;
@@ -99,17 +97,18 @@ void QueueWait::on_notified(const LeaseContext& context, const Notified& notific
   notified_attempt_at_ = std::min(notified_attempt_at_, context.now + delay);
 }
 
-void QueueWait::plan(const LeaseContext& context, const Tally& tally, const RetryPolicy& retry) {
-  const bool is_held = retry.refusal() == Refusal::held;
+void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
+                   const RetryPolicy& retry) {
+  const bool has_holder = retry.refusal() == Refusal::held;
   const std::size_t notifiers = context.count([&](std::size_t i) {
     return queues_[i].entry.subscribed && context.servers[i].report.holder.notifies_next;
   });
-  const bool expects_notification = is_held && notifiers >= context.quorum();
+  const bool expects_notification = has_holder && notifiers >= context.quorum();
   const std::int64_t ahead = waiters_ahead();
   const Duration interval = expects_notification ? queued_poll_interval_ : poll_interval_;
   TimePoint next = began_ + interval * std::min(ahead + 1, kMaxPollFactor);
-  if (is_held) {
-    const TimePoint expiry = std::max(quorum_free_at(context, tally), began_);
+  if (has_holder) {
+    const TimePoint expiry = std::max(quorum_free_at(context, replies), began_);
     const Duration turns = turn_after_expiry(context.config.timing.ttl) * ahead;
     next = std::min(next, expiry + turns + (expects_notification ? Duration() : jitter_));
   }
@@ -124,7 +123,7 @@ void QueueWait::plan(const LeaseContext& context, const Tally& tally, const Retr
   if (settled < context.quorum())
     next = std::max(next, began_ + context.config.timing.node_timeout);
   // When --max-delay ends, one more attempt finds out whether the occurrence is dropped.
-  if (!tally.began_late(context)) next = std::min(next, context.late_at);
+  if (!replies.began_late(context)) next = std::min(next, context.late_at);
   next = std::max(next, throttled_until_);
 
   if (const TimePoint give_up_at = retry.give_up_at(); !give_up_at.is_never()) {
@@ -132,15 +131,16 @@ void QueueWait::plan(const LeaseContext& context, const Tally& tally, const Retr
         give_up_at -
         std::clamp(retry.vote_duration() * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
     if (began_ < final_attempt) next = std::min(next, final_attempt);
-    // The final attempt may be aborted, so an earlier one has to confirm the holder.
+    // The final attempt may be aborted, so an earlier one has to confirm the holder, unless the
+    // attempt that has just ended is still recent enough by then.
     const Duration max_age = max_evidence_age(context);
     const TimePoint confirmation = give_up_at - max_age / 2;
-    if (is_held && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);
+    if (has_holder && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);
   }
   end_ = std::min(next, retry.backoff_limit());
 }
 
-std::int64_t QueueWait::waiters_ahead() const {
+std::int64_t Backoff::waiters_ahead() const {
   std::vector<std::uint64_t> counts;
   counts.reserve(queues_.size());
   for (const Queue& queue : queues_) counts.push_back(queue.entry.ahead);
