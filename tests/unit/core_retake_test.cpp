@@ -80,7 +80,9 @@ TEST_CASE("the lease is lost if another run acquired the key first") {
 }
 
 TEST_CASE("a failed retake does not continue in the next attempt") {
-  LeaseDriver d(retaking(1));
+  core::LeaseConfig config = retaking(1);
+  config.wait = Duration::infinite();
+  LeaseDriver d(config);
   lose_key(d, 1);
   REQUIRE(only<Lost>(d.held(0, ms(2000))));
   d.step(core::TryAgain{});
