@@ -372,5 +372,14 @@ TEST_CASE("a release during an attempt deletes any stored key and reports comple
   CHECK(d.lease.state() == Lease::State::ended);
 }
 
+TEST_CASE("an acquire that still waits for its connection is followed by a release") {
+  LeaseDriver d(lease_config(), /*connected=*/false);
+  d.begin();
+  d.step(core::Release{.limit = ms(1000)});
+  REQUIRE(d.sent.size() == 2);
+  CHECK(d.sent[1].request.kind == core::RequestKind::release);
+  CHECK(d.sent[1].request.attempt == d.sent[0].request.attempt);
+}
+
 }  // namespace
 }  // namespace redlock::test
