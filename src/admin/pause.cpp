@@ -46,12 +46,14 @@ void warn_about_paused_job(const config::Config& config, client::BatchClient& cl
 std::optional<store::Holder> pause_origin(const config::Config& config) {
   if (config.action != config::Action::pause) return std::nullopt;
   // Parsing yields the escaped and truncated text that other hosts will see.
-  return store::parse_origin(store::format_origin({.host = os::host_name(),
-                                                   .pid = ::getpid(),
-                                                   .since = os::wall_ms() / 1000,
-                                                   .user = os::user_name(),
-                                                   .note = config.lock.note.value_or("")}))
-      .value();
+  store::Holder origin =
+      store::parse_origin(store::format_origin({.host = os::host_name(),
+                                                .pid = ::getpid(),
+                                                .since = os::wall_ms() / 1000,
+                                                .user = os::user_name(),
+                                                .note = config.lock.note.value_or("")}))
+          .value();
+  return origin;
 }
 
 /// Prints and logs the `result` of a confirmed --pause NAME.
