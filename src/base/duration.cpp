@@ -75,10 +75,7 @@ std::optional<Duration> take_part(std::string_view& text, bool is_first) {
   }
   if (unit_ns == 0) return std::nullopt;
   text.remove_prefix(name.size());
-  const Duration duration =
-      Duration::nanoseconds(whole) * unit_ns + fraction_of_unit(fraction, unit_ns);
-  if (duration.is_infinite()) return std::nullopt;
-  return duration;
+  return Duration::nanoseconds(whole) * unit_ns + fraction_of_unit(fraction, unit_ns);
 }
 
 }  // namespace

@@ -36,12 +36,6 @@ bool is_journal(int fd) {
   return stream == fmt::format("{}:{}", file.st_dev, file.st_ino);
 }
 
-/// The syslog(3) priority, as a digit.
-char priority_of(LogLevel level) {
-  constexpr std::string_view kPriorities = "3467";
-  return kPriorities[static_cast<std::size_t>(level)];
-}
-
 /// Whether a write to stderr would succeed or fail without blocking. Polls instead of setting
 /// O_NONBLOCK, because COMMAND shares the open file description.
 bool wait_for_stderr(std::chrono::milliseconds timeout) {
@@ -115,14 +109,10 @@ std::string Log::format_json(LogLevel level, std::string_view text) const {
   return json;
 }
 
-std::string Log::line_start(LogLevel level) const {
-  const std::string priority = to_journal_ ? fmt::format("<{}>", priority_of(level)) : "";
-  return name_ ? priority : priority + prefix_;
-}
-
 std::string Log::format_line(LogLevel level, std::string_view text) const {
-  std::string line =
-      sanitize(line_start(level) + (name_ ? format_json(level, text) : std::string(text)));
+  static constexpr const char* kSyslogPriorities[] = {"<3>", "<4>", "<6>", "<7>"};
+  std::string line = to_journal_ ? kSyslogPriorities[static_cast<std::size_t>(level)] : "";
+  line += sanitize(name_ ? format_json(level, text) : prefix_ + std::string(text));
   const std::size_t room = kMaxLineBytes - 1 - (status_shown_ ? kClearLine.size() : 0);
   line.resize(std::min(line.size(), room));
   return line + '\n';

@@ -46,7 +46,6 @@ class Log {
   void debug(std::string_view text) { write(LogLevel::debug, text); }
 
  private:
-  std::string line_start(LogLevel level) const;
   /// The complete line, with its newline.
   std::string format_line(LogLevel level, std::string_view text) const;
   /// Writes the kept errors and then the number of dropped lines. Returns whether nothing is left.

@@ -5,33 +5,22 @@
 #include <cstdint>
 
 namespace redlock {
-namespace {
-
-/// The length in bytes of the first character; 0 if it is invalid or not printable.
-std::size_t character_length(std::string_view text) {
-  const Utf8Character character = first_character(text);
-  return is_control(character.code_point) ? 0 : character.bytes;
-}
-
-bool is_continuation(char c) {
-  return (static_cast<unsigned char>(c) & 0xC0U) == 0x80U;
-}
-
-}  // namespace
 
 std::string printable(std::string_view text, std::size_t limit) {
   constexpr std::string_view kEllipsis = "...";
   std::string result;
   std::size_t cut = 0;  // where the ellipsis would go
   while (!text.empty()) {
-    const std::size_t length = character_length(text);
-    result += length == 0 ? escaped_byte(text.front()) : std::string(text.substr(0, length));
+    const Utf8Character character = first_character(text);
+    const bool is_escaped = character.bytes == 0 || is_control(character.code_point);
+    const std::size_t length = is_escaped ? 1 : character.bytes;
+    result += is_escaped ? escaped_byte(text.front()) : std::string(text.substr(0, length));
     if (result.size() > limit) {
       result.resize(cut);
       return result.append(kEllipsis.substr(0, limit - cut));
     }
     if (result.size() + kEllipsis.size() <= limit) cut = result.size();
-    text.remove_prefix(length == 0 ? 1 : length);
+    text.remove_prefix(length);
   }
   return result;
 }
@@ -48,8 +37,10 @@ Utf8Character first_character(std::string_view text) {
   if (first < 0xC2 || first > 0xF4 || text.size() < length) return {};
   std::uint32_t code_point = first & (0xFFU >> (length + 1));
   for (std::size_t i = 1; i < length; ++i) {
-    if (!is_continuation(text[i])) return {};
-    code_point = (code_point << 6U) | (static_cast<unsigned char>(text[i]) & 0x3FU);
+    const auto byte = static_cast<unsigned char>(text[i]);
+    const bool is_continuation = (byte & 0xC0U) == 0x80U;
+    if (!is_continuation) return {};
+    code_point = (code_point << 6U) | (byte & 0x3FU);
   }
   const bool overlong =
       (length == 3 && code_point < 0x800) || (length == 4 && code_point < 0x10000);

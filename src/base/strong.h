@@ -20,7 +20,6 @@ class Strong {
   constexpr const T& get() const { return value_; }
 
   friend constexpr auto operator<=>(const Strong&, const Strong&) = default;
-  friend constexpr bool operator==(const Strong&, const Strong&) = default;
 
  private:
   T value_{};
