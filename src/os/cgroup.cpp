@@ -14,7 +14,6 @@
 
 #include <array>
 #include <cerrno>
-#include <cstdio>
 #include <cstring>
 #include <string_view>
 
@@ -148,9 +147,8 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
   remove_stale_cgroups(parent.get());
   std::unique_ptr<Cgroup> group(new Cgroup(std::move(parent)));
   for (int number = 0; number < kMaxNameAttempts && !group->procs_; ++number) {
-    std::array<char, 48> name;
-    std::snprintf(name.data(), name.size(), "%s%d.%d", kCgroupPrefix, ::getpid(), number);
-    if (group->create(name.data())) continue;
+    const std::string name = fmt::format("{}{}.{}", kCgroupPrefix, ::getpid(), number);
+    if (group->create(name)) continue;
     // Try the next name if this one is used in another PID namespace, or is being removed as stale.
     if (errno == EEXIST || errno == ENOENT || errno == EWOULDBLOCK) continue;
     return cgroup_error("create a child of", directory, errno,
@@ -159,7 +157,7 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
   if (!group->procs_) {
     return cgroup_error("create a child of", directory, EEXIST, "remove its unused children");
   }
-  group->path_ = directory + "/" + group->name_.data();
+  group->path_ = directory + "/" + group->name_;
   if (const int error = probe_join(group->procs_.get()); error != 0) {
     return cgroup_error("move a process into", directory, error,
                         "it must be inside a delegated cgroup that also contains redlock-run");
@@ -167,19 +165,19 @@ Result<std::unique_ptr<Cgroup>> Cgroup::create_in(const std::string& directory) 
   return group;
 }
 
-bool Cgroup::create(const char* name) {
-  if (::mkdirat(parent_.get(), name, 0755) != 0) return false;
-  std::snprintf(name_.data(), name_.size(), "%s", name);
+bool Cgroup::create(const std::string& name) {
+  if (::mkdirat(parent_.get(), name.c_str(), 0755) != 0) return false;
+  name_ = name;
   if (open_files()) return true;
   const int error = errno;
-  ::unlinkat(parent_.get(), name, AT_REMOVEDIR);
-  name_[0] = '\0';
+  ::unlinkat(parent_.get(), name.c_str(), AT_REMOVEDIR);
+  name_.clear();
   errno = error;
   return false;
 }
 
 bool Cgroup::open_files() {
-  directory_ = open_locked(parent_.get(), name_.data(), LOCK_SH);
+  directory_ = open_locked(parent_.get(), name_.c_str(), LOCK_SH);
   if (!directory_) return false;
   events_ = open_events(directory_.get());
   if (!events_) return false;
@@ -194,7 +192,7 @@ Cgroup::~Cgroup() {
 
 void Cgroup::kill() {
   if (kill_ && ::write(kill_.get(), "1", 1) == 1) return;
-  kill_members(directory_.get(), name_.data());
+  kill_members(directory_.get(), name_.c_str());
 }
 
 bool Cgroup::empty() const {
@@ -206,9 +204,9 @@ std::size_t Cgroup::members(pid_t* pids, std::size_t capacity) const {
 }
 
 void Cgroup::remove() {
-  if (name_[0] == '\0' || !empty()) return;
+  if (name_.empty() || !empty()) return;
   remove_child_cgroups(directory_.get());
-  ::unlinkat(parent_.get(), name_.data(), AT_REMOVEDIR);
+  ::unlinkat(parent_.get(), name_.c_str(), AT_REMOVEDIR);
 }
 
 std::size_t list_members(int directory, pid_t* pids, std::size_t capacity) {

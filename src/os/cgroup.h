@@ -28,8 +28,6 @@ class Cgroup {
   /// Also removes empty cgroups left there by killed runs.
   static Result<std::unique_ptr<Cgroup>> create_in(const std::string& directory);
   ~Cgroup();
-  Cgroup(const Cgroup&) = delete;
-  Cgroup& operator=(const Cgroup&) = delete;
 
   const std::string& path() const { return path_; }
   /// The descriptor of cgroup.procs. A process joins the cgroup by writing "0" to it.
@@ -54,7 +52,7 @@ class Cgroup {
  private:
   explicit Cgroup(UniqueFd parent) : parent_(std::move(parent)) {}
 
-  bool create(const char* name);
+  bool create(const std::string& name);
   bool open_files();
 
   UniqueFd parent_;
@@ -63,7 +61,8 @@ class Cgroup {
   UniqueFd events_;
   /// The descriptor of cgroup.kill; invalid before Linux 5.14.
   UniqueFd kill_;
-  std::array<char, 48> name_{};
+  /// Empty until the directory has been created.
+  std::string name_;
   std::string path_;
 };
 

@@ -26,19 +26,7 @@ constexpr std::size_t kMaxTextSize = 65'536;
 
 constexpr const char* kDefaultServices = "files dns";
 
-Addresses copy_addresses(const addrinfo* found) {
-  Addresses addresses;
-  for (; found != nullptr && addresses.size() < kMaxAddresses; found = found->ai_next) {
-    Address address;
-    if (found->ai_addrlen > sizeof address.storage) continue;
-    std::memcpy(&address.storage, found->ai_addr, found->ai_addrlen);
-    address.length = found->ai_addrlen;
-    addresses.push_back(address);
-  }
-  return addresses;
-}
-
-/// Returns 0 or an EAI_* code.
+/// Appends the results to `addresses`, up to kMaxAddresses in total. Returns 0 or an EAI_* code.
 int call_getaddrinfo(const std::string& host, std::uint16_t port, int flags, Addresses& addresses) {
   addrinfo hints{};
   hints.ai_socktype = SOCK_STREAM;
@@ -46,7 +34,12 @@ int call_getaddrinfo(const std::string& host, std::uint16_t port, int flags, Add
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &found);
   if (error != 0) return error;
-  addresses = copy_addresses(found);
+  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
+    if (addresses.size() == kMaxAddresses || one->ai_addrlen > sizeof(sockaddr_storage)) continue;
+    Address& address = addresses.emplace_back();
+    std::memcpy(&address.storage, one->ai_addr, one->ai_addrlen);
+    address.length = one->ai_addrlen;
+  }
   ::freeaddrinfo(found);
   return 0;
 }
@@ -75,14 +68,12 @@ std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, st
   constexpr int kCommandNotFound = 127;
   if (!output || WEXITSTATUS(output->status) == kCommandNotFound) return std::nullopt;
   Addresses all;
-  for (std::string_view text = output->text; !text.empty() && all.size() < kMaxAddresses;) {
+  for (std::string_view text = output->text; !text.empty();) {
     // getent prints a line `ADDRESS KIND NAME` for each address and kind of socket.
     std::string_view line = take_field(text, "\n");
     const std::string address(take_field(line, " "));
     if (line.find("STREAM") == std::string_view::npos) continue;
-    Addresses one;
-    if (call_getaddrinfo(address, port, AI_NUMERICHOST, one) == 0)
-      all.insert(all.end(), one.begin(), one.end());
+    call_getaddrinfo(address, port, AI_NUMERICHOST, all);
   }
   if (all.empty()) return Error{::gai_strerror(EAI_NONAME)};
   return all;
@@ -99,8 +90,7 @@ BuiltIn built_in_services(std::string_view file) {
   BuiltIn found{.services = kDefaultServices, .all = true};
   while (!file.empty()) {
     std::string_view line = take_field(file, "\n");
-    line = line.substr(0, line.find('#'));
-    line.remove_prefix(std::min(line.find_first_not_of(" \t"), line.size()));
+    line = trim_blanks(line.substr(0, line.find('#')));
     if (take_field(line, ": \t") != "hosts") continue;
     line.remove_prefix(std::min(line.find_first_not_of(": \t"), line.size()));
     // As in glibc, the last line counts.

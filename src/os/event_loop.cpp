@@ -41,12 +41,6 @@ void EventLoop::unwatch(int fd) {
   std::erase_if(watches_, [fd](const Watch& watch) { return watch.fd == fd; });
 }
 
-void EventLoop::arm(TimePoint deadline) {
-  if (deadline == armed_for_) return;
-  set_timer(timer_.get(), deadline);
-  armed_for_ = deadline;
-}
-
 TimePoint EventLoop::now() {
   return boot_now();
 }
@@ -58,7 +52,9 @@ TimePoint EventLoop::next_alarm() const {
 }
 
 void EventLoop::wait_until(TimePoint deadline) {
-  arm(std::min(deadline, next_alarm()));
+  const TimePoint wakeup = std::min(deadline, next_alarm());
+  if (wakeup != armed_for_) set_timer(timer_.get(), wakeup);
+  armed_for_ = wakeup;
   std::vector<pollfd> polled;
   polled.reserve(watches_.size() + 1);
   polled.push_back({timer_.get(), POLLIN, 0});

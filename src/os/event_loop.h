@@ -54,7 +54,6 @@ class EventLoop {
     Callback callback;
   };
 
-  void arm(TimePoint deadline);
   void dispatch(const std::vector<pollfd>& ready);
   void fire_alarms();
   Watch* find(int fd);

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <cstdlib>
+#include <limits>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -103,27 +104,23 @@ bool is_writable(const std::string& path) {
   return ::faccessat(AT_FDCWD, path.c_str(), W_OK, AT_EACCESS) == 0;
 }
 
-using Quota = std::optional<double>;
-
-Quota min_quota(Quota one, Quota other) {
-  if (!one || !other) return one ? one : other;
-  return std::min(*one, *other);
-}
+/// The quota, in CPUs, of a cgroup that has none.
+constexpr double kUnlimited = std::numeric_limits<double>::infinity();
 
 std::string first_line_of(const std::string& path) {
   const std::string text = read_or_empty(path);
   return text.substr(0, text.find('\n'));
 }
 
-Quota parse_quota(std::string_view time, std::string_view period) {
+double parse_quota(std::string_view time, std::string_view period) {
   const auto time_us = parse_integer<std::int64_t>(time);
   const auto period_us = parse_integer<std::int64_t>(period);
-  if (!time_us || !period_us || *time_us <= 0 || *period_us <= 0) return std::nullopt;
+  if (!time_us || !period_us || *time_us <= 0 || *period_us <= 0) return kUnlimited;
   return static_cast<double>(*time_us) / static_cast<double>(*period_us);
 }
 
 /// cpu.max contains `TIME PERIOD`; TIME is `max` if there is no limit.
-Quota read_v2_quota(const std::string& directory) {
+double read_v2_quota(const std::string& directory) {
   const std::string line = first_line_of(directory + "/cpu.max");
   std::string_view period = line;
   const std::string_view time = take_field(period, " ");
@@ -131,18 +128,18 @@ Quota read_v2_quota(const std::string& directory) {
 }
 
 /// cpu.cfs_quota_us is -1 if there is no limit.
-Quota read_v1_quota(const std::string& directory) {
+double read_v1_quota(const std::string& directory) {
   return parse_quota(first_line_of(directory + "/cpu.cfs_quota_us"),
                      first_line_of(directory + "/cpu.cfs_period_us"));
 }
 
 /// The smallest quota of a cgroup and its visible ancestors.
-Quota effective_quota(const std::optional<CgroupLocation>& location,
-                      Quota (*quota_of)(const std::string&)) {
-  if (!location) return std::nullopt;
-  Quota found;
+double effective_quota(const std::optional<CgroupLocation>& location,
+                       double (*quota_of)(const std::string&)) {
+  if (!location) return kUnlimited;
+  double found = kUnlimited;
   for (std::string subpath = location->subpath;; subpath.resize(subpath.rfind('/'))) {
-    found = min_quota(found, quota_of(location->mount + subpath));
+    found = std::min(found, quota_of(location->mount + subpath));
     if (subpath.find('/') == std::string::npos) return found;
   }
 }
@@ -188,21 +185,19 @@ bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
   return has_delegate_xattr(directory);
 }
 
-bool is_delegated(const CgroupLocation& location) {
-  return is_delegated(location, ::geteuid() == 0, ::access("/run/systemd/system", F_OK) == 0);
-}
-
 Result<std::unique_ptr<Cgroup>> create_in_own_cgroup() {
   const std::optional<CgroupLocation> own = find_own_cgroup(CgroupProcFiles::of_self());
   if (!own) return Error{"this process is not in a mounted cgroup v2 hierarchy"};
-  if (!is_delegated(*own))
+  const bool managed = ::access("/run/systemd/system", F_OK) == 0;
+  if (!is_delegated(*own, /*root=*/::geteuid() == 0, managed))
     return Error{"cgroup '" + own->directory() + "' is not delegated to this process"};
   return Cgroup::create_in(own->directory());
 }
 
 std::optional<double> cpu_quota(const CgroupProcFiles& files) {
-  return min_quota(effective_quota(find_own_cgroup(files), read_v2_quota),
-                   effective_quota(find_own_cgroup(files, "cpu"), read_v1_quota));
+  const double quota = std::min(effective_quota(find_own_cgroup(files), read_v2_quota),
+                                effective_quota(find_own_cgroup(files, "cpu"), read_v1_quota));
+  return quota == kUnlimited ? std::nullopt : std::optional(quota);
 }
 
 }  // namespace redlock::os

@@ -37,16 +37,14 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
 
 /// Whether this process may create children of its own cgroup, `location`. The cgroup must be
 /// writable, and either owned by a non-root user, not managed by systemd, or delegated by systemd.
-bool is_delegated(const CgroupLocation& location);
-
-/// For tests: takes whether the user is `root` and the host is `managed` by systemd as arguments.
+/// `root` is whether the user is root, and `managed` whether systemd manages the host.
 bool is_delegated(const CgroupLocation& location, bool root, bool managed);
 
 /// Calls Cgroup::create_in() for this process's cgroup. Fails unless that is_delegated().
 Result<std::unique_ptr<Cgroup>> create_in_own_cgroup();
 
 /// The smallest quota of this process's cgroup (v1 or v2) and its ancestors, in CPUs: 0.2 is 20% of
-/// one CPU. nullopt if unlimited. Allocates.
+/// one CPU. nullopt if unlimited.
 std::optional<double> cpu_quota(const CgroupProcFiles& files);
 
 }  // namespace redlock::os

@@ -20,6 +20,7 @@
 namespace redlock::os {
 namespace {
 
+/// Whether this process has a child, even a zombie. If not, sets errno, normally to ECHILD.
 bool has_children() {
   siginfo_t info{};
   return ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0;
@@ -29,9 +30,7 @@ bool has_children() {
 std::vector<pid_t> children_except(std::span<const pid_t> ours) {
   std::vector<pid_t> children(1024);
   children.resize(children_of(::getpid(), children.data(), children.size()));
-  std::erase_if(children, [ours](pid_t pid) {
-    return std::find(ours.begin(), ours.end(), pid) != ours.end();
-  });
+  for (const pid_t pid : ours) std::erase(children, pid);
   return children;
 }
 
@@ -95,9 +94,7 @@ pid_t ProcessTree::own_group() const {
 bool ProcessTree::in_session(pid_t pid) const {
   const pid_t session = ::getsid(pid);
   if (session == session_ || (!main_reaped_ && session == ::getsid(main_))) return true;
-  const bool recorded =
-      session > 0 && std::find(gathered_sessions_.begin(), gathered_sessions_.end(), session) !=
-                         gathered_sessions_.end();
+  const bool recorded = session > 0 && std::ranges::count(gathered_sessions_, session) > 0;
   // A session from gather() counts only after COMMAND's exit; until then COMMAND has to end it.
   if (recorded && (main_exit_ || main_reaped_)) return true;
   if (member_name_ == nullptr) return false;
@@ -120,10 +117,8 @@ bool ProcessTree::list_children() {
   count_ = 0;
   const bool more = add_children_of(::getpid());
   if (foreign_children_ == nullptr) return more;
-  const auto end =
-      std::remove_if(members_.begin(), members_.begin() + static_cast<std::ptrdiff_t>(count_),
-                     [this](const Member& one) { return foreign_children_->contains(one.pid); });
-  count_ = static_cast<std::size_t>(end - members_.begin());
+  const auto is_foreign = [this](pid_t pid) { return foreign_children_->contains(pid); };
+  count_ -= std::ranges::remove_if(members(), is_foreign, &Member::pid).size();
   return more;
 }
 
@@ -223,23 +218,19 @@ void ProcessTree::signal_main(int signal) {
 void ProcessTree::exclude_nested_runs() {
   std::array<pid_t, 16> guards{};
   std::size_t found = 0;
-  const auto end = members_.begin() + static_cast<std::ptrdiff_t>(count_);
-  for (auto member = members_.begin(); member != end && found < guards.size(); ++member) {
+  for (const Member& member : members()) {
+    if (found == guards.size()) break;
     // Skip processes that are not session leaders, because every guard is one.
-    if (guard_name_ == nullptr || ::getsid(member->pid) != member->pid) continue;
+    if (guard_name_ == nullptr || ::getsid(member.pid) != member.pid) continue;
     char name[16];
-    process_name(member->pid, name);
+    process_name(member.pid, name);
     const bool is_guard = std::strcmp(name, guard_name_) == 0 ||
                           (member_name_ != nullptr && std::strcmp(name, member_name_) == 0);
-    if (is_guard) guards[found++] = member->pid;
+    if (is_guard) guards[found++] = member.pid;
   }
-  const auto is_guarded = [&guards, found](const Member& member) {
-    return std::any_of(guards.begin(), guards.begin() + static_cast<std::ptrdiff_t>(found),
-                       [&member](pid_t guard) { return descends_from(member.pid, guard); });
-  };
-  if (found > 0) {
-    count_ = static_cast<std::size_t>(std::remove_if(members_.begin(), end, is_guarded) -
-                                      members_.begin());
+  for (const pid_t guard : std::span(guards).first(found)) {
+    const auto is_guarded = [guard](pid_t pid) { return descends_from(pid, guard); };
+    count_ -= std::ranges::remove_if(members(), is_guarded, &Member::pid).size();
   }
 }
 
@@ -252,10 +243,10 @@ void ProcessTree::signal_members(int signal, bool session_only) {
   // A nested run forwards signals to its own tree, so skip that, except for these three.
   const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
   if (!never_forwarded) exclude_nested_runs();
-  for (std::size_t i = 0; i < count_; ++i) {
-    const pid_t pid = members_[i].pid;
+  for (const Member& member : members()) {
+    const pid_t pid = member.pid;
     const bool signalled_last = pid == main_ || (group != 0 && ::getpgid(pid) == group);
-    if (!signalled_last && (!session_only || in_session(pid))) deliver(members_[i], signal);
+    if (!signalled_last && (!session_only || in_session(pid))) deliver(member, signal);
   }
   if (group != 0) {
     send_and_continue(signal, [group](int number) { return ::kill(-group, number); });
@@ -353,29 +344,25 @@ bool has_only_dead_children() {
 }
 
 TreeStatus ProcessTree::tree_status() {
+  constexpr TreeStatus kTreeEnded{.main_ended = true, .session_empty = true, .tree_empty = true};
   poll_main_exit();
   TreeStatus status;
   status.main_ended = main_exit_.has_value() || main_reaped_;
   if (main_exit_ && !main_reaped_ && has_only_dead_children()) {
     while (::waitpid(-1, nullptr, WNOHANG) > 0) continue;
     main_reaped_ = true;
-    return {.main_ended = true, .session_empty = true, .tree_empty = true};
+    return kTreeEnded;
   }
   const bool complete = list_living_children();
   const bool others = !complete || count_ > (!main_reaped_ && listed(main_) ? 1U : 0U);
   if (!status.main_ended) return status;
   if (!others) {
     if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
-    siginfo_t info{};
-    const int probe = ::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT);
+    const bool has_child = has_children();
     // Listing children is not atomic, but ECHILD is conclusive.
-    if ((probe != 0 && errno == ECHILD) || only_foreign_children_left()) {
-      status.tree_empty = true;
-      status.session_empty = true;
-      return status;
-    }
+    if ((!has_child && errno == ECHILD) || only_foreign_children_left()) return kTreeEnded;
     // A child exists but could not be listed, for example because the system file table is full.
-    if (probe == 0 && main_reaped_) return status;
+    if (has_child && main_reaped_) return status;
   }
   status.session_empty = !is_session_alive();
   return status;
@@ -404,7 +391,8 @@ bool ProcessTree::is_alive(pid_t pid) const {
 bool ProcessTree::is_session_alive() {
   constexpr int kListings = 3;
   member_exited_ = false;
-  for (int listing = 0; listing < kListings; ++listing) {
+  bool alive = false;
+  for (int listing = 0; listing < kListings && !alive; ++listing) {
     bool found = false;
     const bool complete = walk([&](const Member& member) {
       if (!in_session(member.pid)) return true;
@@ -413,13 +401,10 @@ bool ProcessTree::is_session_alive() {
       if (!found && member.pid != main_ && member.parent == ::getpid()) member_exited_ = true;
       return !found;
     });
-    if (found || !complete || member_exited_ == true) {
-      member_exited_.reset();
-      return true;
-    }
+    alive = found || !complete || member_exited_ == true;
   }
   member_exited_.reset();
-  return false;
+  return alive;
 }
 
 std::size_t ProcessTree::list_alive(pid_t* pids, std::size_t capacity, bool session_only) {

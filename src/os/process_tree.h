@@ -115,6 +115,8 @@ class ProcessTree {
   // Larger trees are handled in several passes.
   static constexpr std::size_t kCapacity = 8192;
 
+  /// The result of the last listing.
+  std::span<Member> members() { return std::span(members_).first(count_); }
   bool list_children();
   bool list_living_children();
   template <class Visit>

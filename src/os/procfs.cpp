@@ -51,12 +51,10 @@ Root get_root() {
   return private_procfs ? Root{private_procfs.get(), ""} : Root{AT_FDCWD, "/proc/"};
 }
 
-Path path_of(const char* process, const char* file) {
+/// `process` is a PID or "self".
+template <class Process>
+Path path_of(Process process, const char* file) {
   return Path() << get_root().prefix << process << "/" << file;
-}
-
-Path path_of(pid_t pid, const char* file) {
-  return Path() << get_root().prefix << pid << "/" << file;
 }
 
 Path children_path(pid_t pid, pid_t thread) {
@@ -123,7 +121,7 @@ void for_each_number_of(int base, const char* path, const Visit& visit) {
     if (got <= 0) return;
     for (ssize_t i = 0; i < got; ++i) {
       const char c = text[static_cast<std::size_t>(i)];
-      if (c >= '0' && c <= '9') {
+      if (is_digit(c)) {
         number = number * 10 + (c - '0');
       } else if (number != 0) {
         if (!visit(std::exchange(number, 0))) return;
@@ -223,9 +221,7 @@ std::uint64_t pending_signals_of(pid_t pid) {
 
 void process_name(pid_t pid, char (&name)[16]) {
   std::array<char, 32> text;
-  name[0] = '\0';
-  if (!read_file(path_of(pid, "comm"), text)) return;
-  std::string_view rest = text.data();
+  std::string_view rest = read_file(path_of(pid, "comm"), text) ? text.data() : "";
   name[take_field(rest, "\n").copy(name, sizeof name - 1)] = '\0';
 }
 

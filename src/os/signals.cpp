@@ -16,23 +16,34 @@ namespace redlock::os {
 namespace {
 
 constexpr int kProgramErrorSignals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
-/// This signal is blocked but never read, because only this process's own writes cause it.
-constexpr int kUnreadSignal = SIGXFSZ;
 
-void set_disposition(int signal, void (*handler)(int)) {
+/// Returns the previous action.
+struct sigaction set_disposition(int signal, void (*handler)(int)) {
   struct sigaction action{};
+  struct sigaction previous{};
   action.sa_handler = handler;
-  ::sigaction(signal, &action, nullptr);
+  ::sigaction(signal, &action, &previous);
+  return previous;
 }
 
-/// Creates a signalfd for the signals blocked by block_signals(), except SIGXFSZ. On failure,
-/// returns an invalid descriptor and sets errno.
-UniqueFd watch_blocked_signals() {
-  sigset_t read;
-  ::sigfillset(&read);
-  for (const int signal : kProgramErrorSignals) ::sigdelset(&read, signal);
-  ::sigdelset(&read, kUnreadSignal);
-  return UniqueFd(::signalfd(-1, &read, SFD_CLOEXEC | SFD_NONBLOCK));
+/// The signals that block_signals() blocks.
+sigset_t blockable_signals() {
+  sigset_t signals;
+  ::sigfillset(&signals);
+  for (const int signal : kProgramErrorSignals) ::sigdelset(&signals, signal);
+  return signals;
+}
+
+/// Raises `signal` and unblocks it, which delivers it before this function returns. Returns the
+/// previous signal mask.
+sigset_t raise_and_unblock(int signal) {
+  sigset_t only;
+  ::sigemptyset(&only);
+  ::sigaddset(&only, signal);
+  ::raise(signal);
+  sigset_t previous;
+  ::sigprocmask(SIG_UNBLOCK, &only, &previous);
+  return previous;
 }
 
 /// Parses RTMIN, RTMIN+3, RTMAX-3 or RTMAX.
@@ -67,9 +78,7 @@ std::uint64_t pending_signals() {
 
 InheritedSignals block_signals() {
   InheritedSignals inherited;
-  sigset_t blocked;
-  ::sigfillset(&blocked);
-  for (const int signal : kProgramErrorSignals) ::sigdelset(&blocked, signal);
+  const sigset_t blocked = blockable_signals();
   RR_ASSERT(::sigprocmask(SIG_SETMASK, &blocked, &inherited.mask) == 0);
   inherited.sigchld_ignored = is_ignored(SIGCHLD);
   if (inherited.sigchld_ignored) set_disposition(SIGCHLD, SIG_DFL);
@@ -81,7 +90,11 @@ void restore_signals(const InheritedSignals& inherited) {
   ::sigprocmask(SIG_SETMASK, &inherited.mask, nullptr);
 }
 
-SignalReader::SignalReader() : fd_(watch_blocked_signals()) {
+SignalReader::SignalReader() {
+  sigset_t signals = blockable_signals();
+  // SIGXFSZ is blocked but never read, because only this process's own writes cause it.
+  ::sigdelset(&signals, SIGXFSZ);
+  fd_.reset(::signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK));
   if (!fd_) throw std::system_error(errno, std::generic_category(), "signalfd");
 }
 
@@ -97,18 +110,9 @@ std::optional<Signal> SignalReader::next() {
 }
 
 void stop_with_signal(int signal) {
-  struct sigaction default_action{};
-  struct sigaction previous{};
-  default_action.sa_handler = SIG_DFL;
-  // Both sigaction() calls fail harmlessly for SIGSTOP, which cannot be ignored or blocked.
-  ::sigaction(signal, &default_action, &previous);
-  ::raise(signal);
-  sigset_t only;
-  sigset_t mask;
-  ::sigemptyset(&only);
-  ::sigaddset(&only, signal);
-  // The process stops here: the pending signal is delivered before sigprocmask() returns.
-  ::sigprocmask(SIG_UNBLOCK, &only, &mask);
+  // Changing the disposition fails harmlessly for SIGSTOP, which cannot be ignored or blocked.
+  const struct sigaction previous = set_disposition(signal, SIG_DFL);
+  const sigset_t mask = raise_and_unblock(signal);  // the process stops here
   ::sigprocmask(SIG_SETMASK, &mask, nullptr);
   ::sigaction(signal, &previous, nullptr);
 }
@@ -117,11 +121,7 @@ void exit_with_signal(int signal) {
   // Prevent a core dump. RLIMIT_CORE = 0 would not, if core_pattern is a pipe.
   ::prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
   set_disposition(signal, SIG_DFL);
-  sigset_t only;
-  ::sigemptyset(&only);
-  ::sigaddset(&only, signal);
-  ::raise(signal);
-  ::sigprocmask(SIG_UNBLOCK, &only, nullptr);
+  raise_and_unblock(signal);
 }
 
 std::optional<int> parse_signal(std::string_view text) {
