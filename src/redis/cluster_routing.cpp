@@ -35,13 +35,11 @@ bool is_partitioned(std::string_view error) {
          error.find("while the cluster is down") != std::string_view::npos;
 }
 
-bool has_address(const Reply& node) {
-  return node.elements.size() >= 2 && node.elements[1].integer > 0 &&
-         node.elements[1].integer <= 65'535;
-}
-
-/// A node in a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata.
-Endpoint parse_node(const Reply& node, const Endpoint& from) {
+/// A node in a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata. Returns
+/// nullopt if it has no valid port.
+std::optional<Endpoint> parse_node(const Reply& node, const Endpoint& from) {
+  const std::int64_t port = node.elements.size() >= 2 ? node.elements[1].integer : 0;
+  if (port <= 0 || port > 65'535) return std::nullopt;
   std::string host = node.elements[0].text;
   if (host == "?" && node.elements.size() > 3) {
     const std::vector<Reply>& metadata = node.elements[3].elements;
@@ -49,8 +47,7 @@ Endpoint parse_node(const Reply& node, const Endpoint& from) {
       if (metadata[i].text == "ip") host = metadata[i + 1].text;
     }
   }
-  return {.host = host_or(std::move(host), from),
-          .port = static_cast<std::uint16_t>(node.elements[1].integer)};
+  return Endpoint{.host = host_or(std::move(host), from), .port = static_cast<std::uint16_t>(port)};
 }
 
 /// The first `max` nodes of each slot range.
@@ -59,9 +56,7 @@ std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std:
   for (const Reply& range : reply.elements) {
     // A range is [first slot, last slot, master, replica...]; each node is [host, port, ...].
     for (std::size_t i = 2; i < std::min(range.elements.size(), max + 2); ++i) {
-      const Reply& node = range.elements[i];
-      if (!has_address(node)) continue;
-      add(nodes, parse_node(node, from));
+      if (const auto node = parse_node(range.elements[i], from)) add(nodes, *node);
     }
   }
   return nodes;
@@ -126,7 +121,7 @@ std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const
   for (const Reply& range : reply.elements) {
     const std::vector<Reply>& parts = range.elements;
     if (parts.size() < 3 || slot < parts[0].integer || slot > parts[1].integer) continue;
-    if (has_address(parts[2])) return parse_node(parts[2], from);
+    if (auto owner = parse_node(parts[2], from)) return owner;
   }
   return std::nullopt;
 }
@@ -139,8 +134,8 @@ std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& s
     // Prefer the node's address in CLUSTER SLOTS, which omits only masters without slots.
     for (const Reply& range : slots.elements) {
       for (const Reply& node : range.elements) {
-        const bool matches = node.elements.size() > 2 && node.elements[2].text == id;
-        if (matches && has_address(node)) target = parse_node(node, from);
+        if (node.elements.size() < 3 || node.elements[2].text != id) continue;
+        if (const auto address = parse_node(node, from)) target = address;
       }
     }
     if (target) add(targets, *target);

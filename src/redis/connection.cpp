@@ -57,10 +57,6 @@ std::string error_text(std::string text) {
   return text;
 }
 
-std::string error_text(int error) {
-  return error_text(std::strerror(error));
-}
-
 Reply to_reply(const redisReply& from) {
   switch (from.type) {
     case REDIS_REPLY_NIL:
@@ -98,14 +94,14 @@ Result<std::unique_ptr<Connection>> Connection::open(os::EventLoop& loop, const 
                                                      Listener listener) {
   const auto* to = reinterpret_cast<const sockaddr*>(&address.storage);
   UniqueFd fd(::socket(to->sa_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
-  if (!fd) return Error{error_text(errno)};
+  if (!fd) return Error{error_text(std::strerror(errno))};
   if (to->sa_family != AF_UNIX) {
     const int on = 1;
-    // Without TCP_NODELAY we are only slower, so a failure is ignored.
+    // A failure is ignored, because TCP_NODELAY only reduces the latency.
     static_cast<void>(::setsockopt(fd.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on));
   }
   if (::connect(fd.get(), to, address.length) != 0 && errno != EINPROGRESS) {
-    return Error{error_text(errno)};
+    return Error{error_text(std::strerror(errno))};
   }
   return std::unique_ptr<Connection>(
       new Connection(loop, std::move(fd), std::move(tls), std::move(listener)));
@@ -118,9 +114,8 @@ Connection::Connection(os::EventLoop& loop, UniqueFd fd, std::unique_ptr<TlsSess
       fd_(fd.get()),
       connecting_(std::move(fd)),
       tls_(std::move(tls)),
-      context_(nullptr, redisFree),
-      interest_{false, true} {
-  loop_.watch(fd_, interest_, [this](os::Readiness readiness) { on_ready(readiness); });
+      context_(nullptr, redisFree) {
+  loop_.watch(fd_, {.writable = true}, [this](os::Readiness readiness) { on_ready(readiness); });
 }
 
 Connection::~Connection() {
@@ -128,19 +123,12 @@ Connection::~Connection() {
   loop_.unwatch(fd_);
 }
 
-void Connection::set_interest(os::Readiness interest) {
-  if (failed_) return;
-  if (interest.readable == interest_.readable && interest.writable == interest_.writable) return;
-  interest_ = interest;
-  loop_.set_interest(fd_, interest);
-}
-
 void Connection::finish_connecting() {
   int error = 0;
   socklen_t size = sizeof error;
   if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
   if (error != 0) {
-    events_.error = no_reply(error_text(error));
+    events_.error = no_reply(error_text(std::strerror(error)));
     return;
   }
   redisOptions options{};
@@ -151,7 +139,7 @@ void Connection::finish_connecting() {
   RR_ASSERT(context_ != nullptr && context_->err == 0);
   limit_replies(*context_->reader, elements_);
   if (!tls_) {
-    set_interest({true, false});
+    loop_.set_interest(fd_, {.readable = true});
     events_.connected = true;
     return;
   }
@@ -168,13 +156,13 @@ void Connection::handshake() {
     case TlsSession::Step::done:
       in_handshake_ = false;
       events_.connected = true;
-      set_interest({true, false});
+      loop_.set_interest(fd_, {.readable = true});
       return;
     case TlsSession::Step::wants_read:
-      set_interest({true, false});
+      loop_.set_interest(fd_, {.readable = true});
       return;
     case TlsSession::Step::wants_write:
-      set_interest({false, true});
+      loop_.set_interest(fd_, {.writable = true});
       return;
     case TlsSession::Step::failed:
       check_error(/*handshake_failed=*/true);
@@ -277,7 +265,7 @@ void Connection::flush() {
   // After a failed write, watch the socket anyway, so that on_ready() reports the error.
   if (tls_ && context_->err == 0) TlsSession::clear_errors();
   const bool broken = context_->err != 0 || redisBufferWrite(context_.get(), &done) != REDIS_OK;
-  set_interest({true, broken || done == 0});
+  loop_.set_interest(fd_, {.readable = true, .writable = broken || done == 0});
 }
 
 }  // namespace redlock::redis

@@ -43,8 +43,6 @@ class Connection {
   static Result<std::unique_ptr<Connection>> open(os::EventLoop& loop, const Address& address,
                                                   std::unique_ptr<TlsSession> tls,
                                                   Listener listener);
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
   ~Connection();
 
   /// Queues a command; only after `connected`. After a connection error, even an unreported one,
@@ -70,7 +68,6 @@ class Connection {
   void read();
   void on_reply(Reply reply);
   void check_error(bool handshake_failed = false);
-  void set_interest(os::Readiness interest);
 
   os::EventLoop& loop_;
   Listener listener_;
@@ -85,7 +82,6 @@ class Connection {
   /// The number of array elements so far in the reply being parsed.
   std::size_t elements_ = 0;
   std::size_t pending_replies_ = 0;
-  os::Readiness interest_;
   /// After a connection error the loop no longer watches the descriptor.
   bool failed_ = false;
   Events events_;

@@ -43,7 +43,7 @@ class ForkedLookup : public Lookups::Lookup {
   ~ForkedLookup() override { kill_child(); }
 
  private:
-  [[noreturn]] static void run(const Work& work, int out, pid_t parent) {
+  static void run(const Work& work, int out, pid_t parent) {
     ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     if (::getppid() != parent) ::_exit(0);
     ::prctl(PR_SET_NAME, "redlock-lookup");
@@ -54,8 +54,7 @@ class ForkedLookup : public Lookups::Lookup {
     os::close_all_except(kept);
     // The result fits into the pipe buffer, so one write is enough.
     const std::string text = work();
-    const bool written = ::write(out, text.data(), text.size()) >= 0;
-    ::_exit(written ? 0 : 1);
+    if (::write(out, text.data(), text.size()) < 0) ::_exit(1);
   }
 
   void read() {
@@ -114,25 +113,15 @@ Result<std::vector<os::Address>> parse_addresses(const std::string& host, const 
   return addresses;
 }
 
-/// Delivers addresses from the hosts file asynchronously.
-class KnownAddresses : public Lookups::Lookup {
+/// A lookup whose result is already known: calls `deliver` from the event loop.
+class CompletedLookup : public Lookups::Lookup {
  public:
-  KnownAddresses(os::EventLoop& loop, std::vector<os::Address> addresses, Lookups::Addresses done)
-      : addresses_(std::move(addresses)),
-        done_(std::move(done)),
-        alarm_(loop, [this] { deliver(); }) {
+  CompletedLookup(os::EventLoop& loop, std::function<void()> deliver)
+      : alarm_(loop, std::move(deliver)) {
     alarm_.set(os::EventLoop::now());
   }
 
  private:
-  void deliver() {
-    // The callback may destroy this object.
-    const Lookups::Addresses done = std::move(done_);
-    done(std::move(addresses_));
-  }
-
-  std::vector<os::Address> addresses_;
-  Lookups::Addresses done_;
   os::Alarm alarm_;
 };
 
@@ -165,10 +154,9 @@ constexpr Duration kMinReuse = Duration::seconds(1);
 
 std::unique_ptr<Lookups::Lookup> ForkedLookups::resolve(const std::string& host, std::uint16_t port,
                                                         Addresses done) {
-  std::vector<os::Address> known = os::find_in_hosts_file(host, port);
-  if (!known.empty()) {
-    return std::make_unique<KnownAddresses>(loop_, std::move(known), std::move(done));
-  }
+  const std::vector<os::Address> known = os::find_in_hosts_file(host, port);
+  if (!known.empty())
+    return std::make_unique<CompletedLookup>(loop_, [done, known] { done(known); });
   return std::make_unique<ForkedLookup>(
       loop_, children_, [&] { return find(host, port); },
       [host, done = std::move(done)](const std::string& text) {

@@ -25,19 +25,12 @@ namespace redlock::redis {
 class Lookups {
  public:
   /// A running lookup. Destroying it, which `done` may do, cancels it.
-  class Lookup {
-   public:
-    Lookup() = default;
-    Lookup(const Lookup&) = delete;
-    Lookup& operator=(const Lookup&) = delete;
+  struct Lookup {
     virtual ~Lookup() = default;
   };
   using Addresses = std::function<void(Result<std::vector<Address>>)>;
   using Password = std::function<void(Result<std::string>)>;
 
-  Lookups() = default;
-  Lookups(const Lookups&) = delete;
-  Lookups& operator=(const Lookups&) = delete;
   virtual ~Lookups() = default;
 
   /// Resolves `host` (a name, not a numeric address): at least one address, or an error that names

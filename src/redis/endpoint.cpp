@@ -108,7 +108,6 @@ bool is_local(const Endpoint& endpoint) {
 
 bool is_same_server(const Endpoint& a, const Endpoint& b) {
   if (a.socket_path != b.socket_path) return false;
-  if (!a.socket_path.empty()) return true;
   return a.port == b.port && canonical_host(a.host) == canonical_host(b.host);
 }
 

@@ -160,16 +160,6 @@ bool is_server_state(std::string_view error) {
   return row != nullptr && row->kind == Kind::failed;
 }
 
-Failure classify(std::string_view error, bool password_withheld) {
-  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
-  const ErrorRow* const row = find_row(error);
-  if (row == nullptr) return failed(std::move(reason));
-  const std::string_view remedy =
-      row->remedy == kPasswordRemedy && password_withheld ? kNestedPasswordRemedy : row->remedy;
-  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
-  return {row->kind, std::move(reason), row->transient, row->cause};
-}
-
 /// The failure for NOAUTH or a server-wide error; nullopt for an error specific to the command.
 std::optional<Failure> general_failure(const Reply& reply) {
   if (reply.kind != Reply::Kind::error || reply.text.starts_with("ERR ")) return std::nullopt;
@@ -209,8 +199,14 @@ std::string server_error_text(std::string_view error) {
   return printable(without_dash(error));
 }
 
-Failure classify_error(std::string_view error) {
-  return classify(error, /*password_withheld=*/false);
+Failure classify_error(std::string_view error, bool password_withheld) {
+  std::string reason = error.empty() ? "empty error reply" : server_error_text(error);
+  const ErrorRow* const row = find_row(error);
+  if (row == nullptr) return failed(std::move(reason));
+  const std::string_view remedy =
+      row->remedy == kPasswordRemedy && password_withheld ? kNestedPasswordRemedy : row->remedy;
+  if (!remedy.empty()) reason += " (" + std::string(remedy) + ")";
+  return {row->kind, std::move(reason), row->transient, row->cause};
 }
 
 bool is_command_unavailable(std::string_view error) {
@@ -344,7 +340,7 @@ std::optional<Failure> check_role_reply(const Reply& reply) {
 }
 
 Failure classify_unexpected(const Reply& reply) {
-  return reply.kind == Reply::Kind::error ? classify(reply.text, reply.password_withheld)
+  return reply.kind == Reply::Kind::error ? classify_error(reply.text, reply.password_withheld)
                                           : unexpected_reply();
 }
 

@@ -59,7 +59,8 @@ Failure transient(std::string_view reason);
 /// The failure for a protocol error; `detail` is the protocol parser's error text.
 Failure not_redis(std::string_view detail);
 
-Failure classify_error(std::string_view error);
+/// The failure for the text of an error reply. For `password_withheld` see Url::password_withheld.
+Failure classify_error(std::string_view error, bool password_withheld = false);
 /// The failure for a reply that is an error or does not have the expected structure.
 Failure classify_unexpected(const Reply& reply);
 /// The failure for a reply that is no error, but does not have the expected structure.

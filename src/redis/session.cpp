@@ -45,12 +45,8 @@ void Session::start(TimePoint deadline, bool allows_stale) {
   deadline_ = deadline;
   addresses_ = known_addresses(endpoint_);
   if (!addresses_.empty()) return connect_next();
-  if (allows_stale) stale_ = io_.lookups.addresses(endpoint_).last();
-  resolve();
-}
-
-void Session::resolve() {
   auto& shared = io_.lookups.addresses(endpoint_);
+  if (allows_stale) stale_ = shared.last();
   if (shared.is_reusable()) return connect_to(*shared.last());
   alarm_.set(stale_ ? deadline_ - timeout_ / 2 : deadline_);
   lookup_ = shared.request([this](const Result<std::vector<Address>>& found) {

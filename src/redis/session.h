@@ -108,7 +108,6 @@ class Session {
   };
   enum class SetupStep { auth, select, role, cluster, wait };
 
-  void resolve();
   void connect_to(const std::vector<Address>& addresses);
   void connect_next();
   void fail_address(Failure failure);

@@ -147,9 +147,8 @@ ParseError parse_host(std::string_view text, Endpoint& endpoint) {
 }
 
 ParseError parse_hosts(std::string_view text, Url& url) {
-  const bool several = url.kind != Url::Kind::server;
   while (true) {
-    const std::size_t comma = several ? text.find(',') : std::string_view::npos;
+    const std::size_t comma = text.find(',');
     Endpoint endpoint{.port = url.kind == Url::Kind::sentinel ? kSentinelPort : kRedisPort};
     if (ParseError error = parse_host(text.substr(0, comma), endpoint)) return error;
     url.endpoints.push_back(std::move(endpoint));
@@ -202,8 +201,7 @@ constexpr std::string_view kTlsParameters =
 
 constexpr const char* kParameterConflict = "contradicts another part of the URL";
 
-std::optional<std::string> apply_tls_parameter(std::string_view name, std::string_view value,
-                                               Url& url) {
+ParseError apply_tls_parameter(std::string_view name, std::string_view value, Url& url) {
   // For a client, Python's CERT_OPTIONAL has the same meaning as CERT_REQUIRED.
   const bool enabled =
       in_comma_list(value, "true,1,yes,on,full,required,cert_required,optional,cert_optional");
@@ -227,8 +225,7 @@ std::optional<std::string> apply_tls_parameter(std::string_view name, std::strin
 /// Applies a credential or TLS parameter to `url`, and ignores one that only tunes a client
 /// library. `name` is in lower case and `value` is decoded. On failure, returns the end of a
 /// sentence about the parameter, which contains neither of them.
-std::optional<std::string> apply_query_parameter(std::string_view name, const std::string& value,
-                                                 Url& url) {
+ParseError apply_query_parameter(std::string_view name, const std::string& value, Url& url) {
   if (in_comma_list(name, kTuningParameters)) return std::nullopt;
   if (in_comma_list(name, kTlsParameters))
     return apply_tls_parameter(name, ascii_lower(value), url);
