@@ -295,12 +295,12 @@ BatchClient::BatchClient(const redis::ServerConfig& servers, const core::Timing&
       timing_(timing),
       lookups_(loop_, servers.password, signals),
       lookup_cache_(loop_, lookups_, timing.connect_timeout),
-      tls_(tls) {}
+      io_{.loop = loop_, .lookups = lookup_cache_, .tls = tls} {}
 
 void BatchClient::run(Scope scope, const AddHandler& add_handler) {
   std::list<ServerQueries> all;
   for (std::size_t i = 0; i < servers_.urls.size(); ++i) {
-    all.emplace_back(io(), servers_, timing_, i, scope, add_handler).start();
+    all.emplace_back(io_, servers_, timing_, i, scope, add_handler).start();
   }
   const TimePoint started = os::EventLoop::now();
   while (!std::ranges::all_of(all, &ServerQueries::finished)) {
@@ -318,7 +318,7 @@ void BatchClient::run(Scope scope, const AddHandler& add_handler) {
 
 void BatchClient::run(std::size_t index, const std::vector<Endpoint>& nodes,
                       const AddHandler& add_handler) {
-  ServerQueries server(io(), servers_, timing_, index, Scope::masters, add_handler);
+  ServerQueries server(io_, servers_, timing_, index, Scope::masters, add_handler);
   server.query(nodes);
   while (!server.finished()) loop_.wait_until(TimePoint::never());
 }

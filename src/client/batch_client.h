@@ -119,14 +119,13 @@ class BatchClient {
   void run(Scope scope, const AddHandler& add_handler);
   void run(std::size_t index, const std::vector<redis::Endpoint>& nodes,
            const AddHandler& add_handler);
-  redis::IoContext io() { return {.loop = loop_, .lookups = lookup_cache_, .tls = tls_}; }
 
   const redis::ServerConfig& servers_;
   const core::Timing timing_;
   os::EventLoop loop_;
   redis::ForkedLookups lookups_;
   redis::LookupCache lookup_cache_;
-  redis::Tls* const tls_;
+  const redis::IoContext io_;
 };
 
 }  // namespace redlock::client

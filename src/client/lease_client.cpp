@@ -29,8 +29,7 @@ constexpr const char* kRoleDenied =
     "allow it in the ACL (+role)";
 constexpr const char* kSlotsDenied =
     "CLUSTER SLOTS is denied: there is no fallback if the nodes in the URL fail; allow it in the "
-    "ACL "
-    "(+cluster|slots)";
+    "ACL (+cluster|slots)";
 
 /// Parses TURNS[:SLOT], which a release publishes to a waiter. TURNS is one digit.
 LeaseClient::Notification parse_notification(const std::string& message) {
@@ -40,10 +39,6 @@ LeaseClient::Notification parse_notification(const std::string& message) {
   if (turns.ptr != end && *turns.ptr == ':') std::from_chars(turns.ptr + 1, end, notification.slot);
   notification.turns = std::min(notification.turns, 9U);
   return notification;
-}
-
-bool is_listed(const Url& url, const redis::Endpoint& endpoint) {
-  return std::find(url.endpoints.begin(), url.endpoints.end(), endpoint) != url.endpoints.end();
 }
 
 /// The delay between discovery attempts. It is short, because the connect timeout is only seconds.
@@ -99,8 +94,7 @@ void LeaseClient::send(const core::Request& request) {
   // Ask the Sentinels during each renewal, because a replaced master may still accept writes.
   const bool renews = request.kind == core::RequestKind::renew;
   if (url_.kind == Url::Kind::sentinel && state_ == State::ready && renews) {
-    const TimePoint now = os::EventLoop::now();
-    confirm_until_ = now + lease_.replica_timeout / 2;
+    confirm_until_ = os::EventLoop::now() + lease_.replica_timeout / 2;
     if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
   // Abandon a pending WAIT, and send the release over a new connection. Behind the WAIT, the server
@@ -127,35 +121,29 @@ void LeaseClient::send(const core::Request& request) {
 /// Queues the script for `request` on the ready session, with the commands that must accompany it.
 void LeaseClient::send_script(const Request& request) {
   if (std::exchange(subscribed_, false)) {
-    session_->command({"UNSUBSCRIBE", store::waiter_channel(lease_)});
-    expect(CommandKind::ignored, {});
+    enqueue(CommandKind::ignored, {"UNSUBSCRIBE", store::waiter_channel(lease_)});
     send_for_occurrence_channel("UNSUBSCRIBE");
   }
   const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
   if (url_.kind == Url::Kind::cluster && long_lived && !std::exchange(knows_hash_slots_, true)) {
     // Learn fallback nodes in case this one and the seeds fail. Short runs skip the request.
-    session_->command({"CLUSTER", "SLOTS"});
-    expect(CommandKind::cluster_slots, {});
+    enqueue(CommandKind::cluster_slots, {"CLUSTER", "SLOTS"});
   }
   if (lease_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
-    session_->command({"INFO", "memory"});
-    expect(CommandKind::memory, {});
+    enqueue(CommandKind::memory, {"INFO", "memory"});
   }
   if (follows_ask_) {
-    session_->command({"ASKING"});
-    expect(CommandKind::ignored, {});
+    enqueue(CommandKind::ignored, {"ASKING"});
   }
   Request sent = request;
   sent.history = std::max(request.history, history_);
   sent.pause = std::max(request.pause, pause_check_);
   sent.archives = request.archives && archives_;
-  session_->command(store::script_command(lease_, sent));
-  expect(CommandKind::script, sent);
+  enqueue(CommandKind::script, store::script_command(lease_, sent), sent);
   if (request.kind != core::RequestKind::queue) return;
   // Subscribe in the same write as the script, to shorten the time in which a notification is lost.
-  session_->command({"SUBSCRIBE", store::waiter_channel(lease_)});
-  expect(CommandKind::subscribe, request);
+  enqueue(CommandKind::subscribe, {"SUBSCRIBE", store::waiter_channel(lease_)}, request);
   send_for_occurrence_channel("SUBSCRIBE");
   subscribed_ = true;
 }
@@ -164,13 +152,13 @@ void LeaseClient::send_script(const Request& request) {
 /// would have two replies on success but only one on error, so the replies could not be counted.
 void LeaseClient::send_for_occurrence_channel(const char* command) {
   if (lease_.occurrence.empty()) return;
-  session_->command({command, store::occurrence_channel(lease_)});
-  expect(CommandKind::ignored, {});
+  enqueue(CommandKind::ignored, {command, store::occurrence_channel(lease_)});
 }
 
-void LeaseClient::expect(CommandKind command, const Request& request) {
-  pending_replies_.push_back(
-      {.command = command, .request = request, .since = os::EventLoop::now()});
+/// Queues `command` on the ready session, and records how its reply is to be handled.
+void LeaseClient::enqueue(CommandKind kind, const redis::Command& command, const Request& request) {
+  session_->command(command);
+  pending_replies_.push_back({.command = kind, .request = request, .since = os::EventLoop::now()});
 }
 
 bool LeaseClient::PendingReply::completes_request() const {
@@ -192,11 +180,11 @@ bool LeaseClient::PendingReply::completes_request() const {
 }
 
 void LeaseClient::on_events(const redis::Session::Events& events) {
-  if (events.role_denied && sinks_.notice) sinks_.notice(kRoleDenied);
+  if (events.role_denied) sinks_.notice(kRoleDenied);
   if (events.ready) on_ready();
   for (const Reply& reply : events.replies) on_reply(reply);
   for (const std::string& message : events.messages) {
-    if (sinks_.notification) sinks_.notification(parse_notification(message));
+    sinks_.notification(parse_notification(message));
   }
   if (drop_reason_) {
     fail_all(redis::transient(*drop_reason_));
@@ -205,17 +193,14 @@ void LeaseClient::on_events(const redis::Session::Events& events) {
   } else if (events.end) {
     Failure failure = *events.end;
     const redis::Endpoint& endpoint = session_->endpoint();
-    if (!is_listed(url_, endpoint)) failure.reason = endpoint.display() + ": " + failure.reason;
+    const bool is_in_url = std::ranges::count(url_.endpoints, endpoint) > 0;
+    if (!is_in_url) failure.reason = endpoint.display() + ": " + failure.reason;
     fail_all(failure);
   } else if (state_ == State::ready && pending_replies_.empty() && (redirect_ || follows_ask_)) {
     follow_redirect();
   } else if (state_ == State::ready) {
     set_alarm();
   }
-}
-
-void LeaseClient::warn_if_denied(const Reply& reply, const char* what) const {
-  if (reply.kind == Reply::Kind::error && sinks_.notice) sinks_.notice(what);
 }
 
 void LeaseClient::on_reply(const Reply& reply) {
@@ -245,7 +230,7 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     }
     case CommandKind::role: {
-      warn_if_denied(reply, kRoleDenied);
+      if (reply.kind == Reply::Kind::error) sinks_.notice(kRoleDenied);
       const bool about_eval = pending_reply.provisional.follow_up == FollowUp::explain_no_eval;
       complete(pending_reply.request,
                about_eval ? store::explain_no_eval(pending_reply.provisional, reply)
@@ -253,14 +238,14 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     }
     case CommandKind::cluster_slots:
-      warn_if_denied(reply, kSlotsDenied);
+      if (reply.kind == Reply::Kind::error) sinks_.notice(kSlotsDenied);
       router_.set_nodes(redis::parse_hash_slots(reply, session_->endpoint()));
       [[fallthrough]];
     case CommandKind::cluster_nodes:
       if (redirect_) redis::resolve_address(*redirect_, reply, session_->endpoint());
       return;
     case CommandKind::memory:
-      if (!redis::ServerInfo(reply).may_evict() || !sinks_.notice) return;
+      if (!redis::ServerInfo(reply).may_evict()) return;
       return sinks_.notice(name_ +
                            ": the server may evict locks when its memory is full; use another "
                            "server, or see redlock-run --check");
@@ -314,7 +299,7 @@ void LeaseClient::disconnect() {
   subscribed_ = false;
   drop_reason_.reset();
   failure_ = {};
-  if (was_ready && sinks_.link) sinks_.link(Link::down);
+  if (was_ready) sinks_.link(Link::down);
 }
 
 /// Completes all pending requests with `failure`. The next send() reconnects.
@@ -367,7 +352,6 @@ void LeaseClient::discover() {
   if (deadline_.is_never()) deadline_ = os::EventLoop::now() + timeouts_.connect;
   follows_ask_ = false;
   state_ = State::discovering;
-  candidates_.clear();
   if (url_.kind == Url::Kind::sentinel)
     return sentinels_.start(timeouts_.connect, required_sentinels());
   candidates_ = router_.in_order();
@@ -427,22 +411,17 @@ void LeaseClient::on_found(const Sentinels::Found& found) {
   open_next();
 }
 
-redis::SessionOptions LeaseClient::make_options() const {
+void LeaseClient::open_next() {
   redis::SessionOptions options = redis::session_options(url_);
-  options.refreshes_password = password_used_;
+  options.refreshes_password = std::exchange(password_used_, true);
   options.master = url_.kind == Url::Kind::sentinel;
   options.cluster = url_.kind == Url::Kind::cluster;
   options.checks_wait = lease_.wait_replicas > 0;
-  return options;
-}
-
-void LeaseClient::open_next() {
   const redis::Endpoint to = candidates_.front();
   candidates_.pop_front();
   opened_at_ = os::EventLoop::now();
   session_ = std::make_unique<redis::Session>(
-      io_, to, make_options(), [this](const redis::Session::Events& events) { on_events(events); });
-  password_used_ = true;
+      io_, to, options, [this](const redis::Session::Events& events) { on_events(events); });
   state_ = State::connecting;
   // The remaining candidates get equal shares of the remaining time.
   const auto shares = static_cast<std::int64_t>(candidates_.size()) + 1;
@@ -498,7 +477,7 @@ void LeaseClient::become_ready() {
   failure_ = {};
   knows_hash_slots_ = false;
   if (lease_.multiple_servers) peer_ = redis::peer_of(session_->fd());
-  if (sinks_.link) sinks_.link(Link::up);
+  sinks_.link(Link::up);
   for (const Request& request : std::exchange(redirected_, {})) send_script(request);
   if (!follows_ask_) {
     for (const Request& request : std::exchange(waiting_, {})) send_script(request);
@@ -616,12 +595,9 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
   }
   if (parsed.follow_up == FollowUp::confirm_absence ||
       parsed.follow_up == FollowUp::explain_no_eval) {
-    if (parsed.follow_up == FollowUp::explain_no_eval && sinks_.link) {
-      sinks_.link(Link::suspect);
-    }
-    session_->command({"ROLE"});
+    if (parsed.follow_up == FollowUp::explain_no_eval) sinks_.link(Link::suspect);
+    enqueue(CommandKind::role, {"ROLE"}, request);
     session_->flush();
-    expect(CommandKind::role, request);
     pending_replies_.back().provisional = std::move(parsed);
     return;
   }
@@ -659,9 +635,9 @@ bool LeaseClient::is_redirected(Request request, const Reply& reply) {
   }
   if (redirect_->unresolved_slot) {
     // Ask for the target's address. follow_redirect() is not called until the reply has arrived.
-    session_->command(redis::address_request(*redirect_));
+    const auto kind = redirect_->is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots;
+    enqueue(kind, redis::address_request(*redirect_));
     session_->flush();
-    expect(redirect_->is_ask ? CommandKind::cluster_nodes : CommandKind::cluster_slots, {});
   }
   if (request.kind == core::RequestKind::queue) pending_replies_.front().redirected = true;
   return true;

@@ -48,13 +48,13 @@ class LeaseClient {
     std::uint32_t slot = 0;
   };
 
-  /// All sinks are called from send() or the event loop, and must not call back into the client.
+  /// All must be set. They are called from send() or the event loop, and must not call the client.
   struct Sinks {
     std::function<void(core::RequestId, core::Outcome)> outcome;
-    std::function<void(Link)> link = {};
-    std::function<void(const Notification&)> notification = {};
+    std::function<void(Link)> link;
+    std::function<void(const Notification&)> notification;
     /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
-    std::function<void(const std::string& text)> notice = {};
+    std::function<void(const std::string& text)> notice;
   };
 
   /// `lease` must outlive the client. The destructor flushes a ready connection without blocking,
@@ -62,8 +62,6 @@ class LeaseClient {
   LeaseClient(redis::Url url, redis::SentinelCredentials sentinel_credentials,
               LeaseTimeouts timeouts, const redis::IoContext& io,
               const store::LeaseParameters& lease, Sinks sinks);
-  LeaseClient(const LeaseClient&) = delete;
-  LeaseClient& operator=(const LeaseClient&) = delete;
 
   /// Queues a request. Requests on one connection execute in order; if it fails, all pending
   /// requests complete as `unknown`.
@@ -121,7 +119,6 @@ class LeaseClient {
   void confirm_master(const redis::Sentinels::Found& found);
   void on_found(const redis::Sentinels::Found& found);
   void on_connect_failed(redis::Failure failure);
-  redis::SessionOptions make_options() const;
   void on_ready();
   void become_ready();
 
@@ -130,9 +127,8 @@ class LeaseClient {
   void send_for_occurrence_channel(const char* command);
   store::ParsedReply parse_script_reply(const store::Request& request,
                                         const redis::Reply& reply) const;
-  void expect(CommandKind command, const store::Request& request);
+  void enqueue(CommandKind kind, const redis::Command& command, const store::Request& request = {});
   void on_events(const redis::Session::Events& events);
-  void warn_if_denied(const redis::Reply& reply, const char* what) const;
   void on_reply(const redis::Reply& reply);
   bool simplify(store::Request& request, const redis::Reply& reply);
   void on_script_reply(const store::Request& request, const redis::Reply& reply);

@@ -132,7 +132,8 @@ class NodeDriver {
             [this](const client::LeaseClient::Notification& notification) {
               calls.push_back(
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
-            }};
+            },
+        .notice = [](const std::string&) {}};
     node_ = std::make_unique<client::LeaseClient>(
         parsed.value(), options.sentinel, options.limits,
         redis::IoContext{.loop = loop_, .lookups = lookup_cache_}, identity_, sinks);
