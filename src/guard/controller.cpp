@@ -94,7 +94,6 @@ std::vector<pid_t> Controller::children() const {
 }
 
 std::vector<core::RunInput> Controller::read() {
-  std::vector<core::RunInput> inputs;
   // Check for the guard's death with waitpid(): there is no EOF while COMMAND hangs in exec.
   const bool died = !reaped_ && ::waitpid(pid_, nullptr, WNOHANG) == pid_;
   reaped_ = reaped_ || died;
@@ -107,20 +106,17 @@ std::vector<core::RunInput> Controller::read() {
     // and its last messages can still be read.
     if (received < 0 && errno == ECONNRESET) continue;
     if (received != sizeof message) {
+      // The guard has died. Reap it now, so that it is not counted as a leftover process.
       link_.reset();
-      handle_death(inputs);
+      reap();
+      finished_ = true;
+      events_.emplace_back(core::GuardDied{});
       break;
     }
-    handle_message(message, inputs);
+    handle_message(message);
   }
   if (finished_) link_.reset();
-  return inputs;
-}
-
-void Controller::handle_death(std::vector<core::RunInput>& inputs) {
-  // Reap it now, so that it is not counted as a leftover process.
-  reap();
-  if (!std::exchange(finished_, true)) inputs.emplace_back(core::GuardDied{});
+  return std::exchange(events_, {});
 }
 
 void Controller::reap() {
@@ -132,44 +128,44 @@ void Controller::reap_group_leader() {
   if (group_leader_ > 0) ::waitpid(std::exchange(group_leader_, 0), nullptr, 0);
 }
 
-void Controller::handle_message(const Event& message, std::vector<core::RunInput>& inputs) {
+void Controller::handle_message(const Event& message) {
   // Reap the leader: by the first message, COMMAND has joined its process group or never will.
   reap_group_leader();
   switch (message.type) {
     case Event::Type::started:
       command_ = message.pids.front();
       resend_missed_signals();
-      inputs.emplace_back(core::Started{});
+      events_.emplace_back(core::Started{});
       break;
     case Event::Type::exec_failed:
       finished_ = true;
-      inputs.emplace_back(core::ExecFailed{message.number});
+      events_.emplace_back(core::ExecFailed{message.number});
       break;
     case Event::Type::declined:
       finished_ = true;
-      inputs.emplace_back(core::StartDeclined{});
+      events_.emplace_back(core::StartDeclined{});
       break;
     case Event::Type::cgroup_refused:
     case Event::Type::start_failed:
       cgroup_refused_ = message.type == Event::Type::cgroup_refused;
       finished_ = true;
-      inputs.emplace_back(core::StartFailed{message.number});
+      events_.emplace_back(core::StartFailed{message.number});
       break;
     case Event::Type::stop_changed: {
       // Clear the flag before reading stopped_by, so that the guard reports any later change.
       page_->stop_change_pending.store(false);
       const int signal = page_->stopped_by.load();
       if (signal != 0) {
-        inputs.emplace_back(core::CommandStopped{signal});
+        events_.emplace_back(core::CommandStopped{signal});
       } else {
-        inputs.emplace_back(core::CommandContinued{});
+        events_.emplace_back(core::CommandContinued{});
       }
       break;
     }
     case Event::Type::exited:
     case Event::Type::killed:
     case Event::Type::dumped_core:
-      inputs.emplace_back(
+      events_.emplace_back(
           core::CommandEnded{{.signalled = message.type != Event::Type::exited,
                               .value = message.number,
                               .dumped_core = message.type == Event::Type::dumped_core}});
@@ -184,14 +180,14 @@ void Controller::handle_message(const Event& message, std::vector<core::RunInput
     case Event::Type::unkillable:
       survivors_ = used_entries(message.pids);
       finished_ = true;
-      inputs.emplace_back(core::Unkillable{});
+      events_.emplace_back(core::Unkillable{});
       break;
     case Event::Type::stop_deadline:
-      inputs.emplace_back(core::StopDeadlineReached{});
+      events_.emplace_back(core::StopDeadlineReached{});
       break;
     case Event::Type::finished:
       finished_ = true;
-      inputs.emplace_back(core::ProcessesEnded{});
+      events_.emplace_back(core::ProcessesEnded{});
       break;
   }
 }
@@ -271,14 +267,17 @@ bool Controller::alive() const {
 }
 
 void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_children) {
+  const auto listener = [this](const Event& event) {
+    if (event.type == Event::Type::unkillable || event.type == Event::Type::finished)
+      handle_message(event);
+  };
   // Find the tree through the runner's children, whose pids cannot be reused. COMMAND's pid and
   // process group can, because the guard may have reaped it.
-  EnforcerListener& listener = *this;
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
                                          SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
                                          listener, spec_.cgroup);
   // There is no grace period, because COMMAND must not run without a guard.
-  enforcer_->stop(now, {.kill = now, .signal = false});
+  enforcer_->feed(now, core::StopTree{.kill = now, .signal = false});
 }
 
 /// Resumes COMMAND if a ^Z stopped it between vfork and exec, which blocks the guard.
@@ -307,11 +306,6 @@ TimePoint Controller::wakeup() const {
   const bool killing = enforcer_ && !enforcer_->finished();
   const TimePoint exec_check = command_ != 0 || finished_ ? TimePoint::never() : check_exec_at_;
   return std::min(exec_check, killing ? enforcer_->wakeup({}) : TimePoint::never());
-}
-
-void Controller::on_unkillable(const Pids& pids) {
-  survivors_ = used_entries(pids.list);
-  events_.emplace_back(core::Unkillable{});
 }
 
 }  // namespace redlock::guard

@@ -16,11 +16,13 @@
 
 namespace redlock::guard {
 
-class Controller : private EnforcerListener {
+class Controller {
  public:
   /// `spec` must outlive this object.
   explicit Controller(const Spec& spec) : spec_(spec) {}
-  ~Controller() override;
+  Controller(const Controller&) = delete;
+  Controller& operator=(const Controller&) = delete;
+  ~Controller();
 
   /// Forks the guard, which starts COMMAND unless `latest_start` has passed by then. Call it once,
   /// before any other function. Returns 0, or an errno; the object can then only be destroyed.
@@ -76,15 +78,11 @@ class Controller : private EnforcerListener {
   void count_tree(TimePoint now);
 
   void send(const Request& message);
-  void handle_message(const Event& message, std::vector<core::RunInput>& inputs);
+  void handle_message(const Event& message);
   void resend_missed_signals();
   void check_exec(TimePoint now);
-  void handle_death(std::vector<core::RunInput>& inputs);
   void reap();
   void reap_group_leader();
-
-  void on_unkillable(const Pids& pids) override;
-  void on_finished() override { events_.emplace_back(core::ProcessesEnded{}); }
 
   SharedPage* page_ = nullptr;
   UniqueFd link_;
@@ -113,6 +111,7 @@ class Controller : private EnforcerListener {
   bool continued_at_start_ = false;
   /// Kills the tree after the guard's death; set by take_over().
   std::unique_ptr<Enforcer> enforcer_;
+  /// What the next read() or tick() returns.
   std::vector<core::RunInput> events_;
 };
 

@@ -5,6 +5,8 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <cstddef>
+#include <span>
 #include <utility>
 
 #include "os/child_process.h"
@@ -35,37 +37,25 @@ void try_raise_priority() {
 }  // namespace
 
 Enforcer::Enforcer(const os::TreeSpec& tree, int stop_signal, core::StopSequence sequence,
-                   EnforcerListener& listener, os::Cgroup* cgroup, Duration kill_margin)
+                   Listener listener, os::Cgroup* cgroup, Duration kill_margin)
     : tree_(tree),
       stop_signal_(stop_signal),
       sequence_(std::move(sequence)),
-      listener_(listener),
+      listener_(std::move(listener)),
       cgroup_(cgroup),
       kill_margin_(kill_margin) {}
 
 void Enforcer::tick(TimePoint now, const core::Deadlines& deadlines) {
-  perform(sequence_.step(now, core::GuardTick{deadlines}), now);
+  feed(now, core::GuardTick{deadlines});
   if (recount_at_ <= now) count(now);
 }
 
 void Enforcer::on_children(TimePoint now) {
   // Only the latest state change is visible; a later one raises another SIGCHLD.
   if (const std::optional<int> signal = tree_.main_stop_changed()) {
-    *signal != 0 ? listener_.on_stopped(*signal) : listener_.on_continued();
+    listener_({.type = Event::Type::stop_changed, .number = *signal});
   }
   count(now);
-}
-
-void Enforcer::stop(TimePoint now, const core::StopTree& request) {
-  perform(sequence_.step(now, request), now);
-}
-
-void Enforcer::on_runner_died(TimePoint now) {
-  perform(sequence_.step(now, core::RunnerGone{}), now);
-}
-
-void Enforcer::end_leftovers(TimePoint now) {
-  perform(sequence_.step(now, core::EndLeftovers{}), now);
 }
 
 void Enforcer::forward(const core::Forward& request) {
@@ -82,11 +72,11 @@ void Enforcer::forward(const core::Forward& request) {
   }
 }
 
-void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
-  for (const core::StopEffect effect : effects) {
+void Enforcer::feed(TimePoint now, const core::StopInput& input) {
+  for (const core::StopEffect effect : sequence_.step(now, input)) {
     switch (effect) {
       case core::StopEffect::report_leftovers:
-        listener_.on_leftovers(list_alive(true));
+        listener_({.type = Event::Type::leftovers, .pids = list_alive(true)});
         break;
       case core::StopEffect::kill_session:
         tree_.signal_session(SIGKILL);
@@ -109,29 +99,32 @@ void Enforcer::perform(const core::StopEffects& effects, TimePoint now) {
         count(os::boot_now());
         break;
       case core::StopEffect::report_stop_deadline:
-        listener_.on_stop_deadline();
+        listener_({.type = Event::Type::stop_deadline});
         break;
       case core::StopEffect::report_unkillable:
-        listener_.on_unkillable(list_alive(sequence_.ends_session_only()));
+        listener_(
+            {.type = Event::Type::unkillable, .pids = list_alive(sequence_.ends_session_only())});
         break;
       case core::StopEffect::finish:
         if (only_daemons_left_) report_daemons();
-        listener_.on_finished();
+        listener_({.type = Event::Type::finished});
         break;
     }
   }
 }
 
 void Enforcer::report_exit() {
-  if (tree_.main_exit() && !std::exchange(exit_reported_, true))
-    listener_.on_ended(*tree_.main_exit());
+  if (!tree_.main_exit() || std::exchange(exit_reported_, true)) return;
+  const os::ChildExit& end = *tree_.main_exit();
+  const Event::Type killed = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
+  listener_({.type = end.signalled ? killed : Event::Type::exited, .number = end.value});
 }
 
 void Enforcer::report_daemons() {
-  EnforcerListener::Pids pids = list_alive(false);
+  Event::Pids pids = list_alive(false);
   // List again if none was found: a daemon is missed while it is reparented after its second fork.
-  if (pids.count == 0) pids = list_alive(false);
-  if (pids.count > 0) listener_.on_daemons(pids);
+  if (pids.front() == 0) pids = list_alive(false);
+  if (pids.front() != 0) listener_({.type = Event::Type::daemons, .pids = pids});
 }
 
 void Enforcer::count(TimePoint now) {
@@ -149,23 +142,19 @@ void Enforcer::count(TimePoint now) {
     recount_interval_ = std::clamp(recount_interval_ * 2, kMinRecountInterval, kMaxRecountInterval);
     recount_at_ = now + recount_interval_;
   }
-  perform(sequence_.step(now, core::TreeStatus{.main_ended = tree_status.main_ended,
-                                               .session_empty = tree_status.session_empty,
-                                               .tree_empty = tree_status.tree_empty}),
-          now);
+  feed(now, core::TreeStatus{.main_ended = tree_status.main_ended,
+                             .session_empty = tree_status.session_empty,
+                             .tree_empty = tree_status.tree_empty});
 }
 
-EnforcerListener::Pids Enforcer::list_alive(bool session_only) {
-  EnforcerListener::Pids pids;
-  pids.count = tree_.list_alive(pids.list.data(), pids.list.size(), session_only);
+Event::Pids Enforcer::list_alive(bool session_only) {
+  Event::Pids pids{};
+  std::size_t used = tree_.list_alive(pids.data(), pids.size(), session_only);
   if (cgroup_ == nullptr || session_only) return pids;
-  EnforcerListener::Pids members;
-  members.count = cgroup_->members(members.list.data(), members.list.size());
-  for (std::size_t i = 0; i < members.count && pids.count < pids.list.size(); ++i) {
-    const auto end = pids.list.begin() + static_cast<std::ptrdiff_t>(pids.count);
-    if (std::find(pids.list.begin(), end, members.list[i]) == end) {
-      pids.list[pids.count++] = members.list[i];
-    }
+  Event::Pids members{};
+  const std::size_t found = cgroup_->members(members.data(), members.size());
+  for (const pid_t member : std::span(members).first(found)) {
+    if (used < pids.size() && std::ranges::count(pids, member) == 0) pids[used++] = member;
   }
   return pids;
 }

@@ -42,7 +42,7 @@ void set_process_title(std::span<char> arguments) {
   std::copy_n(kProcessName, std::min(sizeof kProcessName, arguments.size()) - 1, arguments.begin());
 }
 
-class Process : private EnforcerListener {
+class Process {
  public:
   Process(const Spec& spec, Link link, SharedPage& page)
       : spec_(spec),
@@ -64,21 +64,9 @@ class Process : private EnforcerListener {
   core::Deadlines deadlines() const;
   core::Deadlines timer_deadlines() const;
   void send(Event message);
-  void send(Event::Type type, const Pids& pids);
-  void report_stop_change(int signal);
+  void report(const Event& event);
+  void report_stop_change(const Event& event);
   void wake_runner();
-
-  void on_ended(const os::ChildExit& end) override;
-  void on_leftovers(const Pids& pids) override { send(Event::Type::leftovers, pids); }
-  void on_daemons(const Pids& pids) override { send(Event::Type::daemons, pids); }
-  void on_stopped(int signal) override { report_stop_change(signal); }
-  void on_continued() override;
-  void on_stop_deadline() override {
-    page_.stop_deadline_passed.store(true);
-    send({.type = Event::Type::stop_deadline});
-  }
-  void on_unkillable(const Pids& pids) override { send(Event::Type::unkillable, pids); }
-  void on_finished() override { send({.type = Event::Type::finished}); }
 
   const Spec& spec_;
   UniqueFd link_;
@@ -109,7 +97,7 @@ void Process::run(const ExecArguments& command) {
                             .guard_name = kProcessName};
     const core::StopSequence sequence(spec_.kill_after, spec_.kill_margin + core::kKillTimeout,
                                       spec_.leftover);
-    EnforcerListener& listener = *this;
+    const auto listener = [this](const Event& event) { report(event); };
     auto* const enforcer = new (memory.data())
         Enforcer(tree, spec_.stop_signal, sequence, listener, spec_.cgroup, spec_.kill_margin);
     detach();
@@ -184,13 +172,11 @@ pid_t Process::start_command(const ExecArguments& command) {
 /// receives no terminal or process group signals and keeps no pipe open.
 void Process::detach() {
   ::setsid();
-  std::size_t count = 5;
+  // Without a cgroup the last entries are 0, which close_all_except() keeps open anyway.
   std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
       link_.get(), stop_timer_.get(), sigchld_fd_.get(), timer_.get(), os::private_procfs_fd()};
-  if (spec_.cgroup != nullptr) {
-    for (const int fd : spec_.cgroup->descriptors()) kept[count++] = fd;
-  }
-  os::close_all_except(std::span(kept).first(count));
+  if (spec_.cgroup != nullptr) std::ranges::copy_backward(spec_.cgroup->descriptors(), kept.end());
+  os::close_all_except(kept);
   os::detach_stdio(true);
   os::detach_cwd();
 }
@@ -203,12 +189,11 @@ void Process::deferred_setup() {
 }
 
 void Process::serve(Enforcer& enforcer) {
-  bool runner_alive = true;
   while (!enforcer.finished()) {
     arm(std::min({enforcer.wakeup(timer_deadlines()), wake_runner_at_, setup_at_}));
     pollfd polled[] = {{timer_.get(), POLLIN, 0},
                        {sigchld_fd_.get(), POLLIN, 0},
-                       {runner_alive ? link_.get() : -1, POLLIN, 0},
+                       {link_.get(), POLLIN, 0},
                        {stop_timer_fired_ ? -1 : stop_timer_.get(), POLLIN, 0}};
     if (::poll(polled, 4, -1) < 0) continue;
     const TimePoint now = os::boot_now();
@@ -223,10 +208,7 @@ void Process::serve(Enforcer& enforcer) {
       signalfd_siginfo info;
       if (::read(sigchld_fd_.get(), &info, sizeof info) > 0) enforcer.on_children(now);
     }
-    if (polled[2].revents != 0) {
-      read_runner(enforcer, now);
-      runner_alive = static_cast<bool>(link_);
-    }
+    if (polled[2].revents != 0) read_runner(enforcer, now);
   }
 }
 
@@ -239,7 +221,7 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
     if (received < 0 && (errno == EAGAIN || errno == EINTR)) return;
     if (received != sizeof message) {
       link_.reset();
-      enforcer.on_runner_died(now);
+      enforcer.feed(now, core::RunnerGone{});
       return;
     }
     switch (message.type) {
@@ -250,11 +232,11 @@ void Process::read_runner(Enforcer& enforcer, TimePoint now) {
         enforcer.gather();
         break;
       case Request::Type::end_leftovers:
-        enforcer.end_leftovers(now);
+        enforcer.feed(now, core::EndLeftovers{});
         break;
       case Request::Type::stop:
-        enforcer.stop(now,
-                      {.kill = TimePoint::from_ns(message.time), .signal = message.number != 0});
+        enforcer.feed(now, core::StopTree{.kill = TimePoint::from_ns(message.time),
+                                          .signal = message.number != 0});
         break;
       case Request::Type::wake:
         enforcer.tick(now, deadlines());
@@ -288,20 +270,19 @@ void Process::send(Event message) {
   }
 }
 
-void Process::send(Event::Type type, const Pids& pids) {
-  send({.type = type, .pids = pids.list});
+/// Passes an event of the Enforcer on to the runner.
+void Process::report(const Event& event) {
+  if (event.type == Event::Type::stop_changed) return report_stop_change(event);
+  if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);
+  send(event);
 }
 
-void Process::report_stop_change(int signal) {
-  page_.stopped_by.store(signal);
-  if (!page_.stop_change_pending.exchange(true)) send({.type = Event::Type::stop_changed});
-}
-
-/// Continues the runner too, which stops together with COMMAND on a terminal. The runner may be
-/// just about to stop, so wake_runner() checks its state again later.
-void Process::on_continued() {
-  report_stop_change(0);
-  if (spec_.own_group) return;
+void Process::report_stop_change(const Event& event) {
+  page_.stopped_by.store(event.number);
+  if (!page_.stop_change_pending.exchange(true)) send(event);
+  if (event.number != 0 || spec_.own_group) return;
+  // Continue the runner too, which stops together with COMMAND on a terminal. The runner may be
+  // just about to stop, so wake_runner() checks its state again later.
   if (link_) ::kill(::getppid(), SIGCONT);
   wake_runner_at_ = os::boot_now() + kRunnerRecheckDelay;
 }
@@ -311,11 +292,6 @@ void Process::wake_runner() {
   const pid_t runner = ::getppid();
   const bool stopped = link_ && os::process_stat(runner).state == 'T';
   if (stopped && page_.stopped_by.load() == 0) ::kill(runner, SIGCONT);
-}
-
-void Process::on_ended(const os::ChildExit& end) {
-  const Event::Type killed = end.dumped_core ? Event::Type::dumped_core : Event::Type::killed;
-  send({.type = end.signalled ? killed : Event::Type::exited, .number = end.value});
 }
 
 }  // namespace

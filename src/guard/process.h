@@ -60,7 +60,7 @@ struct Request {
   std::int64_t time = 0;
 };
 
-/// A message from the guard to the runner.
+/// A message from the guard to the runner. Those from `stop_changed` on originate in the Enforcer.
 struct Event {
   enum class Type {
     started,         ///< pids[0]: COMMAND
@@ -68,7 +68,7 @@ struct Event {
     declined,        ///< latest_start has passed
     cgroup_refused,  ///< number: errno from moving COMMAND to its cgroup
     start_failed,    ///< number: errno
-    stop_changed,    ///< COMMAND was stopped or continued; see SharedPage::stopped_by
+    stop_changed,    ///< number: the stop signal, or 0 if continued; see SharedPage::stopped_by
     exited,          ///< number: COMMAND's exit status
     killed,          ///< number: the signal that terminated COMMAND
     dumped_core,     ///< the same, with a core dump
@@ -78,10 +78,12 @@ struct Event {
     unkillable,      ///< pids: processes that survived SIGKILL
     finished,        ///< the session has ended and the guard is about to exit
   };
+  /// Truncated if there are more; unused entries are 0.
+  using Pids = std::array<pid_t, 8>;
+
   Type type = Type::finished;
   int number = 0;
-  /// Truncated if there are more; unused entries are 0.
-  std::array<pid_t, 8> pids{};
+  Pids pids{};
 };
 static_assert(std::has_unique_object_representations_v<Request> &&
                   std::has_unique_object_representations_v<Event>,

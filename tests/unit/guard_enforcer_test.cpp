@@ -7,6 +7,7 @@
 #include <array>
 #include <atomic>
 #include <cstddef>
+#include <functional>
 #include <initializer_list>
 #include <string>
 #include <vector>
@@ -37,28 +38,24 @@ struct SharedState {
   std::atomic<bool> go{false};
 };
 
-/// Records the callbacks in order.
-class Listener : public EnforcerListener {
- public:
-  void on_ended(const os::ChildExit& end) override {
-    events += end.signalled ? "signal " : "exit ";
-    events += std::to_string(end.value) + ";";
+/// Records the events in order.
+struct Listener {
+  void operator()(const Event& event) {
+    using enum Event::Type;
+    const std::string number = std::to_string(event.number);
+    if (event.type == exited) events += "exit " + number + ";";
+    if (event.type == killed || event.type == dumped_core) events += "signal " + number + ";";
+    if (event.type == leftovers) events += "left;";
+    if (event.type == stop_changed)
+      events += event.number != 0 ? "stopped " + number + ";" : "continued;";
+    if (event.type == stop_deadline) events += "stop_deadline;";
+    if (event.type == unkillable) events += "unkillable;";
+    if (event.type == finished) events += "over;";
+    if (event.type == leftovers || event.type == unkillable) reported = event.pids;
   }
-  void on_leftovers(const Pids& pids) override {
-    events += "left;";
-    reported = pids;
-  }
-  void on_stopped(int signal) override { events += "stopped " + std::to_string(signal) + ";"; }
-  void on_continued() override { events += "continued;"; }
-  void on_stop_deadline() override { events += "stop_deadline;"; }
-  void on_unkillable(const Pids& pids) override {
-    events += "unkillable;";
-    reported = pids;
-  }
-  void on_finished() override { events += "over;"; }
 
   std::string events;
-  Pids reported;
+  Event::Pids reported{};
 };
 
 SharedState* shared_state = nullptr;
@@ -95,8 +92,8 @@ void enforce(const Command& command, const Body& body,
     const pid_t main = fork_and_run(command);
     Listener listener;
     Enforcer enforcer({.main = main}, SIGTERM,
-                      core::StopSequence(kGrace, kUnkillableTimeout, leftover), listener, nullptr,
-                      Duration::seconds(1));
+                      core::StopSequence(kGrace, kUnkillableTimeout, leftover), std::ref(listener),
+                      nullptr, Duration::seconds(1));
     body(enforcer, listener, os::boot_now());
   });
 }
@@ -130,7 +127,7 @@ TEST_CASE("COMMAND's exit is always reported before the end of the job") {
       Listener listener;
       Enforcer enforcer({.main = fork_and_run([] { ::_exit(3); })}, SIGTERM,
                         core::StopSequence(kGrace, kUnkillableTimeout, core::Leftover::wait),
-                        listener);
+                        std::ref(listener));
       while (!enforcer.finished()) enforcer.on_children(os::boot_now());
       EXPECT_IN_CHILD(listener.events == "exit 3;over;");
     }
@@ -148,8 +145,7 @@ TEST_CASE("leftovers in COMMAND's session are reported once and waited for") {
           enforcer.on_children(os::boot_now());
           return listener.events == "exit 0;left;";
         }));
-        EXPECT_IN_CHILD(listener.reported.count == 1);
-        EXPECT_IN_CHILD(listener.reported.list[0] == shared_state->pids[0]);
+        EXPECT_IN_CHILD(listener.reported == Event::Pids{shared_state->pids[0]});
         EXPECT_IN_CHILD(!enforcer.finished());
         ::kill(shared_state->pids[0], SIGKILL);
         EXPECT_IN_CHILD(wait_until([&] {
@@ -177,7 +173,7 @@ TEST_CASE("--leftover kill signals and then kills leftovers, but not daemons") {
           return enforcer.finished();
         }));
         EXPECT_IN_CHILD(listener.events == "exit 0;left;over;");
-        EXPECT_IN_CHILD(listener.reported.count == 1);
+        EXPECT_IN_CHILD(listener.reported == Event::Pids{shared_state->pids[0]});
         EXPECT_IN_CHILD(shared_state->stop_signals[0] == 1);
         EXPECT_IN_CHILD(::kill(shared_state->pids[0], 0) != 0);
         EXPECT_IN_CHILD(::kill(shared_state->pids[1], SIGKILL) == 0);
@@ -251,7 +247,7 @@ TEST_CASE("leftovers are polled with exponential backoff up to 500 ms") {
           pause = std::min(pause * 2, Duration::milliseconds(500));
         }
         EXPECT_IN_CHILD(pause == Duration::milliseconds(500));
-        enforcer.on_runner_died(now);
+        enforcer.feed(now, core::RunnerGone{});
         tick_until_finished(enforcer, {.stop = TimePoint::past(), .kill = TimePoint::past()});
       });
 }
@@ -322,7 +318,7 @@ TEST_CASE("if the runner dies, the job is signalled and then killed after the gr
   enforce([] { count_sigterm(0); },
           [](Enforcer& enforcer, Listener& listener, TimePoint now) {
             await({0});
-            enforcer.on_runner_died(now);
+            enforcer.feed(now, core::RunnerGone{});
             EXPECT_IN_CHILD(wait_until([] { return shared_state->stop_signals[0] == 1; }));
             EXPECT_IN_CHILD(enforcer.wakeup(kNoDeadlines) == now + kGrace);
             enforcer.tick(now + kGrace - Duration::nanoseconds(1), kNoDeadlines);
@@ -351,7 +347,7 @@ TEST_CASE("a stop request signals the whole tree and continues a stopped job") {
           enforcer.on_children(now);
           return listener.events == kStopped;
         }));
-        enforcer.stop(now, {.kill = TimePoint::never()});
+        enforcer.feed(now, core::StopTree{.kill = TimePoint::never()});
         // The handler can only run after a SIGCONT.
         EXPECT_IN_CHILD(wait_until([] { return shared_state->stop_signals[0] == 1; }));
         EXPECT_IN_CHILD(wait_until([&] {
@@ -380,8 +376,7 @@ TEST_CASE("unkillable processes are reported after the kill timeout") {
         enforcer.tick(now + kUnkillableTimeout, expired);
         EXPECT_IN_CHILD(enforcer.finished());
         EXPECT_IN_CHILD(listener.events == "stop_deadline;unkillable;");
-        EXPECT_IN_CHILD(listener.reported.count == 1);
-        EXPECT_IN_CHILD(listener.reported.list[0] == shared_state->pids[0]);
+        EXPECT_IN_CHILD(listener.reported == Event::Pids{shared_state->pids[0]});
         shared_state->go = true;
       });
 }
