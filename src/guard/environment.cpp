@@ -77,26 +77,19 @@ bool names_this_process(const std::string& entry, std::string_view variable) {
 
 /// Whether `entry` is a variable of systemd that COMMAND does not get. A WATCHDOG_PID that names
 /// this process is always one, because it would keep COMMAND from using the watchdog.
-bool is_withheld(const std::string& entry, ManagerVariables manager) {
+bool is_withheld(const std::string& entry, config::Notify notify) {
   if (!starts_with_any(entry, kManagerVariables)) return false;
-  return manager == ManagerVariables::removed || names_this_process(entry, kWatchdogPid);
-}
-
-/// The length of the name in `entry` if it is a lock variable, with any number of _OUTER suffixes.
-std::optional<std::size_t> lock_variable_length(std::string_view entry) {
-  const std::size_t end = std::min(entry.find('='), entry.size());
-  std::string_view name = entry.substr(0, end);
-  while (name.ends_with(kOuterSuffix)) name.remove_suffix(kOuterSuffix.size());
-  if (std::ranges::count(kLockVariables, name) == 0) return std::nullopt;
-  return end;
+  return notify != config::Notify::child || names_this_process(entry, kWatchdogPid);
 }
 
 /// The maximum number of outer runs described in COMMAND's environment.
 constexpr std::size_t kMaxNestingDepth = 4;
 
-std::size_t depth_of(std::string_view name) {
+/// The number of _OUTER suffixes of `name`; nullopt if it is not a lock variable.
+std::optional<std::size_t> lock_variable_depth(std::string_view name) {
   std::size_t depth = 0;
   for (; name.ends_with(kOuterSuffix); ++depth) name.remove_suffix(kOuterSuffix.size());
+  if (std::ranges::count(kLockVariables, name) == 0) return std::nullopt;
   return depth;
 }
 
@@ -123,7 +116,7 @@ ExecArguments::ExecArguments(std::vector<std::string> arguments,
 
 std::vector<std::string> filter_environment(char* const* inherited,
                                             const std::optional<config::LeaseDetails>& joined,
-                                            ManagerVariables manager) {
+                                            config::Notify notify) {
   std::vector<std::string> environment;
   const bool socket_activated =
       has_entry(inherited, std::string(kListenPid) + std::to_string(::getpid()));
@@ -131,14 +124,14 @@ std::vector<std::string> filter_environment(char* const* inherited,
   for (; *inherited != nullptr; ++inherited) {
     std::string entry = *inherited;
     if (starts_with_any(entry, kPasswords)) continue;
-    if (const auto end = lock_variable_length(entry)) {
-      const bool outer = std::string_view(entry).substr(0, *end).ends_with(kOuterSuffix);
-      if (joins_nearest && !outer) continue;
-      // Bounds the environment of a job that invokes itself recursively.
-      if (!joins_nearest && depth_of(entry.substr(0, *end)) == kMaxNestingDepth) continue;
-      if (!joins_nearest) entry.insert(*end, kOuterSuffix);
+    const std::string name = entry.substr(0, entry.find('='));
+    if (const auto depth = lock_variable_depth(name)) {
+      if (joins_nearest && *depth == 0) continue;
+      // Drop the outermost run, so that the environment of a recursive job stays bounded.
+      if (!joins_nearest && *depth == kMaxNestingDepth) continue;
+      if (!joins_nearest) entry.insert(name.size(), kOuterSuffix);
     }
-    if (is_withheld(entry, manager) || (socket_activated && entry.starts_with(kListenPidfd)))
+    if (is_withheld(entry, notify) || (socket_activated && entry.starts_with(kListenPidfd)))
       continue;
     if (entry.starts_with(kServers)) entry = without_url_passwords(entry);
     if (names_this_process(entry, kListenPid)) entry.resize(kListenPid.size() + kPidBufferSize);
@@ -166,11 +159,6 @@ SavedEnvironment hide_passwords(int argc, char** argv, char** environment) {
   SavedEnvironment kept;
   for (; *environment != nullptr; ++environment) {
     const std::string_view entry = *environment;
-    // Every variable that can contain a password has this prefix.
-    if (!entry.starts_with("RED")) {
-      kept.entries.push_back(*environment);
-      continue;
-    }
     const bool shared = entry.starts_with(kSharedPassword);
     if (shared) kept.copies.emplace_back(entry.data(), entry.data() + entry.size() + 1);
     kept.entries.push_back(shared ? kept.copies.back().data() : *environment);

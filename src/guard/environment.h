@@ -13,16 +13,14 @@ namespace redlock::guard {
 /// Appended to the lock variables of an outer run, once per nesting level.
 inline constexpr std::string_view kOuterSuffix = "_OUTER";
 
-/// Whether COMMAND inherits the service manager's variables.
-enum class ManagerVariables { removed, kept };
-
 /// The NAME=VALUE entries of `inherited` (null-terminated) that COMMAND inherits. Removes our
-/// passwords and pads the value of a LISTEN_PID that names this process to 12 bytes. The lock
-/// variables of outer runs get kOuterSuffix appended, unless the nearest describe `joined`, the
-/// lease that this run has joined; those are removed instead.
+/// passwords, and the variables for systemd notifications unless `notify` is `child`. Pads the
+/// value of a LISTEN_PID that names this process to 12 bytes. The lock variables of outer runs get
+/// kOuterSuffix appended, unless the nearest describe `joined`, the lease that this run has joined;
+/// those are removed instead.
 std::vector<std::string> filter_environment(char* const* inherited,
                                             const std::optional<config::LeaseDetails>& joined = {},
-                                            ManagerVariables manager = ManagerVariables::removed);
+                                            config::Notify notify = config::Notify::self);
 
 /// The variables that describe the lock to COMMAND.
 std::vector<std::string> lock_environment(const config::LeaseDetails& facts);

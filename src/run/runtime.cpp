@@ -372,17 +372,14 @@ void Runtime::perform(const core::RunEffect& effect) {
 // --- starting COMMAND, guard events, signals and suspension --------------------------------------
 
 std::vector<std::string> Runtime::command_environment(const core::Spawn& effect) {
-  const auto manager = config_.tree.notify == config::Notify::child
-                           ? guard::ManagerVariables::kept
-                           : guard::ManagerVariables::removed;
   const bool unlocked = effect.attempt == core::Attempt();
   if (unlocked) {
-    auto environment = guard::filter_environment(context_.environment, {}, manager);
+    auto environment = guard::filter_environment(context_.environment, {}, config_.tree.notify);
     guard::add_occurrence(environment, config_.lock.occurrence.id);
     return environment;
   }
   std::optional<config::LeaseDetails> facts = config_.lock.outer_lease;
-  auto environment = guard::filter_environment(context_.environment, facts, manager);
+  auto environment = guard::filter_environment(context_.environment, facts, config_.tree.notify);
   if (!facts) {
     const auto slots = static_cast<std::uint32_t>(config_.lock.slot_keys.size());
     facts = {.name = config_.lock.name,
