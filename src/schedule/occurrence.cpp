@@ -11,7 +11,6 @@ namespace redlock::schedule {
 namespace {
 
 using std::chrono::seconds;
-using UtcTime = std::chrono::sys_seconds;
 
 /// The largest change of the UTC offset, and therefore the largest error of an estimate.
 constexpr seconds kMaxShift = std::chrono::days(1);
@@ -19,13 +18,6 @@ constexpr seconds kMaxShift = std::chrono::days(1);
 constexpr seconds kExactDistance = 2 * kMaxShift;
 /// Only a transition at most this far from the starting time can affect an exact estimate.
 constexpr seconds kTransitionDistance = kExactDistance + kMaxShift;
-
-/// A change of the UTC offset. Equal offsets mean that there is none.
-struct Transition {
-  UtcTime at;
-  seconds before;
-  seconds after;
-};
 
 struct Match {
   UtcTime due;
@@ -42,18 +34,7 @@ UtcTime to_utc(CivilTime time, seconds offset) {
 }
 
 Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
-  const auto offset = [&](UtcTime at) {
-    return seconds(utc_offset(at.time_since_epoch().count()));
-  };
-  UtcTime low = time - kTransitionDistance;
-  UtcTime high = time + kTransitionDistance;
-  const seconds before = offset(low);
-  const seconds after = offset(high);
-  while (before != after && high - low > seconds(1)) {
-    const UtcTime middle = low + (high - low) / 2;
-    (offset(middle) == before ? low : high) = middle;
-  }
-  return {high, before, after};
+  return find_transition(utc_offset, time - kTransitionDistance, time + kTransitionDistance);
 }
 
 /// True if the transition skips `local`, which is then due at the transition. An hourly schedule

@@ -11,7 +11,6 @@
 #include <ctime>
 #include <map>
 #include <memory>
-#include <numeric>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -179,83 +178,51 @@ UtcOffset libc_zone(std::string_view tz) {
   };
 }
 
-struct Zone {
-  enum class Kind { utc, file, posix };
-  Kind kind = Kind::utc;
-  /// The absolute path or the POSIX TZ string.
-  std::string tz = {};
-};
+// These three functions return a zone as a value for TZ: an absolute path or a POSIX TZ string.
 
-Result<Zone> file_zone(const std::string& path) {
-  const Result<std::string> content = read_zone_file(path);
-  if (!content) return content.error();
-  return Zone{Zone::Kind::file, path};
-}
-
-Result<Zone> system_zone() {
-  Result<Zone> zone = file_zone(kSystemZoneFile);
-  if (zone) return zone;
+Result<std::string> system_zone() {
+  const Result<std::string> file = read_zone_file(kSystemZoneFile);
+  if (file) return std::string(kSystemZoneFile);
   // Without tzdata, a system that uses UTC has either no file or a dangling link to UTC.
   const std::string target = read_symlink(kSystemZoneFile);
   if (target.empty() ? ::access(kSystemZoneFile, F_OK) != 0 : target.ends_with("/UTC"))
-    return Zone{};
+    return std::string(kUtcRule);
   return Error{
       fmt::format("cannot read the system time zone ({}: {}); install tzdata or set CRON_TZ",
-                  kSystemZoneFile, zone.error().message)};
+                  kSystemZoneFile, file.error().message)};
 }
 
-Result<Zone> named_zone(std::string_view variable, std::string_view name) {
+Result<std::string> named_zone(std::string_view variable, std::string_view name) {
   if (name.starts_with(':')) name.remove_prefix(1);
-  if (name.empty() || is_utc_name(name)) return Zone{};
+  if (name.empty() || is_utc_name(name)) return std::string(kUtcRule);
   if (name == kSystemZoneFile) return system_zone();
-  const std::string path = zone_path(name);
-  Result<Zone> zone = file_zone(path);
-  if (zone) return zone;
-  if (is_posix_tz(name)) return Zone{Zone::Kind::posix, std::string(name)};
+  std::string path = zone_path(name);
+  const Result<std::string> file = read_zone_file(path);
+  if (file) return path;
+  if (is_posix_tz(name)) return std::string(name);
   return Error{
       fmt::format("unknown time zone '{}' in {} ({}: {}); use a name such as Europe/Berlin, which "
                   "requires tzdata, or a POSIX TZ string",
-                  printable(name), variable, printable(path), zone.error().message)};
+                  printable(name), variable, printable(path), file.error().message)};
 }
 
-Result<Zone> select_zone(const char* cron_tz, const char* tz) {
+Result<std::string> select_zone(const char* cron_tz, const char* tz) {
   if (cron_tz != nullptr && *cron_tz != '\0') return named_zone("CRON_TZ", cron_tz);
   return tz != nullptr ? named_zone("TZ", tz) : system_zone();
 }
 
-/// Caches the offsets of a zone by day. Assumes at most one transition a day.
-class OffsetCache {
- public:
-  explicit OffsetCache(UtcOffset zone) : zone_(std::move(zone)) {}
-
-  std::int64_t offset_at(std::int64_t time) {
-    const std::int64_t start = time - (((time % kDay) + kDay) % kDay);
-    auto found = days_.find(start);
-    if (found == days_.end()) found = days_.emplace(start, read_day(start)).first;
-    return time < found->second.transition ? found->second.before : found->second.after;
-  }
-
- private:
-  static constexpr std::int64_t kDay = 86'400;
-  struct Day {
-    std::int64_t before;
-    std::int64_t after;
-    std::int64_t transition;
+/// Caches the offsets of `zone` by day in UTC. Assumes at most one transition a day.
+UtcOffset with_cache(const UtcOffset& zone) {
+  const auto cache = std::make_shared<std::map<UtcTime, Transition>>();
+  return [zone, cache](std::int64_t unix_seconds) {
+    const UtcTime time{std::chrono::seconds(unix_seconds)};
+    const UtcTime day = std::chrono::floor<std::chrono::days>(time);
+    const auto [entry, is_new] = cache->try_emplace(day);
+    Transition& transition = entry->second;
+    if (is_new) transition = find_transition(zone, day, day + std::chrono::days(1));
+    return (time < transition.at ? transition.before : transition.after).count();
   };
-
-  Day read_day(std::int64_t start) const {
-    Day day{zone_(start), zone_(start + kDay), start + kDay};
-    while (day.before != day.after && day.transition - start > 1) {
-      const std::int64_t middle = std::midpoint(start, day.transition);
-      (zone_(middle) == day.before ? start : day.transition) = middle;
-    }
-    return day;
-  }
-
-  UtcOffset zone_;
-  /// By the start of the day in UTC.
-  std::map<std::int64_t, Day> days_;
-};
+}
 
 Result<UtcOffset> load_shared_zone(const std::string& name) {
   if (is_utc_name(name)) return utc_zone();
@@ -265,12 +232,24 @@ Result<UtcOffset> load_shared_zone(const std::string& name) {
   if (!zone)
     return Error{
         fmt::format("unknown time zone '{}'; check the name, or install tzdata", printable(name))};
-  return UtcOffset([cache = std::make_shared<OffsetCache>(zone.value())](std::int64_t time) {
-    return cache->offset_at(time);
-  });
+  return with_cache(zone.value());
 }
 
 }  // namespace
+
+Transition find_transition(const UtcOffset& utc_offset, UtcTime low, UtcTime high) {
+  using std::chrono::seconds;
+  const auto offset = [&](UtcTime at) {
+    return seconds(utc_offset(at.time_since_epoch().count()));
+  };
+  const seconds before = offset(low);
+  const seconds after = offset(high);
+  while (before != after && high - low > seconds(1)) {
+    const UtcTime middle = low + (high - low) / 2;
+    (offset(middle) == before ? low : high) = middle;
+  }
+  return {high, before, after};
+}
 
 Result<UtcOffset> shared_zone(const std::string& name) {
   static std::map<std::string, Result<UtcOffset>> zones;
@@ -305,18 +284,16 @@ std::string name_zone_file(const std::string& path, const std::string& name_file
 }
 
 Result<UtcOffset> time_zone(const char* cron_tz, const char* tz) {
-  const Result<Zone> zone = select_zone(cron_tz, tz);
+  const Result<std::string> zone = select_zone(cron_tz, tz);
   if (!zone) return zone.error();
-  return zone.value().kind == Zone::Kind::utc ? utc_zone() : libc_zone(zone.value().tz);
+  return zone.value() == kUtcRule ? utc_zone() : libc_zone(zone.value());
 }
 
 std::string zone_name(const char* cron_tz, const char* tz) {
-  const Result<Zone> selected = select_zone(cron_tz, tz);
+  const Result<std::string> selected = select_zone(cron_tz, tz);
   if (!selected) return "";
-  const Zone& zone = selected.value();
-  if (zone.kind == Zone::Kind::utc) return "UTC";
-  const std::string name =
-      zone.kind == Zone::Kind::file ? name_zone_file(zone.tz, kSystemZoneNameFile) : zone.tz;
+  std::string name = selected.value();
+  if (name.starts_with('/')) name = name_zone_file(name, kSystemZoneNameFile);
   if (name == kUtcRule) return "UTC";
   return name.size() <= kMaxZoneNameBytes ? name : "";
 }
