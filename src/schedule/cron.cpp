@@ -17,23 +17,17 @@
 namespace redlock::schedule {
 namespace {
 
-/// One item of a comma-separated list.
+/// One item of a comma-separated list: `*`, `?`, `N` or `N-M`, each with or without `/STEP`.
 struct CronElement {
-  /// `*` or `?`, `N` and `N-M`, each with or without `/STEP`.
-  enum class Form { star, value, range };
-
-  Form form;
   /// Both ends are inclusive. Sunday is 7 if it was written so, or if it ends a range such as
   /// `sat-sun`.
   unsigned first;
   unsigned last;
-  bool has_step = false;
   std::uint64_t step = 1;
-
   /// True for `*` and `?`, with any step.
-  bool is_star() const { return form == Form::star; }
+  bool is_star = false;
   /// True for `N/STEP`.
-  bool is_open_range() const { return form == Form::value && has_step; }
+  bool is_open_range = false;
 
   FieldValues values(const FieldSyntax& syntax) const {
     FieldValues result;
@@ -43,13 +37,8 @@ struct CronElement {
   }
 };
 
-/// A field as it was written.
-struct FieldSource {
-  std::string text;
-  std::vector<CronElement> elements;
-};
-
-constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kNicknames = {{
+using Nickname = std::pair<std::string_view, std::string_view>;
+constexpr std::array<Nickname, 7> kNicknames = {{
     {"hourly", "0 * * * *"},
     {"daily", "0 0 * * *"},
     {"midnight", "0 0 * * *"},
@@ -64,7 +53,7 @@ constexpr std::string_view kUseFiveFields =
     "*'";
 
 using Words = std::vector<std::string_view>;
-using Form = CronElement::Form;
+using Elements = std::vector<CronElement>;
 
 /// The white space that cron(8) and Kubernetes share.
 constexpr std::string_view kBlanks = " \t\r\n";
@@ -128,16 +117,17 @@ Result<unsigned> parse_value(std::string_view text, const FieldSyntax& syntax) {
 
 /// Parses `*`, `?`, `VALUE` or `VALUE-VALUE`.
 Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax) {
-  if (text == "*" || text == "?") return CronElement{Form::star, syntax.min, syntax.max};
+  if (text == "*" || text == "?")
+    return CronElement{.first = syntax.min, .last = syntax.max, .is_star = true};
   const std::size_t dash = text.find('-');
   const Result<unsigned> first = parse_value(text.substr(0, dash), syntax);
   if (!first) return first.error();
-  if (dash == std::string_view::npos) return CronElement{Form::value, first.value(), first.value()};
+  if (dash == std::string_view::npos) return CronElement{first.value(), first.value()};
   const Result<unsigned> last = parse_value(text.substr(dash + 1), syntax);
   if (!last) return last.error();
-  if (first.value() <= last.value()) return CronElement{Form::range, first.value(), last.value()};
+  if (first.value() <= last.value()) return CronElement{first.value(), last.value()};
   if (syntax.cyclic && last.value() == syntax.min)
-    return CronElement{Form::range, first.value(), syntax.max_with_alias()};
+    return CronElement{first.value(), syntax.max_with_alias()};
   return Error{fmt::format("the range is reversed; to wrap around, use '{}-{},{}-{}'",
                            first.value(), syntax.max_with_alias(), syntax.min, last.value())};
 }
@@ -145,14 +135,15 @@ Result<CronElement> parse_range(std::string_view text, const FieldSyntax& syntax
 /// Parses `RANGE` or `RANGE/STEP`.
 Result<CronElement> parse_element(std::string_view text, const FieldSyntax& syntax) {
   const bool has_step = contains_any(text, "/");
-  Result<CronElement> range = parse_range(take_field(text, "/"), syntax);
+  const std::string_view range_text = take_field(text, "/");
+  Result<CronElement> range = parse_range(range_text, syntax);
   if (!range || !has_step) return range;
   CronElement element = range.value();
-  element.has_step = true;
+  element.is_open_range = !element.is_star && !contains_any(range_text, "-");
   element.step = parse_number(text).value_or(0);
   if (element.step == 0)
     return Error{fmt::format("invalid step {}; use 1-{}", quote(text), syntax.max_with_alias())};
-  if (element.is_open_range()) element.last = syntax.max;
+  if (element.is_open_range) element.last = syntax.max;
   if (element.first > element.last)
     return Error{fmt::format("a step cannot start at {}; use '{}/{}'", element.first, syntax.min,
                              element.step)};
@@ -160,58 +151,49 @@ Result<CronElement> parse_element(std::string_view text, const FieldSyntax& synt
 }
 
 /// Like Kubernetes, ignores empty elements, but requires one that is not.
-Result<FieldSource> parse_field(std::string_view text, const FieldSyntax& syntax) {
+Result<Elements> parse_field(std::string_view text, const FieldSyntax& syntax) {
   const auto in_field = [&](const Error& error) {
     return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error.message)};
   };
-  FieldSource field{std::string(text), {}};
+  Elements elements;
   for (const std::string_view item : split_words(text, ",")) {
     const Result<CronElement> element = parse_element(item, syntax);
     if (!element) return in_field(element.error());
-    field.elements.push_back(element.value());
+    elements.push_back(element.value());
   }
-  if (field.elements.empty()) return in_field(value_error("", syntax));
-  return field;
+  if (elements.empty()) return in_field(value_error("", syntax));
+  return elements;
 }
 
 /// True if the field has `?` or `N/STEP`, which only Kubernetes defines. Must be false for any text
 /// that 1.0.0 accepts, whose meaning would otherwise change. Also false for spellings that
 /// Kubernetes merely tolerates, such as a trailing comma, which are usually typing errors.
-bool has_kubernetes_syntax(const FieldSource& field) {
-  return contains_any(field.text, "?") ||
-         std::ranges::any_of(field.elements, &CronElement::is_open_range);
+bool has_kubernetes_syntax(std::string_view text, const Elements& elements) {
+  return contains_any(text, "?") || std::ranges::any_of(elements, &CronElement::is_open_range);
 }
 
 /// cron(8) tests only the first character: `*/2` is a wildcard, and `1-31` is not. In a day field,
 /// Kubernetes instead looks for any `*` or `?` that omits no value.
-bool is_wildcard(const FieldSource& field, std::size_t index, bool is_kubernetes) {
+bool is_wildcard(const Elements& elements, std::size_t index, bool is_kubernetes) {
   if (is_kubernetes && (index == kDayField || index == kWeekdayField)) {
-    return std::ranges::any_of(field.elements, [](const CronElement& element) {
-      return element.is_star() && element.step == 1;
-    });
+    return std::ranges::any_of(
+        elements, [](const CronElement& element) { return element.is_star && element.step == 1; });
   }
-  return field.elements.front().is_star() || field.elements.front().is_open_range();
-}
-
-std::optional<std::string_view> find_nickname(std::string_view name) {
-  for (const auto& [nickname, fields] : kNicknames) {
-    if (name == nickname) return fields;
-  }
-  return std::nullopt;
+  return elements.front().is_star || elements.front().is_open_range;
 }
 
 Result<Words> expand_nickname(const Words& words) {
   const std::string name = ascii_lower(words[0].substr(1));
   if (name == "reboot")
     return Error{"@reboot has no scheduled time that hosts share; use --once-for ID instead"};
-  const auto fields = find_nickname(name);
-  if (!fields)
+  const auto* const known = std::ranges::find(kNicknames, name, &Nickname::first);
+  if (known == kNicknames.end())
     return Error{fmt::format(
         "unknown nickname {}; use @hourly, @daily, @weekly, @monthly, @yearly or five fields",
         quote(words[0]))};
   if (words.size() > 1)
     return Error{fmt::format("unexpected {} after @{}; remove it", quote(words[1]), name)};
-  return split_words(*fields);
+  return split_words(known->second);
 }
 
 Result<Words> split_fields(std::string_view text) {
@@ -235,16 +217,17 @@ Result<Expression> parse_cron(std::string_view text) {
   const std::string normalized = normalize_blanks(text);
   const Result<Words> words = split_fields(normalized);
   if (!words) return words.error();
-  std::array<FieldSource, kFieldCount> source;
+  std::array<Elements, kFieldCount> source;
+  bool is_kubernetes = false;
   for (std::size_t i = 0; i < kFieldCount; ++i) {
-    Result<FieldSource> field = parse_field(words.value()[i], kFieldSyntax[i]);
+    Result<Elements> field = parse_field(words.value()[i], kFieldSyntax[i]);
     if (!field) return field.error();
     source[i] = std::move(field).value();
+    if (has_kubernetes_syntax(words.value()[i], source[i])) is_kubernetes = true;
   }
-  const bool is_kubernetes = std::ranges::any_of(source, has_kubernetes_syntax);
   Fields fields;
   for (std::size_t i = 0; i < kFieldCount; ++i) {
-    for (const CronElement& element : source[i].elements)
+    for (const CronElement& element : source[i])
       fields[i].values |= element.values(kFieldSyntax[i]);
     fields[i].is_wildcard = is_wildcard(source[i], i, is_kubernetes);
   }
