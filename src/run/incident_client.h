@@ -17,8 +17,7 @@ class IncidentClient {
   IncidentClient(const config::Config& config, const ProcessContext& context,
                  const std::vector<std::size_t>& indexes)
       : servers_(select_servers(config.servers, indexes)),
-        timing_(shorten(config.lock.timing)),
-        client_(servers_, timing_, context.tls.get(), context.signals) {}
+        client_(servers_, shorten(config.lock.timing), context.tls.get(), context.signals) {}
 
   client::BatchClient& get() { return client_; }
 
@@ -37,7 +36,6 @@ class IncidentClient {
   }
 
   const redis::ServerConfig servers_;
-  const core::Timing timing_;
   client::BatchClient client_;
 };
 

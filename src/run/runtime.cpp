@@ -27,8 +27,6 @@ template <class... Handlers>
 struct EffectHandlers : Handlers... {
   using Handlers::operator()...;
 };
-template <class... Handlers>
-EffectHandlers(Handlers...) -> EffectHandlers<Handlers...>;
 
 bool shares_group(config::Group choice, const os::Terminal& terminal) {
   switch (choice) {
@@ -415,13 +413,6 @@ void Runtime::spawn(const core::Spawn& effect) {
   loop_.watch(guard_->fd(), {.readable = true}, [this](os::Readiness) { guard_ready_ = true; });
 }
 
-/// Gives up the descriptors and the working directory, so that only COMMAND keeps them in use.
-void Runtime::release_inherited_resources() {
-  os::close_inherited_descriptors();
-  os::detach_stdio(false);
-  os::detach_cwd();
-}
-
 void Runtime::feed_guard() {
   if (!guard_) return;
   // When the runner kills the process tree, it must exclude its own lookup processes.
@@ -448,7 +439,10 @@ void Runtime::feed_guard() {
             "background processes of COMMAND may outlive the lock: this system cannot track "
             "orphaned processes (no subreaper support, as under qemu-user)");
       }
-      release_inherited_resources();
+      // Give up the descriptors and the working directory, so that only COMMAND keeps them in use.
+      os::close_inherited_descriptors();
+      os::detach_stdio(false);
+      os::detach_cwd();
       check_quota_at_ = now_ + kCheckQuotaAfter;
     }
   }

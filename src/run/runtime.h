@@ -80,7 +80,6 @@ class Runtime {
   void suspend_self(int signal);
   std::vector<std::string> command_environment(const core::Spawn& effect);
   void spawn(const core::Spawn& effect);
-  void release_inherited_resources();
   std::vector<pid_t> own_children() const;
   void record_foreign_children();
   void check_quota();
