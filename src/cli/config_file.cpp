@@ -24,21 +24,17 @@ constexpr std::size_t kMaxFileSize = std::size_t{1} << 20U;
 
 /// Also trims no-break spaces, which are common in text copied from a web page.
 std::string_view trimmed(std::string_view text) {
-  constexpr std::string_view kBlanks[] = {" ", "\t", "\xC2\xA0"};
-  for (bool again = true; again;) {
-    again = false;
-    for (const std::string_view blank : kBlanks) {
-      if (text.starts_with(blank)) {
-        text.remove_prefix(blank.size());
-      } else if (text.ends_with(blank)) {
-        text.remove_suffix(blank.size());
-      } else {
-        continue;
-      }
-      again = true;
+  constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
+  for (;;) {
+    text = trim_blanks(text);
+    if (text.starts_with(kNoBreakSpace)) {
+      text.remove_prefix(kNoBreakSpace.size());
+    } else if (text.ends_with(kNoBreakSpace)) {
+      text.remove_suffix(kNoBreakSpace.size());
+    } else {
+      return text;
     }
   }
-  return text;
 }
 
 std::string normalize_newlines(const std::string& text) {
@@ -56,19 +52,19 @@ struct ConfigLine {
   std::string location;  ///< FILE:LINE, for messages
 };
 
-/// Ignores blank lines, lines that begin with `#`, and whitespace around keys and values. The error
-/// names the file and, for a syntax error, the line.
-Result<std::vector<ConfigLine>> read_config(const std::string& path) {
+/// Ignores blank lines, lines that begin with `#`, and whitespace around keys and values. Calls
+/// fail() with a message that names the file and, for a syntax error, the line.
+std::vector<ConfigLine> read_config(const std::string& path) {
   const std::string shown = printable(path);
   const Result<std::string> content = read_small_file(path, kMaxFileSize);
   if (!content.ok()) {
     const bool denied = ::access(path.c_str(), R_OK) != 0 && errno == EACCES;
-    return Error{
-        fmt::format("cannot read {}: {}{}", shown, content.error().message,
-                    denied ? "; grant this user read permission, or use --config FILE" : "")};
+    fail(fmt::format("cannot read {}: {}{}", shown, content.error().message,
+                     denied ? "; grant this user read permission, or use --config FILE" : ""),
+         config::kExitConfig);
   }
   if (content.value().find('\0') != std::string::npos) {
-    return Error{fmt::format("{} is binary or UTF-16; save it as UTF-8", shown)};
+    fail(fmt::format("{} is binary or UTF-16; save it as UTF-8", shown), config::kExitConfig);
   }
   const std::string normalized = normalize_newlines(content.value());
   std::string_view rest = normalized;
@@ -82,7 +78,7 @@ Result<std::vector<ConfigLine>> read_config(const std::string& path) {
     if (line.empty() || line.front() == '#') continue;
     const std::size_t equals = line.find('=');
     if (equals == std::string_view::npos || equals == 0) {
-      return Error{fmt::format("{}: syntax error; expected key = value", location)};
+      fail(fmt::format("{}: syntax error; expected key = value", location), config::kExitConfig);
     }
     lines.push_back({.key = normalize_key(trimmed(line.substr(0, equals))),
                      .value = std::string(trimmed(line.substr(equals + 1))),
@@ -168,10 +164,8 @@ std::string find_default_config(const char* config_home, const char* home) {
 }
 
 OptionValues file_values(const std::string& path) {
-  const Result<std::vector<ConfigLine>> lines = read_config(path);
-  if (!lines) fail(lines.error().message, config::kExitConfig);
   OptionValues values;
-  for (const ConfigLine& line : lines.value()) {
+  for (const ConfigLine& line : read_config(path)) {
     const Option& option = option_for(line);
     OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
     value.text = file_text(value, option);

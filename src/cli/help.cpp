@@ -22,8 +22,6 @@ std::string format_option(const Option& option) {
   return text;
 }
 
-}  // namespace
-
 std::string short_help() {
   std::string text =
       "redlock-run [OPTION]... NAME {-c 'SHELL COMMAND' | [--] COMMAND [ARG]...}\n"
@@ -70,6 +68,8 @@ Exit status: that of COMMAND, 0 if the scheduled time or ID has succeeded, or
 Full documentation: man redlock-run-guide, man redlock-run
 )";
 }
+
+}  // namespace
 
 std::string text_of(Information what) {
   if (what == Information::short_help) return short_help();

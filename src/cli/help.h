@@ -7,11 +7,8 @@
 
 namespace redlock::cli {
 
-/// The most common options; fits on an 80x24 screen.
-std::string short_help();
-/// All options and exit statuses, in 80 columns.
-std::string long_help();
-/// One of the two above, or a line with the program name and version.
+/// The short help has the most common options, and fits on an 80x24 screen. The long help has all
+/// options and exit statuses, in 80 columns. The version is one line with the program's name.
 std::string text_of(Information what);
 
 }  // namespace redlock::cli

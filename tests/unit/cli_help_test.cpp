@@ -12,14 +12,14 @@ namespace redlock::cli {
 namespace {
 
 TEST_CASE("-h fits in 24 lines and lists the common options") {
-  const std::string text = short_help();
+  const std::string text = text_of(Information::short_help);
   CHECK(text.find("--schedule") != std::string::npos);
   CHECK(text.find("--once-for") != std::string::npos);
   CHECK(std::count(text.begin(), text.end(), '\n') <= 24);
 }
 
 TEST_CASE("-h and --help fit in 80 columns") {
-  std::istringstream lines(short_help() + long_help());
+  std::istringstream lines(text_of(Information::short_help) + text_of(Information::long_help));
   for (std::string line; std::getline(lines, line);) CHECK_MESSAGE(line.size() <= 80, line);
 }
 
