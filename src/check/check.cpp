@@ -355,32 +355,24 @@ void check_scripts(const config::Config& config, const MasterCheck& node,
                          .value_or(Finding{Severity::good, "scripts", "trial runs succeeded"}));
 }
 
-ServerFindings evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
-  ServerFindings entry{.server = node.server, .summary = "Sentinel"};
-  if (node.failure) {
-    entry.findings.push_back({Severity::warning, "reachable", node.failure->reason});
-    return entry;
-  }
+std::vector<Finding> evaluate_sentinel(const config::Config& config, const SentinelCheck& node) {
+  if (node.failure) return {{Severity::warning, "reachable", node.failure->reason}};
   const Reply& address = node.address;
   if (address.elements.size() != 2) {
-    const std::string& error_text = address.text;
-    entry.findings.push_back({Severity::warning, "master",
-                              error_text.empty()
-                                  ? "unknown master name; check the Sentinel's configuration"
-                                  : printable(error_text)});
-  } else {
-    const std::string master = address.elements[0].text + ":" + address.elements[1].text;
-    entry.findings.push_back({Severity::good, "master", printable(master)});
-    if (is_request_failure(node.state.text)) {
-      entry.findings.push_back({Severity::warning, kIncomplete,
-                                fmt::format("SENTINEL MASTER failed: {}; repeat --check",
-                                            redis::server_error_text(node.state.text))});
-    }
-    const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
-    entry.findings.push_back(
-        check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
+    return {{Severity::warning, "master",
+             address.text.empty() ? "unknown master name; check the Sentinel's configuration"
+                                  : printable(address.text)}};
   }
-  return entry;
+  const std::string master = address.elements[0].text + ":" + address.elements[1].text;
+  std::vector<Finding> findings{{Severity::good, "master", printable(master)}};
+  if (is_request_failure(node.state.text)) {
+    findings.push_back({Severity::warning, kIncomplete,
+                        fmt::format("SENTINEL MASTER failed: {}; repeat --check",
+                                    redis::server_error_text(node.state.text))});
+  }
+  const std::string down_after = redis::master_field(node.state, "down-after-milliseconds");
+  findings.push_back(check_sentinel_failover(parse_milliseconds(down_after), config.lock.timing));
+  return findings;
 }
 
 std::vector<Finding> evaluate_list(const config::Config& config,
@@ -457,7 +449,8 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
     servers.push_back(evaluate_master(config, node));
     check_scripts(config, node, client, servers.back().findings);
   }
-  for (const SentinelCheck& node : sentinels) servers.push_back(evaluate_sentinel(config, node));
+  for (const SentinelCheck& node : sentinels)
+    servers.push_back({node.server, "Sentinel", evaluate_sentinel(config, node)});
   std::vector<Finding> list = evaluate_list(config, masters);
   check_sentinel_majority(config, sentinels, list);
   const std::vector<Finding> pauses =

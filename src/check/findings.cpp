@@ -186,13 +186,12 @@ class ServerChecks {
                         redis::classify_error(failure->second).reason));
         return;
       }
-      if (redis::is_denied_by_acl(failure->second)) {
-        add_rules(missing, failure->first, failure->second);
-      } else {
+      if (!redis::is_denied_by_acl(failure->second)) {
         add(Severity::bad, "locks",
             fmt::format("cannot be acquired now: {}", redis::server_error_text(failure->second)));
         return;
       }
+      add_rules(missing, failure->first, failure->second);
     }
     if (!missing.empty()) {
       add(Severity::bad, "rights",
@@ -212,13 +211,13 @@ class ServerChecks {
   void check_keys() {
     if (std::ranges::any_of(key_errors(), is_request_failure)) return;
     if (!facts_.keys_error.empty()) {
-      add(Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
-    } else if (!facts_.history_error.empty()) {
+      return add(Severity::bad, "keys", redis::classify_error(facts_.keys_error).reason);
+    }
+    if (!facts_.history_error.empty()) {
       add(Severity::warning, "history",
           fmt::format("runs are not recorded: {}; see PERMISSIONS in redlock-run-servers(7)",
                       redis::server_error_text(facts_.history_error)));
     }
-    if (!facts_.keys_error.empty()) return;
     if (!facts_.record_error.empty()) {
       report_record_error();
     } else if (!facts_.archive_error.empty()) {

@@ -268,11 +268,10 @@ class Trial : public KeyRemoval {
 }  // namespace
 
 std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
-                                 const client::ServerResult& master, const TrialOptions& options) {
-  TrialOptions own = options;
-  own.key = unique_key_beside(options.key);
+                                 const client::ServerResult& master, TrialOptions options) {
+  options.key = unique_key_beside(options.key);
   const auto trials =
-      client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, own);
+      client.query_nodes<Trial>(master.server_index, {master.endpoint}, config, options);
   const Trial& trial = trials.front();
   std::optional<Finding> finding = trial.finding;
   if (trial.failure) {
@@ -284,7 +283,7 @@ std::optional<Finding> run_trial(const config::Config& config, client::BatchClie
       client.query_nodes<KeyRemoval>(master.server_index, {master.endpoint}, trial.keys);
   if (again.front().has_removed_all()) return finding;
   if (!finding) finding = {Severity::bad, kIncomplete, "cannot delete the scratch keys"};
-  finding->text += fmt::format("; delete any keys that contain '{}'", printable(own.key.get()));
+  finding->text += fmt::format("; delete any keys that contain '{}'", printable(options.key.get()));
   return finding;
 }
 

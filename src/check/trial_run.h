@@ -25,6 +25,6 @@ struct TrialOptions {
 /// in the same hash slot, so concurrent trials are independent. Returns the first problem, or
 /// nullopt. The keys are deleted; the finding says so if that has failed.
 std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
-                                 const client::ServerResult& master, const TrialOptions& options);
+                                 const client::ServerResult& master, TrialOptions options);
 
 }  // namespace redlock::check
