@@ -122,9 +122,9 @@ bool Log::write_backlog() {
   while (!kept_errors_.empty() && try_write(kept_errors_.front())) kept_errors_.pop_front();
   if (!kept_errors_.empty()) return false;
   if (dropped_ == 0) return true;
-  const std::string notice =
+  const std::string warning =
       fmt::format("{} earlier lines were dropped: stderr was not being read", dropped_);
-  if (try_write(format_line(LogLevel::warning, notice))) dropped_ = 0;
+  if (try_write(format_line(LogLevel::warning, warning))) dropped_ = 0;
   return dropped_ == 0;
 }
 

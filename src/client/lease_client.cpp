@@ -180,7 +180,7 @@ bool LeaseClient::PendingReply::completes_request() const {
 }
 
 void LeaseClient::on_events(const redis::Session::Events& events) {
-  if (events.role_denied) sinks_.notice(kRoleDenied);
+  if (events.role_denied) sinks_.warning(kRoleDenied);
   if (events.ready) on_ready();
   for (const Reply& reply : events.replies) on_reply(reply);
   for (const std::string& message : events.messages) {
@@ -230,7 +230,7 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     }
     case CommandKind::role: {
-      if (reply.kind == Reply::Kind::error) sinks_.notice(kRoleDenied);
+      if (reply.kind == Reply::Kind::error) sinks_.warning(kRoleDenied);
       const bool about_eval = pending_reply.provisional.follow_up == FollowUp::explain_no_eval;
       complete(pending_reply.request,
                about_eval ? store::explain_no_eval(pending_reply.provisional, reply)
@@ -238,7 +238,7 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     }
     case CommandKind::cluster_slots:
-      if (reply.kind == Reply::Kind::error) sinks_.notice(kSlotsDenied);
+      if (reply.kind == Reply::Kind::error) sinks_.warning(kSlotsDenied);
       router_.set_nodes(redis::parse_hash_slots(reply, session_->endpoint()));
       [[fallthrough]];
     case CommandKind::cluster_nodes:
@@ -246,9 +246,9 @@ void LeaseClient::on_reply(const Reply& reply) {
       return;
     case CommandKind::memory:
       if (!redis::ServerInfo(reply).may_evict()) return;
-      return sinks_.notice(name_ +
-                           ": the server may evict locks when its memory is full; use another "
-                           "server, or see redlock-run --check");
+      return sinks_.warning(name_ +
+                            ": the server may evict locks when its memory is full; use another "
+                            "server, or see redlock-run --check");
     case CommandKind::ignored:
       return;
   }

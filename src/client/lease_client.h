@@ -54,7 +54,7 @@ class LeaseClient {
     std::function<void(Link)> link;
     std::function<void(const Notification&)> notification;
     /// Receives a warning about a missing permission or the eviction policy, possibly repeatedly.
-    std::function<void(const std::string& text)> notice;
+    std::function<void(const std::string& text)> warning;
   };
 
   /// `lease` must outlive the client. The destructor flushes a ready connection without blocking,

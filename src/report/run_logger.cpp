@@ -183,8 +183,8 @@ bool RunLogger::holds_lease() const {
   return run_.lease().state() == core::Lease::State::holding;
 }
 
-void RunLogger::on_notice(const std::string& text) {
-  if (notices_.insert(text).second) log_.warning(text);
+void RunLogger::on_warning(const std::string& text) {
+  if (logged_warnings_.insert(text).second) log_.warning(text);
 }
 
 void RunLogger::log_request(const core::Send& send) {

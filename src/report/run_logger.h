@@ -44,7 +44,7 @@ class RunLogger {
   /// Warns that a quota of `share` CPUs requires a kill margin of at least `margin`.
   void on_cpu_quota(double share, Duration margin);
   /// Warns about degraded operation, such as a missing permission; each text once per run.
-  void on_notice(const std::string& text);
+  void on_warning(const std::string& text);
 
   /// Logs time-based messages: wait progress, unavailable servers and a slow release.
   void tick(TimePoint now);
@@ -128,7 +128,7 @@ class RunLogger {
   bool outage_logged_ = false;
   bool polling_logged_ = false;
   bool size_logged_ = false;
-  std::set<std::string> notices_;
+  std::set<std::string> logged_warnings_;
   /// The retention time in the last release request.
   Duration retention_;
   /// Logged at the end of the run, because a full-screen COMMAND would erase it.

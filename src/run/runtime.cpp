@@ -177,7 +177,7 @@ void Runtime::add_client(ServerIndex server, const redis::Url& url) {
             server_events_.emplace_back(
                 core::Notified{server, notification.turns, notification.slot});
           },
-      .notice = [this](const std::string& text) { logger_->on_notice(text); },
+      .warning = [this](const std::string& text) { logger_->on_warning(text); },
   };
   clients_.push_back(std::make_unique<client::LeaseClient>(
       url, config_.servers.sentinel, client_timeouts(), io, parameters_, sinks));
@@ -435,7 +435,7 @@ void Runtime::feed_guard() {
     feed(input);
     if (std::holds_alternative<core::Started>(input)) {
       if (!guard_->adopts_orphans()) {
-        logger_->on_notice(
+        logger_->on_warning(
             "background processes of COMMAND may outlive the lock: this system cannot track "
             "orphaned processes (no subreaper support, as under qemu-user)");
       }

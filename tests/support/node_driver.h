@@ -133,7 +133,7 @@ class NodeDriver {
               calls.push_back(
                   notification.turns > 0 ? "stand by " + std::to_string(notification.turns) : "go");
             },
-        .notice = [](const std::string&) {}};
+        .warning = [](const std::string&) {}};
     node_ = std::make_unique<client::LeaseClient>(
         parsed.value(), options.sentinel, options.limits,
         redis::IoContext{.loop = loop_, .lookups = lookup_cache_}, identity_, sinks);
