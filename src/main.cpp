@@ -65,9 +65,8 @@ int call_action(const config::Config& config, client::BatchClient& client, Log& 
     case config::Action::break_lock:
       return admin::break_lock(config, client, log);
     case config::Action::pause:
-      return admin::pause_job(config, client, log);
     case config::Action::resume:
-      return admin::resume_job(config, client, log);
+      return admin::change_pause(config, client, log);
     case config::Action::forget:
       if (config.lock.occurrence.exists()) return admin::forget_occurrence(config, client, log);
       return admin::forget_job(config, client, log);

@@ -13,12 +13,10 @@ namespace redlock::admin {
 /// only a pause or a slot that was not specified; 64 without a terminal for the prompt.
 int break_lock(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// --pause: stores a pause, replacing any other; for a glob see pause_glob.cpp. 0 if a quorum has
-/// stored it; 64 for the name of a single slot; 1 if no job matches the glob.
-int pause_job(const config::Config& config, client::BatchClient& client, Log& log);
-
-/// --resume: deletes the pause and notifies the waiters. The statuses are those of pause_job().
-int resume_job(const config::Config& config, client::BatchClient& client, Log& log);
+/// --pause stores a pause, replacing any other; --resume deletes it and notifies the waiters. For a
+/// glob see pause_glob.cpp. 0 if a quorum has confirmed the change; 64 for the name of a single
+/// slot; 1 if no job matches the glob.
+int change_pause(const config::Config& config, client::BatchClient& client, Log& log);
 
 /// --forget: prompts unless --yes was given, and deletes all data except the fencing counter. It
 /// requires every server. 0 if nothing is left; 75 if the job is running, runs are waiting or the

@@ -121,6 +121,8 @@ std::optional<std::string> escaped_name(std::string_view glob) {
   return name;
 }
 
+}  // namespace
+
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log) {
   const bool pauses = config.action == config::Action::pause;
   const std::string& operand = config.lock.name.get();
@@ -150,16 +152,6 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   resolved.lock.key =
       config.servers.has_cluster() ? store::key_in_cluster(key.value()) : key.value();
   return change_pause_by_name(resolved, client, log);
-}
-
-}  // namespace
-
-int pause_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  return change_pause(config, client, log);
-}
-
-int resume_job(const config::Config& config, client::BatchClient& client, Log& log) {
-  return change_pause(config, client, log);
 }
 
 }  // namespace redlock::admin
