@@ -58,14 +58,13 @@ std::optional<store::Holder> pause_origin(const config::Config& config) {
 
 /// Prints and logs the `result` of a confirmed --pause NAME.
 void report_pause(const config::Config& config, client::BatchClient& client,
-                  const store::Holder& origin, const PauseResult& result, Log& log) {
+                  const store::Pause& pause, const PauseResult& result, Log& log) {
   const std::string& name = config.lock.name.get();
-  const Duration duration = config.inspect.pause;
   if (config.output.json) {
-    inspect::print_json(inspect::job_json(name, config.lock.key)
-                            .json("pause", report::pause_json(origin, duration)));
+    inspect::print_json(
+        inspect::job_json(name, config.lock.key).json("pause", report::pause_json(pause)));
   } else if (log.is_enabled(LogLevel::warning)) {
-    inspect::print_line(name, report::pause_text(origin, duration));
+    inspect::print_line(name, report::pause_text(pause));
   }
   if (result.is_changed) log.warning("this replaces an earlier pause");
   if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
@@ -105,7 +104,7 @@ int change_pause_by_name(const config::Config& config, client::BatchClient& clie
     return code;
   }
   if (!pauses) return report_resume(config, client, result, log);
-  report_pause(config, client, *origin, result, log);
+  report_pause(config, client, {*origin, config.inspect.pause}, result, log);
   return 0;
 }
 

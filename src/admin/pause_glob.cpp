@@ -78,7 +78,7 @@ bool has_taken_effect(const config::Config& config, const PauseResult& result) {
 std::string pause_result_text(const config::Config& config, const PauseResult& result) {
   if (!result.is_confirmed) return "not confirmed";
   if (!result.pause) return "resumed";
-  std::string text = report::pause_text(result.pause->origin, result.pause->remaining);
+  std::string text = report::pause_text(*result.pause);
   if (has_taken_effect(config, result)) return text;
   const std::string& glob = result.pause->glob;
   return fmt::format("the pause set {} remains: {}",
@@ -91,7 +91,7 @@ std::string pause_result_json(const config::Config& config, const PauseTarget& t
   object.flag(config.action == config::Action::resume ? "resumed" : "changed",
               has_taken_effect(config, result));
   if (const std::optional<store::GlobPause>& pause = result.pause) {
-    object.json("pause", report::pause_json(pause->origin, pause->remaining))
+    object.json("pause", report::pause_json(*pause))
         .json("pause_glob", inspect::text_or_null(pause->glob));
   }
   if (!result.is_confirmed) object.flag("incomplete", true);

@@ -18,6 +18,7 @@
 #include "job/find_jobs.h"
 #include "os/terminal.h"
 #include "report/format.h"
+#include "report/holder_text.h"
 #include "report/occurrence_text.h"
 #include "report/replace_file.h"
 #include "report/table.h"
@@ -47,7 +48,7 @@ Row cells_of(const job::Job& job) {
   Row row{"-", "-", "-", "", history.is_complete ? "no runs recorded" : "unknown"};
   if (job.last_run() != nullptr) row = cells_of(*job.last_run());
   if (!history.is_complete) row.back() += " (incomplete)";
-  if (job.pause) row.back() += "; " + pause_text(job);
+  if (job.pause) row.back() += "; " + report::pause_text(*job.pause);
   const job::Answer overdue = job::is_overdue(job, job::kDefaultTolerance);
   if (overdue == job::Answer::yes) row.back() += "; " + overdue_text(job);
   if (overdue == job::Answer::unknown && job.schedule && history.is_complete)
@@ -76,7 +77,7 @@ std::string runs_text(const job::Job& job) {
     text += last_failure_text(job) + '\n';
   for (const std::string& line : schedule_lines(job, store::kMaxHistoryEntries))
     text += line + '\n';
-  return job.pause ? text + pause_text(job) + '\n' : text;
+  return job.pause ? text + report::pause_text(*job.pause) + '\n' : text;
 }
 
 /// Passes each job to the outputs that the options select.

@@ -132,7 +132,7 @@ std::string run_json(const job::Run& run) {
 }
 
 void add_pause(JsonObject& object, const job::Job& job) {
-  if (job.pause) object.json("pause", report::pause_json(job.pause->origin, job.pause->remaining));
+  if (job.pause) object.json("pause", report::pause_json(*job.pause));
 }
 
 void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) {

@@ -92,7 +92,7 @@ std::string status_text(const job::Job& job) {
   const std::string label = printable(job.name) + ": ";
   const job::Lock& lock = job.lock();
   const bool is_unknown = lock.state == job::Lock::State::unknown;
-  std::string text = job.pause ? label + pause_text(job) + '\n' : "";
+  std::string text = job.pause ? label + report::pause_text(*job.pause) + '\n' : "";
   if (job.is_only_paused(lock) && lock.waiting() > 0)
     text += fmt::format("  {} waiting\n", *lock.waiting());
   if (const std::vector<const job::Lock*> slots = shown_slots(job); !slots.empty() && !is_unknown) {
@@ -121,10 +121,6 @@ std::optional<store::Holder> holder_of(const job::Job& job, const store::LockSta
   const job::Run* const run = job.history.find(status.holder);
   if (holder && run != nullptr) holder->since = run->started;
   return holder;
-}
-
-std::string pause_text(const job::Job& job) {
-  return report::pause_text(job.pause->origin, job.pause->remaining);
 }
 
 std::string partial_pause_text(const job::PauseSpread& spread) {

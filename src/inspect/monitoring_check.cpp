@@ -11,6 +11,7 @@
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "report/format.h"
+#include "report/holder_text.h"
 
 namespace redlock::inspect {
 namespace {
@@ -52,7 +53,7 @@ void MonitoringCheck::add(const job::Job& job) {
 
 void MonitoringCheck::add_within(const job::Job& job) {
   const Duration within = *config_.inspect.within;
-  const std::string pause = job.pause ? pause_text(job) : "";
+  const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
   const job::Answer succeeded = job.history.has_succeeded(within);
   if (succeeded == job::Answer::yes) {
     const std::string age = format_duration(*job.history.success_age);
@@ -87,9 +88,10 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
   const std::string due =
       (is_exact ? "due " : "due no earlier than ") + report::local_time(job.schedule->due);
   if (overdue == job::Answer::no) {
-    return add_line(job, 0,
-                    with_semicolons({"not overdue", job.pause ? pause_text(job) : due,
-                                     running_text(job), alternation_text(job)}));
+    return add_line(
+        job, 0,
+        with_semicolons({"not overdue", job.pause ? report::pause_text(*job.pause) : due,
+                         running_text(job), alternation_text(job)}));
   }
   add_line(job, kExitCheckFailed,
            with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job),

@@ -11,8 +11,6 @@
 #include "base/printable.h"
 #include "os/clock.h"
 #include "report/format.h"
-#include "store/pause.h"
-#include "store/token.h"
 
 namespace redlock::report {
 namespace {
@@ -27,36 +25,37 @@ std::string user_and_host(const store::Holder& holder) {
 }
 
 /// In seconds since the epoch.
-std::int64_t end_time(Duration remaining) {
-  return (os::wall_ms() + remaining.ms()) / 1000;
+std::int64_t end_time(const store::Pause& pause) {
+  return (os::wall_ms() + pause.remaining.ms()) / 1000;
 }
 
 }  // namespace
 
-std::string pause_text(const store::Holder& origin, Duration remaining) {
-  const std::string until = remaining.is_infinite()
+std::string pause_text(const store::Pause& pause) {
+  const std::string until = pause.remaining.is_infinite()
                                 ? "--resume"
-                                : fmt::format("{} ({} left)", local_time(end_time(remaining)),
-                                              format_duration(remaining));
-  return fmt::format("paused by {} until {}{}", user_and_host(origin), until, note_suffix(origin));
+                                : fmt::format("{} ({} left)", local_time(end_time(pause)),
+                                              format_duration(pause.remaining));
+  return fmt::format("paused by {} until {}{}", user_and_host(pause.origin), until,
+                     note_suffix(pause.origin));
 }
 
-std::string pause_json(const store::Holder& origin, Duration remaining) {
-  const bool ends = !remaining.is_infinite();
+std::string pause_json(const store::Pause& pause) {
+  const bool ends = !pause.remaining.is_infinite();
   return JsonObject()
-      .text("user", origin.user)
-      .text("host", origin.host)
-      .text("since", utc_time(origin.since))
-      .json("until", ends ? json_string(utc_time(end_time(remaining))) : "null")
-      .number("ends_in_ms", ends ? std::optional(remaining.ms()) : std::nullopt)
-      .json("note", origin.note.empty() ? "null" : json_string(origin.note))
+      .text("user", pause.origin.user)
+      .text("host", pause.origin.host)
+      .text("since", utc_time(pause.origin.since))
+      .json("until", ends ? json_string(utc_time(end_time(pause))) : "null")
+      .number("ends_in_ms", ends ? std::optional(pause.remaining.ms()) : std::nullopt)
+      .json("note", pause.origin.note.empty() ? "null" : json_string(pause.origin.note))
       .done();
 }
 
 std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
                         Duration left, const LockKey& key) {
   if (store::is_reservation(token)) return "just released and reserved for the next waiter";
-  if (const auto origin = store::parse_pause(token)) return pause_text(*origin, left);
+  if (const auto origin = store::parse_pause(token)) return pause_text({*origin, left});
   std::string note;
   std::string text = "held by another program";
   if (token.empty()) {

@@ -8,6 +8,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "core/lease.h"
+#include "store/pause.h"
 #include "store/token.h"
 
 namespace redlock::report {
@@ -22,11 +23,10 @@ std::string holder_text(const std::string& token, const std::optional<store::Hol
                         Duration left, const LockKey& key);
 
 /// "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
-/// `remaining` may be infinite.
-std::string pause_text(const store::Holder& origin, Duration remaining);
+std::string pause_text(const store::Pause& pause);
 /// The same as a JSON object: user, host, since, until, ends_in_ms and note; the last three may be
 /// null.
-std::string pause_json(const store::Holder& origin, Duration remaining);
+std::string pause_json(const store::Pause& pause);
 
 /// `removed with --break by USER@HOST`. `by` must be printable, and is empty if unknown.
 std::string break_text(const std::string& by);

@@ -10,7 +10,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "redis/reply.h"
-#include "store/token.h"
+#include "store/pause.h"
 
 namespace redlock::store {
 
@@ -19,12 +19,6 @@ inline constexpr std::size_t kMaxHolderBytes = 512;
 
 /// Converts a reply to PTTL: infinite for a key without an expiry, and zero for a missing key.
 Duration remaining_from(std::int64_t pttl);
-
-struct Pause {
-  Holder origin;
-  /// Infinite if only --resume ends it.
-  Duration remaining;
-};
 
 /// The state of a lock key on one server.
 struct LockStatus {

@@ -50,9 +50,8 @@ PauseReply parse_pause_reply(const redis::Reply& reply) {
   PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
   if (parts.size() != 4) return parsed;
   // The host is "unknown" for a value that the script accepts as a pause but parse_pause() rejects.
-  parsed.pause = {.origin = parse_pause(parts[3].text).value_or(Holder{.host = "unknown"}),
-                  .remaining = remaining_from(parts[1].integer),
-                  .glob = percent_decode(parts[2].text)};
+  const Holder origin = parse_pause(parts[3].text).value_or(Holder{.host = "unknown"});
+  parsed.pause = {{origin, remaining_from(parts[1].integer)}, percent_decode(parts[2].text)};
   return parsed;
 }
 

@@ -13,6 +13,12 @@
 
 namespace redlock::store {
 
+struct Pause {
+  Holder origin;
+  /// Infinite if only --resume ends it.
+  Duration remaining;
+};
+
 /// Who has paused the job; nullopt if `value` is not a pause.
 std::optional<Holder> parse_pause(std::string_view value);
 
@@ -30,10 +36,7 @@ redis::Command glob_pause_command(const std::string& key, std::string_view glob,
 redis::Command glob_resume_command(const std::string& key, std::string_view glob,
                                    std::int64_t now_ms);
 
-struct GlobPause {
-  Holder origin = {};
-  /// Infinite if only --resume ends it.
-  Duration remaining = {};
+struct GlobPause : Pause {
   /// Not sanitized; empty for a pause by name.
   std::string glob = {};
 };
