@@ -17,6 +17,8 @@
 namespace redlock::admin {
 namespace {
 
+using store::scripts::Code;
+
 bool has_holder(const job::Lock& lock) {
   return lock.holder.has_value();
 }
@@ -62,11 +64,11 @@ class BreakQuery : public client::Pipeline {
   }
 
   void on_break_reply(const redis::Reply& reply, const job::Lock& lock, const std::string& token) {
-    const std::optional<store::BreakResult> result = store::parse_break_result(reply);
-    if (!result) failure = redis::classify_unexpected(reply);
-    if (result == store::BreakResult::changed) changed.insert(lock.slot);
+    const std::optional<Code> code = store::scripts::code_of(reply);
+    if (!code) failure = redis::classify_unexpected(reply);
+    if (code && code != Code::ok && code != Code::not_found) changed.insert(lock.slot);
     const std::optional<store::Holder> holder = store::parse_holder(token);
-    if (result != store::BreakResult::removed || !holder || holder->finished) return;
+    if (code != Code::ok || !holder || holder->finished) return;
     // Records it under both NAME#N and NAME, because the key may be a job or a slot.
     record_break(lock.key, token);
     if (const auto slot = store::split_slot(lock.key)) record_break(slot->first, token);

@@ -13,7 +13,7 @@ void WritePipeline::update(redis::Command script, std::optional<redis::Failure>&
   send(std::move(script), [=, this, &error](const redis::Reply& reply) {
     const bool is_denied = redis::is_key_denied(reply.text);
     if (error || (is_denied && access == Access::optional)) return;
-    if (reply.elements.empty() || reply.elements[0].kind != redis::Reply::Kind::integer) {
+    if (!store::scripts::code_of(reply)) {
       error = redis::classify_unexpected(reply);
       if (is_denied) error->reason += "; see PERMISSIONS in redlock-run-servers(7)";
       return;

@@ -231,11 +231,11 @@ ParsedReply absent(ReplyCode reply_code) {
 }
 
 /// With several slots the reply lists all of them, and the outcome describes the first to expire.
-std::optional<Outcome> parse_held(const Reply& reply) {
+ParsedReply parse_held(const Reply& reply) {
   std::vector<Reply::Kind> types{kInteger, kInteger, kText, kText};
   const std::size_t slots = types.size();
   while (types.size() < reply.elements.size()) types.insert(types.end(), {kInteger, kText});
-  if (!has_types(reply, types)) return std::nullopt;
+  if (!has_types(reply, types)) return unexpected();
   Outcome outcome = held_by(ReplyCode::held, reply.elements[1], reply.elements[2]);
   set_server_id(reply.elements[3].text, outcome);
   if (types.size() > slots) outcome.holder.slot_remaining = outcome.holder.remaining;
@@ -252,7 +252,7 @@ std::optional<Outcome> parse_held(const Reply& reply) {
     outcome.holder.token = slot.holder.token;
     outcome.holder.notifies_next = slot.holder.notifies_next;
   }
-  return outcome;
+  return {std::move(outcome)};
 }
 
 ParsedReply parse_acquire(Code code, const Reply& reply) {
@@ -266,11 +266,7 @@ ParsedReply parse_acquire(Code code, const Reply& reply) {
     if (has_previous_run) outcome.previous_run = parse_previous_run(reply.elements[3].text);
     return {std::move(outcome)};
   }
-  if (code == Code::held) {
-    std::optional<Outcome> held = parse_held(reply);
-    if (!held) return unexpected();
-    return {std::move(*held)};
-  }
+  if (code == Code::held) return parse_held(reply);
   if (code == Code::stale_attempt && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::failed, "a newer attempt of this run holds the key")};
   }
@@ -398,11 +394,8 @@ bool drop_optional_key(Request& request) {
 
 ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   if (reply.kind == Reply::Kind::error) return parse_error(reply);
-  if (reply.kind != Reply::Kind::array || reply.elements.empty() ||
-      reply.elements.front().kind != kInteger) {
-    return unexpected();
-  }
-  const Code code{reply.elements.front().integer};
+  const std::optional<Code> code = scripts::code_of(reply);
+  if (!code) return unexpected();
   const bool invalid = code == Code::invalid_record || code == Code::invalid_archive;
   if (invalid && has_types(reply, {kInteger})) {
     return {make_outcome(ReplyCode::invalid_record, "invalid occurrence record")};
@@ -416,11 +409,11 @@ ParsedReply parse_reply(RequestKind kind, const Reply& reply) {
   switch (kind) {
     case RequestKind::acquire:
     case RequestKind::heal:
-      return parse_acquire(code, reply);
+      return parse_acquire(*code, reply);
     case RequestKind::renew:
-      return parse_renew(code, reply);
+      return parse_renew(*code, reply);
     case RequestKind::release:
-      return parse_release(code, reply);
+      return parse_release(*code, reply);
     case RequestKind::queue:
       return parse_queue(reply);
   }
@@ -437,8 +430,7 @@ ParsedReply parse_once_reply(Reply reply) {
   reply.elements.resize(reply.elements.size() - kAppended);
   std::optional<core::Starts> starts = parse_starts(appended.elements[0].text);
   if (!starts || !has_types(appended, {kText, kText, kText, kText})) return unexpected();
-  const bool finished =
-      has_types(reply, {kInteger}) && Code{reply.elements[0].integer} == Code::finished;
+  const bool finished = has_types(reply, {kInteger}) && scripts::code_of(reply) == Code::finished;
   ParsedReply parsed = finished ? ParsedReply{make_outcome(ReplyCode::finished)}
                                 : parse_reply(RequestKind::acquire, reply);
   parsed.outcome.starts = std::move(starts);

@@ -65,13 +65,4 @@ redis::Command delete_command(const LockKey& key, const std::string& holder) {
   return redis::eval_command(scripts::kRelease, {key.get(), key.get()}, {holder, "", ""});
 }
 
-std::optional<BreakResult> parse_break_result(const Reply& reply) {
-  const bool valid = reply.kind == Reply::Kind::array && !reply.elements.empty() &&
-                     reply.elements[0].kind == Reply::Kind::integer;
-  if (!valid) return std::nullopt;
-  const scripts::Code code{reply.elements[0].integer};
-  if (code == scripts::Code::ok) return BreakResult::removed;
-  return code == scripts::Code::not_found ? BreakResult::gone : BreakResult::changed;
-}
-
 }  // namespace redlock::store

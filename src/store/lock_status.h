@@ -53,17 +53,11 @@ redis::Command single_key_status_command(const std::string& key);
 std::optional<LockStatus> parse_lock_status(const redis::Reply& reply);
 
 /// The command that deletes `key` if its value is still `holder`, and notifies the next waiter.
-/// `slot` is the index of `key` if the lock has several slots.
+/// `slot` is the index of `key` if the lock has several slots. The scripts::Code of the reply is
+/// `ok` if the key was deleted and `not_found` if it did not exist. Any other means a new holder.
 redis::Command break_command(const LockKey& key, const LockKey& base_key, const std::string& holder,
                              std::optional<std::size_t> slot);
 /// The same without a notification, and without access to any other key.
 redis::Command delete_command(const LockKey& key, const std::string& holder);
-
-enum class BreakResult {
-  removed,
-  gone,     ///< the key no longer existed
-  changed,  ///< the key has a different holder and was not deleted
-};
-std::optional<BreakResult> parse_break_result(const redis::Reply& reply);
 
 }  // namespace redlock::store

@@ -9,6 +9,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+
+#include "redis/reply.h"
 
 namespace redlock::store::scripts {
 
@@ -27,6 +30,13 @@ enum class Code : std::int64_t {
   shared_record = -9,
   not_recorded = -10,
 };
+
+/// Returns nullopt unless `reply` is an array that starts with an integer.
+inline std::optional<Code> code_of(const redis::Reply& reply) {
+  const auto& parts = reply.elements;
+  if (parts.empty() || parts[0].kind != redis::Reply::Kind::integer) return std::nullopt;
+  return Code{parts[0].integer};
+}
 
 inline constexpr std::int64_t kPttlNoExpiry = -1;
 inline constexpr std::int64_t kPttlNoKey = -2;
