@@ -55,7 +55,7 @@ void Overview::add(const job::Job& job) {
   cells[kName] = printable(job.name);
   cells[kState] = job::name_of(state);
   if (const job::Run* const run = job.last_run()) {
-    cells[kLastRun] = rough_duration(run->age + run->took.value_or(Duration())) + " ago";
+    cells[kLastRun] = rough_duration(run->start_age()) + " ago";
     if (run->took) cells[kTook] = rough_duration(*run->took);
     if (run->is_running() && state != job::JobState::running) cells[kTook] = "running";
     if (!run->origin.host.empty()) cells[kHost] = run->origin.host;

@@ -40,12 +40,8 @@ struct RunEntries {
   std::size_t in_full_histories = 0;
 };
 
-Duration start_age(const store::HistoryEntry& run) {
-  return run.age + run.took.value_or(Duration());
-}
-
 std::int64_t start_by_our_clock(const store::HistoryEntry& run, const Now& now) {
-  return now.seconds - start_age(run).ms() / 1000;
+  return now.seconds - run.start_age().ms() / 1000;
 }
 
 /// `since` is in seconds since the epoch. The result is negative if that is in the future.
@@ -69,7 +65,7 @@ std::map<std::string, RunEntries> collect_entries(const Histories& copies, const
       const bool adds_break = entry.took && entry.broken_by && !run.entry.broken_by;
       if (run.start_ages.empty() || (adds_result && !run.entry.took) || adds_break)
         run.entry = entry;
-      run.start_ages.push_back(start_age(entry) + (now.boot - copy->history_read_at));
+      run.start_ages.push_back(entry.start_age() + (now.boot - copy->history_read_at));
       if (copy->history.is_full) ++run.in_full_histories;
     }
   }
@@ -149,7 +145,7 @@ void add_latest_run(std::vector<Run>& runs, store::HistoryEntry run, const Now& 
   run.age = age_of(run.origin.since, now);
   for (const Run& earlier : runs) {
     if (earlier.slot == run.slot)
-      run.age = std::min(run.age, start_age(earlier) - Duration::nanoseconds(1));
+      run.age = std::min(run.age, earlier.start_age() - Duration::nanoseconds(1));
   }
   run.age = std::max(run.age, Duration());
   add_run(runs, std::move(run), now);
@@ -285,7 +281,7 @@ RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now) {
   // If a holder is not listed, the higher fencing counter is its own and not that of another run.
   if (!add_unlisted_holders(history, job, min_servers, now))
     add_run_of_counter(history.runs, readable, min_servers, copies.size(), now);
-  std::ranges::sort(history.runs, {}, start_age);
+  std::ranges::sort(history.runs, {}, &Run::start_age);
   set_last_success(history, readable, copies.size(), now);
   set_last_failure(history, readable, now);
   limit_runs(history.runs);

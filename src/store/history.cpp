@@ -86,8 +86,7 @@ Duration current_clock(Duration updated_at, Duration ttl, std::string_view entri
   // Without an entry the maximum is assumed, so that an old success does not appear recent.
   const std::optional<HistoryEntry> latest = parse_run(take_field(entries, "\n"), updated_at);
   if (!latest) return updated_at + kHistoryTtl;
-  const Duration written =
-      Duration::seconds(latest->origin.since) + latest->took.value_or(Duration()) + latest->age;
+  const Duration written = Duration::seconds(latest->origin.since) + latest->start_age();
   return updated_at + std::max(Duration::milliseconds(os::wall_ms()) - written, Duration());
 }
 
@@ -146,7 +145,7 @@ std::optional<core::PastRun> parse_previous_run(std::string_view text) {
   const std::optional<HistoryEntry> run = clock ? parse_run(text, *clock) : std::nullopt;
   if (!run) return std::nullopt;
   return core::PastRun{.id = run->id,
-                       .age = run->age + run->took.value_or(Duration()),
+                       .age = run->start_age(),
                        .unfinished = run->state == RunState::running,
                        .origin = format_origin(run->origin)};
 }

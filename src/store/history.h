@@ -63,6 +63,8 @@ struct HistoryEntry {
   /// empty if that is not stored.
   std::optional<std::string> broken_by = {};
 
+  /// Time since the run started.
+  Duration start_age() const { return age + took.value_or(Duration()); }
   /// The name of `state`, as it is stored and as JSON shows it.
   std::string state_name() const;
 };
