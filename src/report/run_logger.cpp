@@ -74,7 +74,7 @@ RunLogger::RunLogger(const config::Config& config, const core::Run& run,
 
 void RunLogger::on_effect(const core::RunEffect& effect, TimePoint now) {
   if (const auto* granted = std::get_if<core::Granted>(&effect)) {
-    if (!std::exchange(granted_, true)) log_unfinished_run();
+    if (!granted_at_) log_unfinished_run();
     granted_at_ = now;
     if (config_.lock.outer_lease) log_ignored_options();
     key_ = config_.lock.slot_keys[core::slot_of(granted->attempt, slots())];
@@ -158,7 +158,8 @@ void RunLogger::on_input(const core::RunInput& input, TimePoint now) {
                           format_duration(slip->missed)));
   } else if (std::holds_alternative<core::Started>(input)) {
     log_.info("COMMAND started");
-    const bool warns = granted_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
+    const bool warns =
+        granted_at_ && !config_.lock.outer_lease && log_.is_enabled(LogLevel::warning);
     const std::string warning = warns ? remote_command_warning(config_.tree.command) : "";
     if (!warning.empty()) log_.warning(warning);
   } else if (std::holds_alternative<core::StopDeadlineReached>(input)) {
@@ -301,7 +302,11 @@ void RunLogger::log_acquired(const core::Granted& granted, TimePoint now) {
           ? fmt::format("slot {} of {} ", core::slot_of(granted.attempt, slots()) + 1, slots())
           : "";
   log_.info(fmt::format("{}acquired in {:.1f}ms, fencing token {}", slot, ms, granted.fence.get()));
-  if (config_.lock.occurrence.exists()) log_occurrence_start();
+  const config::OccurrenceConfig& occurrence = config_.lock.occurrence;
+  if (!occurrence.exists()) return;
+  log_.info(fmt::format(
+      "{}, attempt {}{}", occurrence_name(occurrence.id), run_.lease().other_starts().size() + 1,
+      occurrence.max_starts == 0 ? "" : fmt::format(" of {}", occurrence.max_starts)));
 }
 
 /// Reports a previous holder without a result. Only the next holder sees it, so it is logged once.
@@ -319,14 +324,12 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
         if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
         break;
       }
-      const std::string text = timeout_prefix(now) + describe_holder(now);
       // A key without a TTL is an error, because it blocks the job indefinitely.
       const std::optional<core::ServerReport>& report = run_.lease().last_held();
-      if (report && !report->holder.is_pause && report->holder.remaining.is_infinite()) {
-        log_.error(text);
-      } else {
-        log_.warning(text);
-      }
+      const bool lacks_ttl =
+          report && !report->holder.is_pause && report->holder.remaining.is_infinite();
+      log_.write(lacks_ttl ? LogLevel::error : LogLevel::warning,
+                 timeout_prefix(now) + describe_holder(now));
       break;
     }
     case core::Refusal::already_done:
@@ -413,7 +416,8 @@ void RunLogger::log_unlocked() {
   log_.error(
       "running COMMAND without a lock (--on-error run): other hosts may run it at the same time");
   if (!config_.lock.occurrence.exists()) return;
-  log_.error(occurrence_name() + " may already be done, and this run will not be recorded");
+  log_.error(occurrence_name(config_.lock.occurrence.id) +
+             " may already be done, and this run will not be recorded");
 }
 
 /// Not a warning: without notifications the wait is slower but still correct.
@@ -467,17 +471,6 @@ void RunLogger::log_progress(TimePoint now) {
 
 // --- the occurrence ------------------------------------------------------------------------------
 
-std::string RunLogger::occurrence_name() const {
-  return report::occurrence_name(config_.lock.occurrence.id);
-}
-
-void RunLogger::log_occurrence_start() {
-  const std::uint32_t limit = config_.lock.occurrence.max_starts;
-  log_.info(fmt::format("{}, attempt {}{}", occurrence_name(),
-                        run_.lease().other_starts().size() + 1,
-                        limit == 0 ? "" : fmt::format(" of {}", limit)));
-}
-
 void RunLogger::log_already_done() {
   const core::Start success = run_.lease().result().value_or(core::Start());
   const bool signalled = store::details_of(success).forwarded_signal != 0;
@@ -497,16 +490,16 @@ void RunLogger::log_unrecorded() {
   const std::optional<core::Start>& result = run_.lease().result();
   const bool succeeded = result && result->state == core::Start::State::succeeded;
   log_.error(fmt::format("cannot record the {} of {}{}: {}{}", succeeded ? "success" : "failure",
-                         occurrence_name(), servers_.size() > 1 ? " on a quorum" : "",
-                         reasons_.of_release(),
+                         occurrence_name(config_.lock.occurrence.id),
+                         servers_.size() > 1 ? " on a quorum" : "", reasons_.of_release(),
                          succeeded ? "; other runs may repeat it or report it as failed" : ""));
 }
 
 // --- losing and releasing the lease --------------------------------------------------------------
 
 Duration RunLogger::expires_within(TimePoint now) const {
-  return std::max(config_.lock.timing.ttl,
-                  config_.lock.min_hold - (granted_ ? now - granted_at_ : Duration()));
+  const Duration held = now - granted_at_.value_or(now);
+  return std::max(config_.lock.timing.ttl, config_.lock.min_hold - held);
 }
 
 void RunLogger::log_lost(core::Loss why, TimePoint now) {
@@ -541,7 +534,7 @@ void RunLogger::log_or_defer(std::string text) {
 void RunLogger::log_released(const core::Released& released, TimePoint now) {
   if (!released.recorded) log_unrecorded();
   if (loss_logged_) return;
-  if (released.free && granted_) log_server_warnings(now, true);
+  if (released.free && granted_at_) log_server_warnings(now, true);
   if (released.loss) {
     log_.error(fmt::format("the lock was lost before COMMAND ended: {}{}",
                            lost_key_text(*released.loss, key_),

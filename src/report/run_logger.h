@@ -88,8 +88,6 @@ class RunLogger {
   void log_server_warnings(TimePoint now, bool last);
 
   // The occurrence.
-  std::string occurrence_name() const;
-  void log_occurrence_start();
   void log_already_done();
   void log_exhausted();
   void log_unrecorded();
@@ -117,8 +115,7 @@ class RunLogger {
   /// When a release that has not succeeded yet is reported.
   TimePoint slow_release_at_ = TimePoint::never();
   bool releasing_ = false;
-  TimePoint granted_at_;
-  bool granted_ = false;
+  std::optional<TimePoint> granted_at_;
   /// The key that was acquired.
   LockKey key_;
   std::optional<core::CommandStatus> command_status_;
