@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <iterator>
 #include <string_view>
 
 #include "base/assert.h"
@@ -72,24 +72,23 @@ struct Client {
 
 constexpr const char* kInContainer = "run redlock-run inside the container";
 constexpr const char* kInUnit = "use redlock-run in the service definition";
-constexpr const char* kOnHost = "run redlock-run on the remote host";
-constexpr std::array kClients = {
-    Client{"docker", "run,exec,start", "", kInContainer},
-    Client{"docker-compose", "run,exec", "", kInContainer},
-    Client{"nerdctl", "run,exec", "", kInContainer},
-    Client{"kubectl", "run,exec", "", kInContainer},
-    Client{"lxc", "exec", "", kInContainer},
-    Client{"incus", "exec", "", kInContainer},
-    Client{"machinectl", "shell", "", kInContainer},
-    Client{"ssh", "", "", kOnHost},
-    Client{"systemd-run", "", "--scope", "add --scope"},
-    Client{"systemctl", "start,restart", "", kInUnit},
-    Client{"service", "start,restart", "", kInUnit},
-    Client{"supervisorctl", "start,restart", "", kInUnit},
-    Client{"at", "", "", "submit the entire redlock-run command as the job"},
-    Client{"batch", "", "", "submit the entire redlock-run command as the job"},
-    Client{"sbatch", "", "", "use redlock-run in the batch script"},
-    Client{"srun", "", "", "start redlock-run through srun"},
+constexpr Client kClients[] = {
+    {"docker", "run,exec,start", "", kInContainer},
+    {"docker-compose", "run,exec", "", kInContainer},
+    {"nerdctl", "run,exec", "", kInContainer},
+    {"kubectl", "run,exec", "", kInContainer},
+    {"lxc", "exec", "", kInContainer},
+    {"incus", "exec", "", kInContainer},
+    {"machinectl", "shell", "", kInContainer},
+    {"ssh", "", "", "run redlock-run on the remote host"},
+    {"systemd-run", "", "--scope", "add --scope"},
+    {"systemctl", "start,restart", "", kInUnit},
+    {"service", "start,restart", "", kInUnit},
+    {"supervisorctl", "start,restart", "", kInUnit},
+    {"at", "", "", "submit the entire redlock-run command as the job"},
+    {"batch", "", "", "submit the entire redlock-run command as the job"},
+    {"sbatch", "", "", "use redlock-run in the batch script"},
+    {"srun", "", "", "start redlock-run through srun"},
 };
 
 /// Wrappers that are skipped to find the actual program.
@@ -153,21 +152,19 @@ std::string remote_command_warning(const std::vector<std::string>& command) {
   words.erase(words.begin(), std::find_if_not(words.begin(), words.end(), is_wrapper_argument));
   if (words.empty()) return {};
   const std::string_view program = file_name_of(words.front());
-  for (const Client& client : kClients) {
-    if (client.program != program) continue;
-    const auto is_subcommand = [&](std::string_view word) {
-      return in_comma_list(word, client.subcommands);
-    };
-    if (!client.subcommands.empty() && std::ranges::none_of(words, is_subcommand)) return {};
-    if (!client.local_option.empty() && std::ranges::count(words, client.local_option) > 0)
-      return {};
-    return fmt::format(
-        "'{}' starts work outside this process tree, which cannot be stopped if the lease is lost "
-        "and may overlap with the next run; {} (see redlock-run-limits(7); -q suppresses this "
-        "warning)",
-        program, client.remedy);
-  }
-  return {};
+  const auto* const client = std::ranges::find(kClients, program, &Client::program);
+  if (client == std::end(kClients)) return {};
+  const auto is_subcommand = [client](std::string_view word) {
+    return in_comma_list(word, client->subcommands);
+  };
+  if (!client->subcommands.empty() && std::ranges::none_of(words, is_subcommand)) return {};
+  if (!client->local_option.empty() && std::ranges::count(words, client->local_option) > 0)
+    return {};
+  return fmt::format(
+      "'{}' starts work outside this process tree, which cannot be stopped if the lease is lost "
+      "and may overlap with the next run; {} (see redlock-run-limits(7); -q suppresses this "
+      "warning)",
+      program, client->remedy);
 }
 
 }  // namespace redlock::report

@@ -44,18 +44,12 @@ constexpr Metric kMetrics[] = {
 /// Keyed by series: `name{labels}`.
 using Values = std::map<std::string, std::string>;
 
-bool is_own_metric(std::string_view line) {
-  const std::string_view name = metric_name(line);
-  return std::ranges::count(kMetrics, name, &Metric::name) > 0;
-}
-
 /// Returns the values of kMetrics and appends the lines of other programs to `others`.
 Values parse(std::string_view text, std::string& others) {
   Values values;
-  while (!text.empty()) {
-    const std::string_view line = take_field(text, "\n");
+  for (const std::string_view line : split_words(text, "\n")) {
     const std::size_t space = line.rfind(' ');
-    if (!line.empty() && !is_own_metric(line)) {
+    if (std::ranges::count(kMetrics, metric_name(line), &Metric::name) == 0) {
       others.append(line) += '\n';
     } else if (!line.starts_with('#') && space != std::string_view::npos) {
       values[std::string(line.substr(0, space))] = line.substr(space + 1);

@@ -8,7 +8,7 @@
 #include "base/printable.h"
 #include "os/signals.h"
 #include "report/format.h"
-#include "store/occurrences.h"
+#include "store/start_details.h"
 #include "store/token.h"
 
 namespace redlock::report {
@@ -66,10 +66,6 @@ std::int64_t start_time(const core::Start& start) {
   return store::parse_holder(start.token).value_or(store::Holder()).since;
 }
 
-const core::Start& latest_start(const core::Starts& starts) {
-  return *std::ranges::max_element(starts, {}, start_time);
-}
-
 std::string forget_arguments(const LockName& name, std::string_view id) {
   return fmt::format("--forget {} --once-for {}", shell_argument(name.get(), "NAME"),
                      shell_argument(id, "ID"));
@@ -84,7 +80,7 @@ std::string exhausted_text(const LockName& name, std::string_view id, const core
   std::string text = "no attempts left for " + occurrence_name(id);
   // `starts` can be empty, because a late reply may have cancelled a start since the decision.
   if (!starts.empty()) {
-    const core::Start& last = latest_start(starts);
+    const core::Start& last = *std::ranges::max_element(starts, {}, start_time);
     text += fmt::format(": attempt {}{} started {} and {}", starts.size(),
                         starts.size() > core::kMaxStarts ? " or later" : "", origin_text(last),
                         ending_text(last));

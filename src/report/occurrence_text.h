@@ -24,8 +24,6 @@ std::string origin_text(std::string_view origin);
 std::string ending_text(const core::Start& start);
 /// In seconds since the epoch, by the clock of the run's host; 0 if unknown.
 std::int64_t start_time(const core::Start& start);
-/// The start with the latest time; the first of those in a tie. `starts` must not be empty.
-const core::Start& latest_start(const core::Starts& starts);
 
 /// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
 /// --once-for ID". A value that cannot be printed as such an argument is left as its placeholder.

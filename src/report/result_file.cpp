@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <iterator>
 #include <variant>
 
 #include "base/assert.h"
@@ -28,7 +27,7 @@ const char* loss_name(core::Loss loss) {
   RR_UNREACHABLE();
 }
 
-std::string json_of(const core::CommandStatus& status, Duration ran) {
+std::string command_json(const core::CommandStatus& status, Duration ran) {
   const std::optional<std::int64_t> value = status.value;
   return JsonObject()
       .number("exit_status", status.signalled ? std::nullopt : value)
@@ -37,7 +36,7 @@ std::string json_of(const core::CommandStatus& status, Duration ran) {
       .done();
 }
 
-std::string json_of(const core::PastRun& run) {
+std::string past_run_json(const core::PastRun& run) {
   const store::Holder origin = store::parse_origin(run.origin).value_or(store::Holder());
   return JsonObject()
       .text("host", origin.host)
@@ -46,7 +45,7 @@ std::string json_of(const core::PastRun& run) {
       .done();
 }
 
-std::string json_of(const RunRecord::Server& server) {
+std::string server_json(const RunRecord::Server& server) {
   JsonObject one;
   one.text("server", server.name).text("last_answer", name_of(server.reply_code));
   if (!server.reason.empty()) one.text("reason", server.reason);
@@ -116,9 +115,6 @@ RunRecord Recorder::record(TimePoint now) const {
 
 std::string result_text(const config::LockConfig& lock, const RunRecord& record,
                         const core::Verdict& verdict, const config::ProcessExit& end) {
-  std::vector<std::string> servers;
-  servers.reserve(record.servers.size());
-  for (const RunRecord::Server& server : record.servers) servers.push_back(json_of(server));
   const auto fence = static_cast<std::int64_t>(record.fence.get());
   JsonObject object;
   object.text("name", lock.name.get())
@@ -129,24 +125,22 @@ std::string result_text(const config::LockConfig& lock, const RunRecord& record,
       .text("ended", utc_time(record.ended_ms / 1000))
       .number("waited_ms", record.waited.ms())
       .number("held_ms", record.held.ms())
-      .json("command", record.command ? json_of(*record.command, record.ran) : "null")
+      .json("command", record.command ? command_json(*record.command, record.ran) : "null")
       .number("fencing_token", fence == 0 ? std::nullopt : std::optional(fence));
   if (record.slot > 0) object.number("slot", record.slot);
   if (lock.occurrence.exists()) {
-    std::vector<std::string> attempts;
-    std::ranges::transform(record.other_starts, std::back_inserter(attempts), start_json);
     object.text("occurrence", lock.occurrence.id)
         .json("recorded", record.recorded ? fmt::to_string(*record.recorded) : "null")
-        .json("other_attempts", json_array(attempts));
+        .json("other_attempts", json_array(record.other_starts, start_json));
   }
   if (!record.skip_reason.empty()) object.text("skip_reason", record.skip_reason);
   if (verdict.forwarded_signal != 0) object.number("forwarded_signal", verdict.forwarded_signal);
-  if (record.unfinished_run) object.json("unfinished_run", json_of(*record.unfinished_run));
+  if (record.unfinished_run) object.json("unfinished_run", past_run_json(*record.unfinished_run));
   object.number("renewals", record.renewals)
       .number("least_left_ms",
               record.min_remaining ? std::optional(record.min_remaining->ms()) : std::nullopt)
       .json("lost", record.loss ? json_string(loss_name(*record.loss)) : "null")
-      .json("servers", json_array(servers));
+      .json("servers", json_array(record.servers, server_json));
   return object.done() + '\n';
 }
 

@@ -12,11 +12,6 @@
 #include "os/terminal.h"
 
 namespace redlock::report {
-namespace {
-
-constexpr std::size_t kColumns = 80;
-
-}  // namespace
 
 std::size_t display_width(std::string_view text) {
   if (std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
@@ -56,6 +51,7 @@ std::string format_table(const std::vector<std::vector<std::string>>& rows, std:
 }
 
 std::string wrap(std::string_view first, std::string_view text) {
+  constexpr std::size_t kColumns = 80;
   const std::size_t indent = display_width(first);
   std::string lines(first);
   std::size_t column = indent;
