@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <list>
 
 #include "admin/actions.h"
 #include "admin/confirm.h"

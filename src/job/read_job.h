@@ -8,9 +8,6 @@
 #pragma once
 
 #include <functional>
-#include <list>
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "client/batch_client.h"

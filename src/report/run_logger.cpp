@@ -26,7 +26,7 @@
 #include "report/occurrence_text.h"
 #include "schedule/occurrence.h"
 #include "store/keys.h"
-#include "store/occurrences.h"
+#include "store/start_details.h"
 
 namespace redlock::report {
 namespace {

@@ -10,7 +10,6 @@
 #include "base/text.h"
 #include "redis/errors.h"
 #include "store/scripts.h"
-#include "store/token.h"
 
 namespace redlock::store {
 namespace {

@@ -11,7 +11,6 @@
 #include "redis/reply.h"
 #include "store/incident_notices.h"
 #include "store/schedule_marks.h"
-#include "store/start_details.h"
 
 namespace redlock::store {
 
