@@ -145,7 +145,8 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
     incident->notice.time = wall_seconds();
     found.all.push_back(std::move(*incident));
   }
-  // Asks the servers only after a routine result. Others cause output anyway, and may be an outage.
+  // The servers are asked to select a reporter only after a routine result. Any other result causes
+  // output anyway, and its cause may be an outage of the servers.
   if (core::is_routine(verdict)) found.servers = responsive_servers(now);
   return found;
 }

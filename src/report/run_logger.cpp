@@ -283,7 +283,7 @@ void RunLogger::warn_about_long_wait() {
 
 void RunLogger::log_ignored_options() {
   for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
-    // Only warns about a value from the environment or a file, which the outer run usually shares.
+    // A value from the environment or a file is only a warning: the outer run usually has it too.
     log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
                fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
                            "which holds the lock",
@@ -432,7 +432,7 @@ void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
       servers_[reply.server.get()], outcome.reason));
 }
 
-/// Logs at info level, or every run with an ACL from before the upgrade would print a warning.
+/// Logs at info level. As a warning, every run would print it if the ACL is older than --pause.
 void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
@@ -479,7 +479,8 @@ void RunLogger::log_already_done() {
                         origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
 }
 
-/// Only warns, because a failed run reports itself. If that run has died, an incident reports it.
+/// Logs only a warning, because the failed run has reported its own failure. If that run has died,
+/// logs nothing, because that is an incident, which has its own message.
 void RunLogger::log_exhausted() {
   if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
   log_.warning(
