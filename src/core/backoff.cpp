@@ -31,23 +31,13 @@ Duration turn_after_expiry(Duration ttl) {
   return std::clamp(ttl / 10, Duration::milliseconds(100), Duration::seconds(1));
 }
 
-/// The smallest value that a quorum of `values`, one for each server, does not exceed.
-template <class T>
-T quorum_bound(std::vector<T> values) {
-  std::ranges::sort(values);
-  return values[quorum_of(values.size()) - 1];
-}
-
 /// When enough of the blocking keys will have expired for a quorum to be free.
 TimePoint quorum_free_at(const LeaseContext& context, const AttemptReplies& replies) {
-  std::vector<TimePoint> free_at;
-  for (std::size_t i = 0; i < context.servers.size(); ++i) {
+  return context.quorum_bound([&](std::size_t i) {
     const ServerReport& report = context.servers[i].report;
-    const bool is_blocking = replies.has_replied(context, i, ReplyCode::held);
-    free_at.push_back(is_blocking ? report.received_at + report.holder.remaining + kExpiryMargin
-                                  : report.received_at);
-  }
-  return quorum_bound(std::move(free_at));
+    if (!replies.has_replied(context, i, ReplyCode::held)) return report.received_at;
+    return report.received_at + report.holder.remaining + kExpiryMargin;
+  });
 }
 
 }  // namespace
@@ -104,7 +94,9 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
     return queues_[i].entry.subscribed && context.servers[i].report.holder.notifies_next;
   });
   const bool expects_notification = has_holder && notifiers >= context.quorum();
-  const std::int64_t ahead = waiters_ahead();
+  const std::int64_t ahead = context.quorum_bound([this](std::size_t i) {
+    return static_cast<std::int64_t>(std::min(queues_[i].entry.ahead, kMaxAhead));
+  });
   const Duration interval = expects_notification ? queued_poll_interval_ : poll_interval_;
   TimePoint next = began_ + interval * std::min(ahead + 1, kMaxPollFactor);
   if (has_holder) {
@@ -138,13 +130,6 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
     if (has_holder && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);
   }
   end_ = std::min(next, retry.backoff_limit());
-}
-
-std::int64_t Backoff::waiters_ahead() const {
-  std::vector<std::uint64_t> counts;
-  counts.reserve(queues_.size());
-  for (const Queue& queue : queues_) counts.push_back(queue.entry.ahead);
-  return static_cast<std::int64_t>(std::min(quorum_bound(std::move(counts)), kMaxAhead));
 }
 
 }  // namespace redlock::core

@@ -47,8 +47,6 @@ class Backoff {
     QueueEntry entry;
   };
 
-  std::int64_t waiters_ahead() const;
-
   std::vector<Queue> queues_;
   TimePoint began_;  ///< the poll intervals count from here
   Duration poll_interval_;

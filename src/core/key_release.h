@@ -5,8 +5,7 @@
 // - Each server that may have our key, our start, or our entry in the history gets a release, also
 //   after a timeout or an error. It is sent after every request that could set the key.
 // - A release that may free the lock for a waiter hands over (Request::hand_over): the run has had
-// a
-//   quorum, it leaves the wait queues, or its acquire is still pending on that server.
+//   a quorum, it leaves the wait queues, or its acquire is still pending on that server.
 #pragma once
 
 #include "core/occurrence_progress.h"

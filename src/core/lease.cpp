@@ -11,7 +11,7 @@ constexpr Duration kFinalRollbackTimeout = Duration::milliseconds(60);
 }  // namespace
 
 Lease::Lease(const LeaseConfig& config, const Random& random)
-    : context_(config, random),
+    : context_{config, random},
       current_(TimePoint::past(), config.servers),
       retry_(config),
       occurrence_(config.servers) {

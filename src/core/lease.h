@@ -14,8 +14,7 @@
 // to `rolling_back`.
 //
 // 1. Acquiring. An attempt asks every server to set the key to a new token. OwnKeys records the
-// keys
-//    that it gets, AttemptReplies what the servers say about other runs, and Vote decides from
+//    keys that it gets, AttemptReplies what the servers say about other runs, and Vote decides from
 //    both. If the vote is won, the lease emits Granted.
 // 2. Rolling back. Otherwise KeyRelease deletes the keys that the attempt did get, and RetryPolicy
 //    decides whether to try again or to emit GaveUp. HolderEvidence helps it to choose the reason.

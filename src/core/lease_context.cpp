@@ -28,9 +28,6 @@ bool is_error(ReplyCode code) {
 
 }  // namespace
 
-LeaseContext::LeaseContext(const LeaseConfig& settings, const Random& source)
-    : config(settings), random(source), servers(settings.servers) {}
-
 void LeaseContext::send(std::size_t server, Request request) {
   ServerState& state = servers[server];
   const bool is_release = request.kind == RequestKind::release;

@@ -61,8 +61,6 @@ struct ServerState {
 };
 
 struct LeaseContext {
-  LeaseContext(const LeaseConfig& settings, const Random& source);
-
   /// Gives `request` an ID, records it as pending, and emits Send.
   void send(std::size_t server, Request request);
   /// Records that a connection was lost, or established; the buffered requests then count as
@@ -90,15 +88,24 @@ struct LeaseContext {
     for (std::size_t i = 0; i < servers.size(); ++i) matches += predicate(i) ? 1U : 0U;
     return matches;
   }
+  /// The smallest value that a quorum of the servers does not exceed: 5 for the values 7, 2 and 5.
+  /// `value_of` gets the index of each server.
+  template <class ValueOf>
+  auto quorum_bound(const ValueOf& value_of) const {
+    std::vector<decltype(value_of(0))> values(servers.size());
+    for (std::size_t i = 0; i < servers.size(); ++i) values[i] = value_of(i);
+    std::ranges::sort(values);
+    return values[quorum() - 1];
+  }
 
   const LeaseConfig config;
   const Random& random;
   TimePoint now = TimePoint::past();   ///< the time of the current step
   TimePoint late_at = config.late_at;  ///< corrected for forward jumps of the wall clock
-  Attempt attempt;                     ///< the current one, which determines token and slot
-  std::vector<ServerState> servers;    ///< by ServerIndex
-  std::uint64_t next_request = 1;      ///< the ID of the next request
-  LeaseEffects effects;                ///< of the current step
+  Attempt attempt = {};                ///< the current one, which determines token and slot
+  std::vector<ServerState> servers = std::vector<ServerState>(config.servers);
+  std::uint64_t next_request = 1;  ///< the ID of the next request
+  LeaseEffects effects = {};       ///< of the current step
 };
 
 }  // namespace redlock::core

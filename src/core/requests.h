@@ -45,9 +45,9 @@ struct Request {
   std::uint64_t ticket = 0;
   /// release: also leave the wait queue and, if the lock is then free, notify the next waiter.
   bool hand_over = false;
-  /// release: how long the lock stays taken. Zero frees it immediately; infinite leaves the key
-  /// unchanged and only records `end`.
-  /// acquire, heal, renew: the key's lifetime, if longer than the TTL.
+  /// The lock stays taken for at least this long after the request, even if this process exits. An
+  /// acquire, heal or renew therefore uses it if it exceeds the TTL, and a release frees the lock
+  /// only if it is zero. Only a release may have infinite(), which leaves the key's TTL unchanged.
   Duration keep = {};
   /// release: how the run ended; nullopt if COMMAND never ran, which discards its entry in the
   /// history.

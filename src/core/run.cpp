@@ -10,33 +10,32 @@ Run::Run(const RunConfig& config, const Random& random)
     : lease_(config.lease, random), supervision_(config.supervision) {}
 
 RunEffects Run::step(TimePoint now, const RunInput& input) {
-  now_ = now;
   std::visit(
-      [this]<class T>(const T& event) {
-        if constexpr (std::is_convertible_v<T, LeaseInput>) feed_lease(event);
-        if constexpr (std::is_convertible_v<T, SupervisionInput>) feed_supervision(event);
+      [&]<class T>(const T& event) {
+        if constexpr (std::is_convertible_v<T, LeaseInput>) feed_lease(now, event);
+        if constexpr (std::is_convertible_v<T, SupervisionInput>) feed_supervision(now, event);
       },
       input);
   return std::exchange(effects_, {});
 }
 
-void Run::feed_lease(const LeaseInput& input) {
-  for (const LeaseEffect& effect : lease_.step(now_, input)) {
+void Run::feed_lease(TimePoint now, const LeaseInput& input) {
+  for (const LeaseEffect& effect : lease_.step(now, input)) {
     std::visit(
-        [this]<class T>(const T& event) {
+        [&]<class T>(const T& event) {
           effects_.emplace_back(event);
-          if constexpr (std::is_convertible_v<T, SupervisionInput>) feed_supervision(event);
+          if constexpr (std::is_convertible_v<T, SupervisionInput>) feed_supervision(now, event);
         },
         effect);
   }
 }
 
-void Run::feed_supervision(const SupervisionInput& input) {
-  for (const SupervisionEffect& effect : supervision_.step(now_, input)) {
+void Run::feed_supervision(TimePoint now, const SupervisionInput& input) {
+  for (const SupervisionEffect& effect : supervision_.step(now, input)) {
     std::visit(
-        [this]<class T>(const T& event) {
+        [&]<class T>(const T& event) {
           if constexpr (std::is_convertible_v<T, LeaseInput>) {
-            feed_lease(event);
+            feed_lease(now, event);
           } else {
             effects_.emplace_back(event);
           }

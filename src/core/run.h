@@ -41,12 +41,11 @@ class Run {
   const Supervision& supervision() const { return supervision_; }
 
  private:
-  void feed_lease(const LeaseInput& input);
-  void feed_supervision(const SupervisionInput& input);
+  void feed_lease(TimePoint now, const LeaseInput& input);
+  void feed_supervision(TimePoint now, const SupervisionInput& input);
 
   Lease lease_;
   Supervision supervision_;
-  TimePoint now_ = TimePoint::past();
   RunEffects effects_;
 };
 
