@@ -10,6 +10,8 @@ namespace redlock::core {
 namespace {
 
 constexpr Duration kReleaseTimeout = Duration::seconds(2);
+/// The time for the release after a loss or a signal; keys that are not released in time expire.
+constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
 
 Ending ending_of(const GaveUp& gave_up, const SupervisionConfig& config) {
@@ -45,19 +47,9 @@ bool requests_termination(int signal) {
 
 /// Whether the default action terminates a process. Excludes PIPE, which our own output can raise.
 bool terminates_by_default(int signal) {
-  switch (signal) {
-    case SIGCHLD:
-    case SIGCONT:
-    case SIGPIPE:
-    case SIGTSTP:
-    case SIGTTIN:
-    case SIGTTOU:
-    case SIGURG:
-    case SIGWINCH:
-      return false;
-    default:
-      return true;
-  }
+  constexpr int kOthers[] = {SIGCHLD, SIGCONT, SIGPIPE, SIGTSTP,
+                             SIGTTIN, SIGTTOU, SIGURG,  SIGWINCH};
+  return std::ranges::count(kOthers, signal) == 0;
 }
 
 }  // namespace
@@ -136,9 +128,8 @@ void Supervision::on(const Started&) {
 }
 
 void Supervision::on(const ExecFailed& failed) {
-  if (has_command()) {
-    release({.ending = Ending::not_executable, .value = failed.error}, kReleaseTimeout);
-  }
+  if (!has_command()) return;
+  release({.ending = Ending::not_executable, .value = failed.error}, kReleaseTimeout);
 }
 
 void Supervision::on(const StartDeclined&) {
@@ -159,16 +150,15 @@ void Supervision::on(const StartDeclined&) {
 }
 
 void Supervision::on(const StartFailed& failed) {
-  if (has_command()) {
-    release({.ending = Ending::not_started, .value = failed.error}, kReleaseTimeout);
-  }
+  if (!has_command()) return;
+  release({.ending = Ending::not_started, .value = failed.error}, kReleaseTimeout);
 }
 
 void Supervision::on(const CommandEnded& ended) {
   if (!has_command()) return;
   status_ = ended.status;
-  // The kernel sends HUP to the other processes when the session leader exits, but here the leader
-  // waits for them.
+  // After a hangup of the terminal, send HUP to the processes that COMMAND leaves behind. The
+  // kernel would do so when the session leader exits, but if that is the runner, it waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
   // The guard does not apply --leftover during a grace period.
   if (config_.leftover_signal != 0 && in_main_grace_period()) {
@@ -273,7 +263,7 @@ void Supervision::finish(Verdict verdict) {
 }
 
 TimePoint Supervision::wakeup() const {
-  const bool armed = has_command() && started_ && !max_run_reached_;
+  const bool armed = has_command() && !max_run_reached_;
   const TimePoint pending = state_ == State::running ? pending_.until : TimePoint::never();
   return std::min({armed ? max_run_at_ : TimePoint::never(), guard_overdue_at(), pending});
 }

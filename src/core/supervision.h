@@ -8,8 +8,8 @@
 //     and never after a signal has ended the wait.
 // (2) The lock is not released while a process that has to terminate first may still be alive.
 // (3) A loss is final once COMMAND runs, unless `outlives_lease` is set: the exit status is 122
-// regardless of any later success, exit status or
-//     signal. Only a surviving process (123) takes precedence.
+//     regardless of any later success, exit status or signal. Only a surviving process (123) takes
+//     precedence.
 #pragma once
 
 #include <optional>
@@ -170,9 +170,6 @@ class Supervision {
   bool started() const { return started_; }
 
  private:
-  /// The time for the release after a loss or a signal; keys that are not released in time expire.
-  static constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
-
   void on(const Granted& granted);
   void on(const Extended& extended);
   void on(const Lost& lost);
@@ -225,34 +222,38 @@ class Supervision {
   const SupervisionConfig config_;
   State state_ = State::waiting;
   TimePoint now_ = TimePoint::past();
+  SupervisionEffects effects_;  ///< of the current step
+  Verdict verdict_;             ///< reported by Finish, after the release
+
+  // The lease.
   TimePoint granted_at_ = TimePoint::past();
-  /// The end of the lease; past() if there is none.
-  TimePoint valid_until_ = TimePoint::past();
-  Deadlines deadlines_;
-  TimePoint max_run_at_ = TimePoint::never();
-  bool unlocked_ = false;
-  bool lost_ = false;
-  bool max_run_reached_ = false;
-  /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
-  bool stop_requested_ = false;
-  bool signalled_in_release_ = false;
+  TimePoint valid_until_ = TimePoint::past();  ///< past() if there is no lease
+  Deadlines deadlines_;                        ///< the last ones that were sent to the guard
+  bool unlocked_ = false;                      ///< COMMAND runs without a lock (`runs_unlocked`)
+  bool lost_ = false;  ///< the lease was lost, the stop deadline has passed, or the guard has died
+
+  // COMMAND and the guard.
+  TimePoint start_by_ = TimePoint::never();  ///< see Spawn; renewals do not extend it
   bool started_ = false;
-  bool guard_killed_ = false;
-  bool command_stopped_ = false;
-  /// We stopped the whole session, since ^Z does not reach COMMAND's process group.
-  bool session_stopped_ = false;
-  bool hung_up_ = false;
-  /// Deadline for starting COMMAND; renewals do not extend it.
-  TimePoint start_by_ = TimePoint::never();
-  Pending pending_;
+  std::optional<CommandStatus> status_;        ///< set once COMMAND itself has exited
+  TimePoint max_run_at_ = TimePoint::never();  ///< the end of --max-run, once COMMAND has started
+  bool max_run_reached_ = false;
   /// The kill deadline set by --max-run or by a forwarded signal.
   TimePoint requested_kill_at_ = TimePoint::never();
+  bool guard_killed_ = false;  ///< KillGuard was emitted
+
+  // Signals and job control.
   /// A terminating signal that arrived before exec, when there may have been no process to get it.
   int early_signal_ = 0;
   int forwarded_signal_ = 0;  ///< see Verdict
-  std::optional<CommandStatus> status_;
-  Verdict verdict_;
-  SupervisionEffects effects_;
+  /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
+  bool stop_requested_ = false;
+  bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
+  bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us
+  bool command_stopped_ = false;  ///< between CommandStopped and CommandContinued
+  /// We stopped the whole session, since ^Z does not reach COMMAND's process group.
+  bool session_stopped_ = false;
+  Pending pending_;
 };
 
 }  // namespace redlock::core
