@@ -59,11 +59,7 @@ void StopSequence::on(const GuardTick& tick) {
       }
       break;
     case State::killing:
-      if (unkillable_at_ <= now_) {
-        report_unkillable();
-      } else if (next_round_ <= now_) {
-        kill(StopEffect::kill_tree);
-      }
+      keep_killing(StopEffect::kill_tree);
       break;
     case State::over:
       break;
@@ -74,16 +70,13 @@ void StopSequence::on(const GuardTick& tick) {
 void StopSequence::end_leftovers() {
   if (leftovers_kill_at_ > now_) return;
   if (unkillable_at_.is_never()) unkillable_at_ = unkillable_from_now();
-  if (unkillable_at_ <= now_) {
-    report_unkillable();
-  } else if (next_round_.is_never() || next_round_ <= now_) {
-    kill(StopEffect::kill_session);
-  }
+  keep_killing(StopEffect::kill_session);
 }
 
-void StopSequence::report_unkillable() {
-  state_ = State::over;
-  effects_.push_back(StopEffect::report_unkillable);
+/// Sends the next round of SIGKILL if it is due, or gives up on the survivors.
+void StopSequence::keep_killing(StopEffect effect) {
+  if (unkillable_at_ <= now_) return end_with(StopEffect::report_unkillable);
+  if (next_round_ <= now_) kill(effect);
 }
 
 void StopSequence::on(const StopTree& stop) {
@@ -107,7 +100,7 @@ void StopSequence::on(const TreeStatus& status) {
   // Once a stop has begun the whole tree must exit; any remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
   if (normal_exit ? status.main_ended && status.session_empty : status.tree_empty) {
-    finish();
+    end_with(StopEffect::finish);
   } else if (state_ == State::guarding && status.main_ended) {
     handle_leftovers();
   }
@@ -126,7 +119,7 @@ void StopSequence::handle_leftovers() {
     case Leftover::wait:
       break;
     case Leftover::release:
-      finish();
+      end_with(StopEffect::finish);
       break;
     case Leftover::kill:
       begin_ending_leftovers();
@@ -144,9 +137,9 @@ void StopSequence::begin_ending_leftovers() {
   if (grace_ > Duration()) effects_.push_back(StopEffect::signal_session);
 }
 
-void StopSequence::finish() {
+void StopSequence::end_with(StopEffect effect) {
   state_ = State::over;
-  effects_.push_back(StopEffect::finish);
+  effects_.push_back(effect);
 }
 
 void StopSequence::stop_by(TimePoint kill) {
@@ -163,12 +156,11 @@ void StopSequence::kill(StopEffect effect) {
 
 TimePoint StopSequence::wakeup(const Deadlines& deadlines) const {
   switch (state_) {
-    case State::guarding:
-      return std::min(deadlines.stop, kill_deadline(deadlines));
     case State::ending_leftovers: {
-      const TimePoint next = next_round_.is_never() ? leftovers_kill_at_ : next_round_;
+      const TimePoint next = std::max(leftovers_kill_at_, next_round_);
       return std::min({deadlines.stop, kill_deadline(deadlines), next, unkillable_at_});
     }
+    case State::guarding:
     case State::stopping: {
       const TimePoint kill = std::min(kill_at_, kill_deadline(deadlines));
       return past_stop_deadline_ ? kill : std::min(kill, deadlines.stop);

@@ -104,8 +104,6 @@ class StopSequence {
   TimePoint wakeup(const Deadlines& deadlines) const;
 
   State state() const { return state_; }
-  /// Once true, it stays true.
-  bool past_stop_deadline() const { return past_stop_deadline_; }
   /// Whether processes that have left the session may keep running, which is so until the whole
   /// tree has to be stopped.
   bool ends_session_only() const { return kill_at_.is_never(); }
@@ -122,8 +120,8 @@ class StopSequence {
   void handle_leftovers();
   void begin_ending_leftovers();
   void end_leftovers();
-  void report_unkillable();
-  void finish();
+  void keep_killing(StopEffect effect);
+  void end_with(StopEffect effect);
   void stop_by(TimePoint kill);
   void kill(StopEffect effect);
 
@@ -132,21 +130,21 @@ class StopSequence {
   const Leftover leftover_;
   State state_ = State::guarding;
   TimePoint now_ = TimePoint::past();
-  Duration kill_lead_time_;
-  bool past_stop_deadline_ = false;
+  Duration kill_lead_time_;          ///< see KillLeadTime
+  bool past_stop_deadline_ = false;  ///< stays true, even if a later deadline is published
   /// When leftover processes were first seen after COMMAND exited.
   TimePoint leftovers_since_ = TimePoint::never();
-  bool leftovers_reported_ = false;
+  bool leftovers_reported_ = false;  ///< report_leftovers was emitted, and `leftover_` applied
   /// ending_leftovers: SIGKILL to the session begins here.
   TimePoint leftovers_kill_at_ = TimePoint::never();
   /// Killing begins by this time, regardless of deadlines published later.
   TimePoint kill_at_ = TimePoint::never();
-  TimePoint unkillable_at_ = TimePoint::never();
-  TimePoint next_round_ = TimePoint::never();
+  TimePoint unkillable_at_ = TimePoint::never();  ///< when survivors of SIGKILL are reported
+  TimePoint next_round_ = TimePoint::past();      ///< SIGKILL is not repeated before this
   /// When the last round of SIGKILL began; never() once a TreeStatus has followed it.
   TimePoint round_began_ = TimePoint::never();
-  int rounds_ = 0;
-  StopEffects effects_;
+  int rounds_ = 0;       ///< how often SIGKILL was sent
+  StopEffects effects_;  ///< of the current step
 };
 
 }  // namespace redlock::core

@@ -103,7 +103,6 @@ TEST_CASE("after a stop request, a non-empty tree is killed when the grace perio
   CHECK(f.step(kT0, StopTree{.kill = kT0 + ms(300)}) == Effects{E::signal_tree});
   CHECK(f.step(kT0 + ms(100), TreeStatus{true, true, false}).empty());
   CHECK(f.step(kT0 + ms(300), GuardTick{kLater}) == Effects{E::kill_tree});
-  CHECK_FALSE(f.past_stop_deadline());
 }
 
 TEST_CASE("with a zero grace period no signal precedes SIGKILL") {
