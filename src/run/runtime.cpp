@@ -184,28 +184,21 @@ void Runtime::add_client(ServerIndex server, const redis::Url& url) {
 }
 
 std::int64_t Runtime::attempt_start_ms(core::Attempt attempt) {
-  const auto known = std::find_if(attempts_.rbegin(), attempts_.rend(),
-                                  [attempt](const auto& entry) { return entry.first == attempt; });
-  if (known != attempts_.rend()) return known->second;
   // Keep many attempts: an old one may still have to be released on a server that was unreachable.
   constexpr std::size_t kMaxCachedAttempts = 100'000;
-  if (attempts_.size() == kMaxCachedAttempts) attempts_.pop_front();
-  attempts_.emplace_back(attempt, os::wall_ms());
-  return attempts_.back().second;
+  const std::int64_t start = attempt_starts_.try_emplace(attempt, os::wall_ms()).first->second;
+  if (attempt_starts_.size() > kMaxCachedAttempts) attempt_starts_.erase(attempt_starts_.begin());
+  return start;
 }
 
 Token Runtime::token(core::Attempt attempt) {
   if (config_.lock.outer_lease) return config_.lock.outer_lease->token;
-  if (attempt != token_attempt_) {
-    token_attempt_ = attempt;
-    token_ = store::make_token(parameters_.run_id, attempt,
-                               {.host = host_,
-                                .pid = ::getpid(),
-                                .since = attempt_start_ms(attempt) / 1000,
-                                .user = user_,
-                                .note = config_.lock.note.value_or("")});
-  }
-  return token_;
+  return store::make_token(parameters_.run_id, attempt,
+                           {.host = host_,
+                            .pid = ::getpid(),
+                            .since = attempt_start_ms(attempt) / 1000,
+                            .user = user_,
+                            .note = config_.lock.note.value_or("")});
 }
 
 /// Whether this entry of the list may be connected to the same server as another one.

@@ -7,11 +7,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "base/log.h"
@@ -107,13 +107,10 @@ class Runtime {
   TimePoint now_;
   /// Wall clock minus CLOCK_BOOTTIME in the previous iteration.
   Duration wall_clock_offset_;
-  std::deque<std::pair<core::Attempt, std::int64_t>> attempts_;
+  std::map<core::Attempt, std::int64_t> attempt_starts_;  ///< see attempt_start_ms()
   const std::string host_;
   /// The user name for the token; empty without --note.
   const std::string user_;
-  /// Caches the last result of token().
-  Token token_;
-  core::Attempt token_attempt_;
   const guard::Spec guard_spec_;
   std::unique_ptr<guard::Controller> guard_;
   /// The runner was continued after a suspension, and the core has not been notified yet.
