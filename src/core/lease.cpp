@@ -156,6 +156,8 @@ void Lease::give_up(Refusal why) {
     return begin_rollback(std::max(now(), deadline), /*hands_over=*/true);
   }
   state_ = State::ended;
+  // A server without the key of the outer run replies with ReplyCode::misconfigured.
+  if (why == Refusal::misconfigured && config().joins_outer_lease) why = Refusal::not_joined;
   // The report of a dropped occurrence names the holder.
   if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
   const std::optional<ServerReport>& report = last_held();

@@ -42,6 +42,8 @@ struct LeaseConfig {
   std::uint32_t max_starts = 0;
   /// From this time on, the run is late and only reads the record (--max-delay). Requires `once`.
   TimePoint late_at = TimePoint::never();
+  /// The run is nested, and joins the lease of an outer run instead of acquiring the lock.
+  bool joins_outer_lease = false;
 };
 
 /// Why a lock was not obtained.
@@ -56,6 +58,7 @@ enum class Refusal {
   already_done,   ///< the occurrence has succeeded
   exhausted,      ///< the occurrence has had `max_starts` starts, and none of them holds the lock
   late,           ///< the lock is free and the occurrence could start, but `late_at` has passed
+  not_joined,     ///< the lease of the outer run has ended, or is on other servers
 };
 
 /// Why a lease was lost.

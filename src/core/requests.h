@@ -80,7 +80,7 @@ enum class ReplyCode {
   invalid_record,    ///< the occurrence record is unusable; a release has still freed the key
   failed,            ///< retryable error reply
   refused,           ///< authentication or permission error; not retryable
-  misconfigured,     ///< the server cannot hold a lock (no such database, not Redis)
+  misconfigured,     ///< no such database, not Redis, or no outer lease for a nested run to join
   is_sentinel,       ///< a Sentinel, which is never valid in the server list
   unknown,           ///< no reply: connection error, name resolution failure or timeout
 };

@@ -14,7 +14,7 @@ constexpr Duration kReleaseTimeout = Duration::seconds(2);
 constexpr Duration kShortReleaseTimeout = Duration::seconds(1);
 constexpr Duration kKeepTimeout = Duration::seconds(10);
 
-Ending ending_of(const GaveUp& gave_up, const SupervisionConfig& config) {
+Ending ending_of(const GaveUp& gave_up) {
   switch (gave_up.why) {
     case Refusal::held:
     case Refusal::contended:
@@ -26,13 +26,15 @@ Ending ending_of(const GaveUp& gave_up, const SupervisionConfig& config) {
     case Refusal::denied:
       return Ending::denied;
     case Refusal::misconfigured:
-      return config.joins_outer_lease ? Ending::not_joined : Ending::misconfigured;
+      return Ending::misconfigured;
     case Refusal::already_done:
       return Ending::already_done;
     case Refusal::exhausted:
       return Ending::exhausted;
     case Refusal::late:
       return Ending::late;
+    case Refusal::not_joined:
+      return Ending::not_joined;
   }
   RR_UNREACHABLE();
 }
@@ -106,7 +108,7 @@ void Supervision::on(const Lost& lost) {
 
 void Supervision::on(const GaveUp& gave_up) {
   if (state_ != State::waiting) return;
-  verdict_ = {.ending = ending_of(gave_up, config_)};
+  verdict_ = {.ending = ending_of(gave_up)};
   const bool unusable = gave_up.why == Refusal::unavailable || gave_up.why == Refusal::denied;
   if (!unusable || gave_up.seen_held || gave_up.late || !config_.runs_unlocked)
     return finish(verdict_);

@@ -49,8 +49,6 @@ struct SupervisionConfig {
   int leftover_signal = 0;
   /// COMMAND shares our process group and terminal, so it receives ^C etc. from the kernel.
   bool shares_terminal = false;
-  /// The run is nested, and joins the lease of an outer run instead of acquiring the lock.
-  bool joins_outer_lease = false;
 };
 
 // Inputs, in addition to the effects of the lease.

@@ -363,14 +363,12 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
           reasons_.of_servers(false, now)));
       break;
     case core::Refusal::misconfigured:
-      if (config_.lock.outer_lease) {
-        log_.info(
-            "REDLOCK_TOKEN in the environment refers to a lease that has ended; acquiring a new "
-            "one");
-        break;
-      }
       log_.error(
           fmt::format("server cannot be used for locking: {}", reasons_.of_servers(false, now)));
+      break;
+    case core::Refusal::not_joined:
+      log_.info(
+          "REDLOCK_TOKEN in the environment refers to a lease that has ended; acquiring a new one");
       break;
   }
 }

@@ -76,7 +76,8 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                 .id = os::random_id(),
                 .once = config.lock.occurrence.exists(),
                 .max_starts = config.lock.occurrence.max_starts,
-                .late_at = late_at(config.lock.occurrence)},
+                .late_at = late_at(config.lock.occurrence),
+                .joins_outer_lease = config.lock.outer_lease.has_value()},
       .supervision = {.timing = config.lock.timing,
                       .max_run = config.tree.max_run,
                       .min_hold = config.lock.min_hold,
@@ -86,8 +87,7 @@ core::RunConfig config_of(const config::Config& config, bool shares_terminal) {
                       .kill_after_signal = config.tree.kill_after_given,
                       .forwards_to_main = config.tree.forward == config::Forward::main,
                       .leftover_signal = kills_leftovers ? config.tree.stop_signal : 0,
-                      .shares_terminal = shares_terminal,
-                      .joins_outer_lease = config.lock.outer_lease.has_value()},
+                      .shares_terminal = shares_terminal},
   };
 }
 

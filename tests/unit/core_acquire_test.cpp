@@ -80,6 +80,16 @@ TEST_CASE("without --wait, a held lock is reported after one request and needs n
   CHECK(d.lease.last_held()->holder.remaining == ms(500));
 }
 
+TEST_CASE("a nested run that cannot join the outer lease gives up as not_joined") {
+  core::LeaseConfig nested = lease_config(1, Duration::infinite());
+  nested.joins_outer_lease = true;
+  LeaseDriver d(nested);
+  d.begin();
+  const auto gave_up = only<GaveUp>(d.reply(0, ReplyCode::misconfigured));
+  REQUIRE(gave_up);
+  CHECK(gave_up->why == Refusal::not_joined);
+}
+
 TEST_CASE("permission and configuration errors end a wait immediately") {
   for (const auto& [reply_code, refusal] :
        {std::pair{ReplyCode::refused, Refusal::denied},

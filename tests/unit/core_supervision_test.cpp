@@ -418,18 +418,12 @@ TEST_CASE("each Refusal maps to its Ending") {
        {std::pair{Refusal::held, Ending::held}, std::pair{Refusal::contended, Ending::held},
         std::pair{Refusal::unavailable, Ending::unavailable},
         std::pair{Refusal::denied, Ending::denied},
-        std::pair{Refusal::misconfigured, Ending::misconfigured}}) {
+        std::pair{Refusal::misconfigured, Ending::misconfigured},
+        std::pair{Refusal::not_joined, Ending::not_joined}}) {
     Driver d;
     const auto effects = d.step(GaveUp{why});
     CHECK(find<Finish>(effects)->verdict.ending == ending);
   }
-}
-
-TEST_CASE("a nested run that cannot join the outer lease ends as not_joined") {
-  SupervisionConfig nested = config();
-  nested.joins_outer_lease = true;
-  const auto effects = Driver(nested).step(GaveUp{Refusal::misconfigured});
-  CHECK(find<Finish>(effects)->verdict.ending == Ending::not_joined);
 }
 
 }  // namespace
