@@ -20,6 +20,11 @@ constexpr bool is_letter(char c) {
   return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z');
 }
 
+/// Converts nullptr to an empty string, for a variable from getenv(3) that may be unset.
+inline std::string or_empty(const char* text) {
+  return text == nullptr ? "" : text;
+}
+
 /// Parses all of `text` as an integer; nullopt if it is malformed or out of range.
 template <class Number>
 std::optional<Number> parse_integer(std::string_view text) {

@@ -148,11 +148,10 @@ std::string normalize_key(std::string_view name) {
 }
 
 std::string find_default_config(const char* config_home, const char* home) {
-  const auto is_set = [](const char* text) { return text != nullptr && *text == '/'; };
   std::string user_file;
-  if (is_set(config_home)) {
+  if (or_empty(config_home).starts_with('/')) {
     user_file = fmt::format("{}/{}", config_home, kFileName);
-  } else if (is_set(home)) {
+  } else if (or_empty(home).starts_with('/')) {
     user_file = fmt::format("{}/.config/{}", home, kFileName);
   }
   for (const std::string& path : {user_file, std::string("/etc/") + kFileName}) {

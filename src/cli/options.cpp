@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/printable.h"
+#include "base/text.h"
 #include "cli/command_line.h"
 #include "cli/presets.h"
 #include "cli/settings.h"
@@ -154,8 +155,7 @@ void resolve_opposing_options(Settings& settings) {
 
 /// $SHELL, or /bin/sh if that is unset or disables logins, as for a service account.
 std::string user_shell(config::GetEnv get_env) {
-  const char* const variable = get_env("SHELL");
-  const std::string shell = variable == nullptr ? "" : variable;
+  const std::string shell = or_empty(get_env("SHELL"));
   const bool usable = !shell.empty() && !shell.ends_with("/nologin") && !shell.ends_with("/false");
   return usable ? shell : "/bin/sh";
 }

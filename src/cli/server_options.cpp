@@ -98,7 +98,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
 
 /// Strips the CR of a Windows line ending. Returns nullopt if the variable is unset or empty.
 std::optional<std::string> password_from_variable(const char* value) {
-  std::string text = value == nullptr ? "" : value;
+  std::string text = or_empty(value);
   if (text.ends_with('\r')) text.pop_back();
   return text.empty() ? std::nullopt : std::optional(text);
 }

@@ -7,6 +7,8 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/text.h"
+
 namespace redlock::os {
 namespace {
 
@@ -20,11 +22,6 @@ std::string local_user_name() {
   return entry == nullptr ? "" : entry->pw_name;
 }
 
-std::string variable_or_empty(const char* name) {
-  const char* const value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
-
 }  // namespace
 
 std::string host_name() {
@@ -34,8 +31,9 @@ std::string host_name() {
 }
 
 std::string user_name() {
-  for (const std::string& name : {variable_or_empty("SUDO_USER"), local_user_name(),
-                                  variable_or_empty("LOGNAME"), variable_or_empty("USER")}) {
+  for (const std::string& name :
+       {or_empty(std::getenv("SUDO_USER")), local_user_name(), or_empty(std::getenv("LOGNAME")),
+        or_empty(std::getenv("USER"))}) {
     if (!name.empty()) return name;
   }
   return "uid " + std::to_string(::getuid());

@@ -7,8 +7,9 @@
 
 #include <cerrno>
 #include <cstdlib>
-#include <string_view>
+#include <string>
 
+#include "base/text.h"
 #include "base/unique_fd.h"
 #include "os/process_tree.h"
 #include "os/procfs.h"
@@ -61,8 +62,8 @@ std::optional<termios> modes_of(const UniqueFd& terminal) {
 }  // namespace
 
 bool is_dumb_terminal() {
-  const char* const type = std::getenv("TERM");
-  return type == nullptr || *type == '\0' || std::string_view(type) == "dumb";
+  const std::string type = or_empty(std::getenv("TERM"));
+  return type.empty() || type == "dumb";
 }
 
 std::optional<std::size_t> terminal_columns(int fd) {

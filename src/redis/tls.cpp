@@ -75,11 +75,6 @@ std::vector<std::string> hash_links(const std::vector<std::string>& directories)
   return links;
 }
 
-std::string environment_value(const char* variable) {
-  const char* const value = std::getenv(variable);
-  return value != nullptr ? value : "";
-}
-
 /// An X509_STORE_CTX can be used only once, so this verifies a copy of `handshake`.
 int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
@@ -167,8 +162,8 @@ Result<TrustStore> TrustStore::open(const TlsOptions& options) {
 }
 
 void TrustStore::use_system_cas(bool has_client_certificate) {
-  const std::string file = environment_value(::X509_get_default_cert_file_env());
-  std::string list = environment_value(::X509_get_default_cert_dir_env());
+  const std::string file = or_empty(std::getenv(::X509_get_default_cert_file_env()));
+  std::string list = or_empty(std::getenv(::X509_get_default_cert_dir_env()));
   const bool overridden = !file.empty() || !list.empty();
   if (list.empty()) {
     list = ::X509_get_default_cert_dir();
