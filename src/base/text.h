@@ -68,6 +68,16 @@ inline std::string_view trim_blanks(std::string_view text) {
   return text.substr(0, text.find_last_not_of(" \t") + 1);  // npos + 1 is 0
 }
 
+/// Inserts a backslash before each character of `text` that occurs in `special`.
+inline std::string backslash_escaped(std::string_view text, std::string_view special) {
+  std::string escaped;
+  for (const char c : text) {
+    if (special.find(c) != std::string_view::npos) escaped += '\\';
+    escaped += c;
+  }
+  return escaped;
+}
+
 /// Converts only ASCII letters, so offsets remain valid.
 inline std::string ascii_lower(std::string_view text) {
   std::string lower(text);

@@ -41,6 +41,9 @@ constexpr Metric kMetrics[] = {
     {kOccurrenceInfo, "gauge", "Occurrence and outcome of the last run that had an occurrence."},
 };
 
+/// The characters that need a backslash in a label value, once printable() has escaped newlines.
+constexpr std::string_view kSpecialInLabel = R"(\")";
+
 /// Keyed by series: `name{labels}`.
 using Values = std::map<std::string, std::string>;
 
@@ -56,16 +59,6 @@ Values parse(std::string_view text, std::string& others) {
     }
   }
   return values;
-}
-
-/// `text` must be printable.
-std::string escaped_label(const std::string& text) {
-  std::string label;
-  for (const char c : text) {
-    if (c == '\\' || c == '"') label += '\\';
-    label += c;
-  }
-  return label;
 }
 
 /// Escapes the backslash of a literal such as `\x01` in `text`. printable() writes the same for a
@@ -106,8 +99,9 @@ std::string_view metric_name(std::string_view line) {
 std::string metric_label(std::string_view label, std::string_view value) {
   // The longest NAME, if every byte is escaped.
   constexpr std::size_t kMaxBytes = 4096;
-  return fmt::format(R"({}="{}")", label,
-                     escaped_label(printable(with_distinct_escapes(value), kMaxBytes)));
+  return fmt::format(
+      R"({}="{}")", label,
+      backslash_escaped(printable(with_distinct_escapes(value), kMaxBytes), kSpecialInLabel));
 }
 
 std::string metrics_text(const config::LockConfig& lock, const RunRecord& record,
@@ -138,7 +132,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
     const std::string series = fmt::format("{}{{{},", kOccurrenceInfo, label);
     std::erase_if(values, [&series](const auto& value) { return value.first.starts_with(series); });
     values[fmt::format(R"({}occurrence="{}",outcome="{}"}})", series,
-                       escaped_label(printable_occurrence(lock.occurrence.id)),
+                       backslash_escaped(printable_occurrence(lock.occurrence.id), kSpecialInLabel),
                        core::result_name(verdict))] = "1";
   }
   if (record.command) {

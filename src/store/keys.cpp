@@ -239,12 +239,7 @@ std::string notification_channel(const LockKey& key) {
 }
 
 std::string escape_pattern(std::string_view text) {
-  std::string pattern;
-  for (const char c : text) {
-    if (std::string_view("*?[]\\^").find(c) != std::string_view::npos) pattern += '\\';
-    pattern += c;
-  }
-  return pattern;
+  return backslash_escaped(text, "*?[]\\^");
 }
 
 }  // namespace redlock::store
