@@ -106,9 +106,10 @@ RunRecord Recorder::record(TimePoint now) const {
   if (granted_) record.held = now - *granted_;
   if (!granted_) record.unfinished_run = run_.lease().unfinished_run();
   record.other_starts = run_.lease().other_starts();
-  for (std::size_t i = 0; i < servers_.size(); ++i) {
+  for (std::size_t i = 0; i < urls_.size(); ++i) {
     const core::ServerReport& report = run_.lease().report(ServerIndex(i));
-    record.servers.push_back({servers_[i], report.reply_code, report.reason});
+    // The report files name the servers without their database, because programs compare the names.
+    record.servers.push_back({urls_[i].display(), report.reply_code, report.reason});
   }
   return record;
 }

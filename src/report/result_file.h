@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "base/strong.h"
@@ -13,6 +12,7 @@
 #include "config/config.h"
 #include "config/exit_code.h"
 #include "core/run.h"
+#include "redis/url.h"
 
 namespace redlock::report {
 
@@ -52,9 +52,8 @@ struct RunRecord {
 
 class Recorder {
  public:
-  /// `run` must outlive this object; `servers` holds the names by ServerIndex.
-  Recorder(const core::Run& run, std::vector<std::string> servers)
-      : run_(run), servers_(std::move(servers)) {}
+  /// `run` and `urls` must outlive this object.
+  Recorder(const core::Run& run, const std::vector<redis::Url>& urls) : run_(run), urls_(urls) {}
 
   /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);
@@ -66,7 +65,7 @@ class Recorder {
   void record_renewal(TimePoint valid_until, TimePoint now);
 
   const core::Run& run_;
-  const std::vector<std::string> servers_;
+  const std::vector<redis::Url>& urls_;
   RunRecord record_;
   TimePoint began_;
   std::optional<TimePoint> granted_;

@@ -142,11 +142,7 @@ Runtime::Runtime(const config::Config& config, const ProcessContext& context, Lo
     names.push_back(clients_.back()->name());
   }
   if (!config.output.result_file.empty() || !config.output.metrics_file.empty()) {
-    // The report files name the servers without their database, because programs compare the names.
-    std::vector<std::string> servers;
-    servers.reserve(names.size());
-    for (const redis::Url& url : config.servers.urls) servers.push_back(url.display());
-    recorder_ = std::make_unique<report::Recorder>(run_, std::move(servers));
+    recorder_ = std::make_unique<report::Recorder>(run_, config.servers.urls);
   }
   const auto pending = [this](std::size_t server) { return clients_[server]->pending(); };
   logger_ = std::make_unique<report::RunLogger>(config, run_, std::move(names), pending, log_);
