@@ -86,16 +86,15 @@ std::string ServerWarnings::duplicate_warning() const {
 }
 
 std::string ServerWarnings::uptime_warning() const {
-  std::string list;
+  std::vector<std::string> hidden;
   for (std::size_t i = 0; i < names_.size(); ++i) {
-    if (!lease_.report(ServerIndex(i)).uptime_hidden) continue;
-    list += (list.empty() ? "" : ", ") + names_[i];
+    if (lease_.report(ServerIndex(i)).uptime_hidden) hidden.push_back(names_[i]);
   }
-  if (list.empty()) return {};
+  if (hidden.empty()) return {};
   return fmt::format(
       "INFO is denied by {}: --min-uptime and duplicate server detection are disabled there; add "
       "+info to the ACL",
-      list);
+      comma_separated(hidden));
 }
 
 std::vector<std::string> ServerWarnings::due(TimePoint now, bool last) {
