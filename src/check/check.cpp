@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <list>
 #include <map>
 #include <string>
 #include <utility>
@@ -19,7 +20,6 @@
 #include "os/clock.h"
 #include "redis/errors.h"
 #include "report/server_warnings.h"
-#include "report/table.h"
 #include "store/keys.h"
 #include "store/scripts.h"
 
@@ -138,8 +138,8 @@ class SentinelCheck : public client::Pipeline {
 class MasterCheck : public client::Pipeline {
  public:
   MasterCheck(const config::Config& config, LockKey scratch_key, std::size_t index)
-      : key(std::move(scratch_key)), config_(config), db_(config.servers.urls[index].db) {
-    facts.in_cluster = config.servers.urls[index].kind == redis::Url::Kind::cluster;
+      : key(std::move(scratch_key)), config_(config) {
+    facts.url = config.servers.urls[index];
     probe("info", {"INFO"}, [this](const Reply& reply) { facts.info = redis::ServerInfo(reply); });
     probe("role", {"ROLE"}, [this](const Reply& reply) { on_role(reply); });
     probe("config", {"CONFIG", "GET", "save"}, [this](const Reply& reply) {
@@ -152,7 +152,7 @@ class MasterCheck : public client::Pipeline {
     probe_keys(declare_key(key, store::occurrence_key(key)), facts.record_error);
     probe_keys(declare_key(key, store::pause_key(key)), facts.pause_error);
     probe_keys(declare_key(key, store::archive_key(key, 0)), facts.archive_error);
-    if (facts.in_cluster) {
+    if (facts.in_cluster()) {
       probe("cluster", {"CLUSTER", "SLOTS"});
       probe("config", {"CONFIG", "GET", "cluster-node-timeout"}, [this](const Reply& reply) {
         if (reply.elements.size() == 2)
@@ -204,7 +204,7 @@ class MasterCheck : public client::Pipeline {
   /// A script that declares the keys of an acquire and changes nothing.
   redis::Command declare_keys(store::HistoryKey history) const {
     const std::vector<LockKey> slots = store::slot_keys(
-        key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), facts.in_cluster);
+        key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), facts.in_cluster());
     std::vector keys{store::fence_key(slots.front())};
     for (const LockKey& slot : slots) keys.push_back(slot.get());
     if (history != store::HistoryKey::none)
@@ -258,26 +258,26 @@ class MasterCheck : public client::Pipeline {
     });
   }
 
-  /// Without a prefix, locks cannot be distinguished from other keys.
+  /// Sets ServerFacts::has_other_keys, unless there is no prefix to tell locks from other keys.
   void parse_key_sample(const Reply& scan) {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
-    // An empty server may be a cache that has restarted.
-    if (keys.empty() && !facts.info.has_keys_outside(db_)) return;
-    facts.has_other_keys = facts.info.has_keys_outside(db_) ||
-                           std::any_of(keys.begin(), keys.end(), [this](const Reply& sample) {
-                             return !sample.text.starts_with(config_.lock.prefix) &&
-                                    !sample.text.starts_with("{" + config_.lock.prefix);
-                           });
+    const bool uses_other_databases = facts.info.has_keys_outside(facts.url.db);
+    // Leave the result unknown for an empty server, which may be a cache that has restarted.
+    if (keys.empty() && !uses_other_databases) return;
+    const auto is_lock = [&prefix = config_.lock.prefix](const Reply& sample) {
+      return sample.text.starts_with(prefix) || sample.text.starts_with("{" + prefix);
+    };
+    facts.has_other_keys = uses_other_databases || !std::ranges::all_of(keys, is_lock);
   }
 
   const config::Config& config_;
-  const std::uint32_t db_;
   std::string tagged_history_error_;
   store::HistoryKey history_ = store::HistoryKey::standard;
 };
 
-/// A script cannot create several keys in a migrating hash slot, so another key is tried then.
+/// Checks all masters. Repeats that with another scratch key if its hash slot is being migrated,
+/// because a script cannot create several keys there.
 std::list<MasterCheck> check_masters(const config::Config& config, client::BatchClient& client) {
   std::string key = config.lock.prefix + std::string(store::kScratchName);
   for (int tries = 1;; ++tries) {
@@ -292,11 +292,10 @@ std::list<MasterCheck> check_masters(const config::Config& config, client::Batch
 void check_replicas(const config::Config& config, MasterCheck& node, client::BatchClient& client) {
   if (node.failure) return;
   ServerFacts& facts = node.facts;
-  // With a single-server URL, runs never connect to the addresses of the replicas. Any client that
-  // may replicate can announce such an address, so it must not receive the password.
-  const redis::Url& url = config.servers.urls[node.server_index];
-  const bool direct = url.kind != redis::Url::Kind::server;
-  if (!direct && url.has_password()) {
+  // Send no password to the replicas of a single-server URL. Runs never connect to their addresses,
+  // and any client that may replicate can announce one.
+  const bool direct = facts.url.kind != redis::Url::Kind::server;
+  if (!direct && facts.url.has_password()) {
     for (const redis::Endpoint& replica : node.replicas) {
       facts.unchecked_replicas.emplace_back(
           replica.display(), "not contacted, because only the URL's server may get the password");
@@ -335,18 +334,16 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   }
   ServerFacts facts = node.facts;
   facts.certificate_expiry = node.certificate_expiry;
-  facts.user = config.servers.urls[node.server_index].user;
-  facts.is_local =
-      std::ranges::all_of(config.servers.urls[node.server_index].endpoints, redis::is_local);
   entry.summary = summary_of(facts);
   entry.findings = findings_of(facts, config, os::wall_ms() / 1000);
-  if (facts.in_cluster && (!node.replicas.empty() || facts.role.empty())) {
+  if (facts.in_cluster() && (!node.replicas.empty() || facts.role.empty())) {
     entry.findings.push_back(check_cluster_failover(node.cluster_node_timeout, config.lock.timing));
   }
   return entry;
 }
 
-/// After another failure the scripts would only repeat it, and might leave their keys behind.
+/// Adds the result of a trial run to `findings`, unless they have a failure already: the scripts
+/// would only repeat it, and might leave their keys behind.
 void check_scripts(const config::Config& config, const MasterCheck& node,
                    client::BatchClient& client, std::vector<Finding>& findings) {
   if (!node.facts.tried || std::ranges::count(findings, Severity::bad, &Finding::severity) > 0)

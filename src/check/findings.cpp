@@ -84,7 +84,7 @@ class ServerChecks {
     findings_.push_back({severity, std::move(category), std::move(text)});
   }
 
-  std::string user() const { return facts_.user.empty() ? "default" : facts_.user; }
+  std::string user() const { return facts_.url.user.empty() ? "default" : facts_.url.user; }
 
   /// Empty if the command has succeeded.
   std::string error_of(const std::string& command) const {
@@ -128,7 +128,7 @@ class ServerChecks {
   }
 
   void check_role() {
-    if (!facts_.in_cluster && facts_.info.number("cluster_enabled") == 1) {
+    if (!facts_.in_cluster() && facts_.info.number("cluster_enabled") == 1) {
       add(Severity::bad, "role",
           "the server is a Redis Cluster node; use redis+cluster://HOST:PORT");
     }
@@ -145,9 +145,10 @@ class ServerChecks {
     }
   }
 
-  /// If each host uses its own server, nothing fails but there is no mutual exclusion.
+  /// Warns about an address such as localhost, which is a different server on each host. No run
+  /// fails then, but there is no mutual exclusion.
   void check_address() {
-    if (!facts_.is_local) return;
+    if (!std::ranges::all_of(facts_.url.endpoints, redis::is_local)) return;
     add(Severity::warning, "address",
         "local address; other hosts must connect to this same server by its host name");
   }

@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "config/config.h"
 #include "redis/server_info.h"
+#include "redis/url.h"
 #include "report/table.h"
 
 namespace redlock::check {
@@ -18,14 +19,10 @@ namespace redlock::check {
 using report::Severity;
 
 struct ServerFacts {
+  /// The configured URL through which the server was reached.
+  redis::Url url;
   /// Empty if INFO has failed.
   redis::ServerInfo info;
-  /// Empty for the default user.
-  std::string user;
-  /// The address, such as localhost, refers to a different server on each host.
-  bool is_local = false;
-  /// The URL is a cluster URL.
-  bool in_cluster = false;
   /// From ROLE; empty if that has failed.
   std::string role;
   /// From CONFIG GET save; nullopt if that has failed.
@@ -58,6 +55,8 @@ struct ServerFacts {
   std::vector<Duration> round_trips;
   /// In seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
+
+  bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
 };
 
 struct Finding {

@@ -27,6 +27,7 @@ redis::ServerInfo info(const std::string& text) {
 /// A server that passes every check.
 ServerFacts good_server() {
   ServerFacts facts;
+  facts.url.endpoints = {{.host = "redis.example", .port = 6379}};
   facts.info = info(
       "# Server\r\nredis_version:7.0.15\r\nuptime_in_seconds:90000\r\nmaxmemory:0\r\n"
       "maxmemory_policy:noeviction\r\naof_enabled:1\r\nconnected_slaves:1\r\n");
