@@ -392,7 +392,8 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   return findings;
 }
 
-/// One Sentinel is enough for an inspection, but a run needs a majority to acquire a lock.
+/// Fails a URL unless most of its Sentinels report a master. One is enough for this inspection, but
+/// a run needs a majority to acquire a lock.
 void check_sentinel_majority(const config::Config& config,
                              const std::list<SentinelCheck>& sentinels,
                              std::vector<Finding>& findings) {
@@ -420,7 +421,7 @@ std::vector<std::vector<redis::Endpoint>> usable_masters(const config::Config& c
   return usable;
 }
 
-/// A definite failure takes precedence over an incomplete check.
+/// The exit status: 78 for a definite failure, otherwise 69 for an incomplete check, otherwise 0.
 int findings_status(const std::vector<ServerFindings>& servers, std::vector<Finding> findings) {
   for (const ServerFindings& entry : servers) {
     findings.insert(findings.end(), entry.findings.begin(), entry.findings.end());

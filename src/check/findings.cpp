@@ -39,7 +39,7 @@ constexpr const char* kConfigUnavailable =
 constexpr std::string_view kRequiredCommands[] = {"eval",    "get", "set", "pttl",
                                                   "pexpire", "del", "wait"};
 
-/// +cluster would also allow the administrative subcommands.
+/// The ACL rule for `command`. CLUSTER gets only SLOTS: +cluster also allows administration.
 std::string command_rule(const std::string& command) {
   return command == "cluster" ? "+cluster|slots" : "+" + command;
 }
@@ -307,7 +307,8 @@ class ServerChecks {
         persist_setting("appendonly yes"), config_hint());
   }
 
-  /// On a cache noeviction would make every write of its application fail when memory is full.
+  /// Advises noeviction only for a server that stores nothing but locks. On a cache, it would make
+  /// every write of the application fail when memory is full.
   std::string eviction_remedy() const {
     if (!facts_.info.field("dragonfly_version").empty()) return "use a server without cache_mode";
     if (!facts_.has_other_keys) {
@@ -415,7 +416,7 @@ class ServerChecks {
     }
   }
 
-  /// Master and replicas expire a key at the same time of day, each by its own clock.
+  /// Warns about an offset, because each replica compares the expiry time with its own clock.
   void check_replica_clocks() {
     for (const auto& [replica, ahead] : facts_.replica_offsets) {
       const Duration offset = std::max(ahead, Duration() - ahead);
@@ -477,8 +478,8 @@ constexpr Duration kDefaultNodeTimeout = Duration::seconds(15);
 /// The recommended ttl is a multiple of this.
 constexpr Duration kTtlStep = Duration::seconds(5);
 
-/// In the worst case the master fails just before a renewal, and a connection to it is opened just
-/// before the failover ends.
+/// Whether a job keeps running through a failover in the worst case: the master fails just before a
+/// renewal, and a connection to it is opened just before the failover ends.
 bool outlasts(const core::Timing& timing, Duration failover) {
   const TimePoint renewed;
   const TimePoint stop = core::deadlines_for(core::lease_end(renewed, timing), timing).stop;

@@ -16,7 +16,7 @@
 namespace redlock::check {
 namespace {
 
-/// For each master. One call covers 1,000 to 10,000 keys; see ScanCount.
+/// The most SCAN calls for each master. One call covers 1,000 to 10,000 keys; see ScanCount.
 constexpr std::size_t kMaxPauseScans = 100;
 
 /// Pause keys by the name of their job.
@@ -42,7 +42,7 @@ class PauseScan : public job::KeyScan {
   const std::string prefix_;
 };
 
-/// A scan may be incomplete, so only reading a key shows that a server does not have it.
+/// Reads the pause keys. A scan may be incomplete, so only this shows that a server lacks one.
 class PauseRead : public client::Pipeline {
  public:
   PauseRead(const PauseKeys& keys, std::size_t /*index*/) : Pipeline(Routing::follow) {

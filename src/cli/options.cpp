@@ -57,7 +57,8 @@ void store_sources(Settings& settings, const std::string& path, config::GetEnv g
   if (!settings.urls.empty()) settings.sources.servers = settings.urls.front().source;
 }
 
-/// merge() keeps existing entries, so the sources are added in order of decreasing precedence.
+/// Adds the environment and then the file to `given`, and stores all values. merge() keeps existing
+/// entries, so an earlier source takes precedence.
 void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv get_env) {
   given.merge(environment_values(get_env));
   store_values(settings, given, /*early=*/true);
