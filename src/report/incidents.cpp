@@ -27,6 +27,10 @@ namespace {
 
 using Kind = store::Notice::Kind;
 
+/// The cause of all occurrences that were blocked or too late, so that a job reports them at most
+/// once in a quiet period. It has no colon, so that add_notice.lua reports each ID only once.
+constexpr const char* kSkipCause = "skipped";
+
 constexpr std::int64_t kHour = 3600;
 constexpr std::int64_t kRecentAge = 24 * kHour;
 /// How long a repeated start is remembered after its occurrence. This covers a monthly pattern.
@@ -172,32 +176,31 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
   const core::KeyHolder& holder = lease_.last_held()->holder;
-  // Another program's lock value is stored only as a hash, because it may be long or a secret.
+  // Another program's lock value is not stored, because it may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
-  return dropped(Kind::held, is_run ? holder.id : hash_of(holder.token),
-                 is_run ? store::without_note(holder.token) : "",
-                 fmt::format("{} (use {} or {}; --history lists further skips): {}",
-                             holder.is_retained ? "the lock is retained after an earlier start"
-                                                : "the lock is taken by other work",
-                             lease_.is_late() ? "a longer --max-delay" : "-w",
-                             holder.is_retained ? "a shorter cooldown" : "--max-run",
-                             holder_text(lease_, config_.lock.slot_keys, now)));
+  Incident incident =
+      dropped(Kind::held, kSkipCause, is_run ? store::without_note(holder.token) : "",
+              fmt::format("{} (use {} or {}; --history lists further skips): {}",
+                          holder.is_retained ? "the lock is retained after an earlier start"
+                                             : "the lock is taken by other work",
+                          lease_.is_late() ? "a longer --max-delay" : "-w",
+                          holder.is_retained ? "a shorter cooldown" : "--max-run",
+                          holder_text(lease_, config_.lock.slot_keys, now)));
+  if (is_run) incident.holder = holder.id;
+  return incident;
 }
 
-/// The cause depends on the ID, so that every late occurrence is reported. It has no colon, so that
-/// add_notice.lua treats a notice of blocked() for the same ID as the same incident.
 std::optional<Incident> IncidentFinder::late(const core::Verdict& verdict) const {
   if (!lease_.is_late()) return std::nullopt;
-  const std::string cause = "late-" + hash_of(occurrence_.id);
   // Stores a notice without a message, so that later runs treat this paused occurrence as reported.
   if (verdict.ending == core::Ending::paused)
-    return Incident{{.cause = cause, .subject = occurrence_.id}, ""};
+    return Incident{{.cause = "paused", .subject = occurrence_.id}, ""};
   const bool held = !began_in_time_ && drops_occurrence(config_.lock, lease_, verdict);
   if (verdict.ending != core::Ending::late && !held) return std::nullopt;
   const std::size_t starts = lease_.other_starts().size();
   const std::string limit = format_duration(occurrence_.max_delay);
   return dropped(
-      Kind::late, cause, limit,
+      Kind::late, kSkipCause, limit,
       fmt::format("{} did not start within {} (--max-delay) of the scheduled time, which was {} "
                   "ago; to run it now, omit --max-delay",
                   starts == 0 ? "it" : fmt::format("attempt {}", starts + 1), limit,

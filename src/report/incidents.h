@@ -53,10 +53,12 @@ inline constexpr Duration kQuietPeriod = Duration::seconds(12LL * 3600);
 
 struct Incident {
   store::Notice notice;
-  /// Printable. Empty if the notice only starts a quiet period.
+  /// Printable. Empty if the notice only keeps other runs from reporting its subject.
   std::string message;
   /// The run that has recorded no result, if that is the incident. A prefix of its ID is enough.
   std::string unfinished_run = {};
+  /// The ID of the run that has held the lock, if that is the incident.
+  std::string holder = {};
 };
 
 struct Incidents {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "client/batch_client.h"
-#include "core/incident.h"
+#include "client/notice_vote.h"
 #include "run/incident_client.h"
 #include "store/history.h"
 #include "store/schedule_marks.h"
@@ -15,28 +15,14 @@
 namespace redlock::run {
 namespace {
 
-class NoticeUpdate : public client::Pipeline {
+/// Records an unfinished run as unknown. If that fails, the next holder reports it again.
+class UnfinishedUpdate : public client::Pipeline {
  public:
-  NoticeUpdate(const config::LockConfig& lock, const report::Incidents& incidents,
-               std::size_t /*index*/)
-      : Pipeline(Routing::follow), reporters(incidents.all.size()) {
-    for (std::size_t i = 0; i < incidents.all.size(); ++i) {
-      const report::Incident& incident = incidents.all[i];
-      send(store::notice_command(lock.key, incident.notice,
-                                 incident.message.empty() ? "" : incidents.run,
-                                 report::kQuietPeriod, lock.occurrence.id),
-           [this, i](const redis::Reply& reply) { reporters[i] = store::parse_reporter(reply); });
-      if (incident.unfinished_run.empty()) continue;
-      // Record the unfinished run as unknown. If that fails, the next holder reports it again.
-      for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged}) {
-        send(store::record_unknown_command(lock.key, which, incident.unfinished_run),
-             [](const redis::Reply&) {});
-      }
-    }
+  UnfinishedUpdate(const LockKey& key, const std::string& run, std::size_t /*index*/)
+      : Pipeline(Routing::follow) {
+    for (const auto which : {store::HistoryKey::standard, store::HistoryKey::tagged})
+      send(store::record_unknown_command(key, which, run), [](const redis::Reply&) {});
   }
-
-  /// For each incident, the run that this server has selected to report it; nullopt after an error.
-  std::vector<std::optional<std::string>> reporters;
 };
 
 class RepeatUpdate : public client::Pipeline {
@@ -76,15 +62,24 @@ void report_once(const config::Config& config, const ProcessContext& context,
   IncidentClient client(config, context, incidents.servers);
   filter_repeated_start(config.lock, incidents.all, client.get());
   if (incidents.all.empty()) return;
-  const std::list<NoticeUpdate> updates =
-      client.get().query<NoticeUpdate>(client::Scope::one, config.lock, incidents);
-  for (std::size_t i = 0; i < incidents.all.size(); ++i) {
-    if (incidents.all[i].message.empty()) continue;
-    std::vector<std::optional<std::string>> reporters;
-    reporters.reserve(updates.size());
-    for (const NoticeUpdate& update : updates) reporters.push_back(update.reporters[i]);
-    const bool reports = core::is_reporter(incidents.run, reporters, config.servers.urls.size());
-    log.write(reports ? LogLevel::error : LogLevel::warning, incidents.all[i].message);
+  std::vector<store::NoticeRequest> requests;
+  for (const report::Incident& incident : incidents.all) {
+    const store::Reporter self{incident.notice.time + report::kQuietPeriod.ms() / 1000,
+                               incidents.run};
+    requests.push_back({.key = config.lock.key,
+                        .notice = incident.notice,
+                        .candidate = incident.message.empty() ? store::Reporter() : self,
+                        .occurrence = config.lock.occurrence.id,
+                        .holder = incident.holder});
+  }
+  const std::vector<client::NoticeVote> votes =
+      client::vote_on_notices(client.get(), requests, config.servers.urls.size());
+  for (std::size_t i = 0; i < votes.size(); ++i) {
+    const report::Incident& incident = incidents.all[i];
+    if (!incident.message.empty())
+      log.write(votes[i].is_reporter ? LogLevel::error : LogLevel::warning, incident.message);
+    if (const std::string& run = incident.unfinished_run; !run.empty())
+      client.get().query<UnfinishedUpdate>(client::Scope::one, config.lock.key, run);
   }
 }
 

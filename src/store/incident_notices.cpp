@@ -34,21 +34,22 @@ const char* name_of(Notice::Kind kind) {
   return kKindNames[static_cast<std::size_t>(kind)];
 }
 
-redis::Command notice_command(const LockKey& key, const Notice& notice, const std::string& run,
-                              Duration quiet_period, std::string_view occurrence) {
+redis::Command notice_command(const NoticeRequest& request) {
+  const Notice& notice = request.notice;
   const std::string details = fmt::format("{} {} {}", name_of(notice.kind),
                                           encode_field(notice.host), encode_field(notice.detail));
   return redis::eval_command(
-      scripts::kAddNotice, {occurrence_key(key)},
-      {encode_field(run), std::to_string(notice.time + quiet_period.ms() / 1000),
+      scripts::kAddNotice, {occurrence_key(request.key)},
+      {encode_field(request.candidate.run), std::to_string(request.candidate.quiet_until),
        encode_field(notice.cause), encode_field(notice.subject), std::to_string(notice.time),
-       details, encode_occurrence(occurrence)});
+       details, std::to_string(request.since), encode_occurrence(request.occurrence),
+       encode_field(request.holder)});
 }
 
-std::optional<std::string> parse_reporter(const redis::Reply& reply) {
-  if (reply.elements.size() != 2 || reply.elements[1].kind != redis::Reply::Kind::text)
-    return std::nullopt;
-  return reply.elements[1].text;
+std::optional<Reporter> parse_reporter(const redis::Reply& reply) {
+  if (reply.elements.size() != 3) return std::nullopt;
+  return Reporter{parse_integer<std::int64_t>(reply.elements[2].text).value_or(0),
+                  reply.elements[1].text};
 }
 
 std::vector<Notice> parse_notices(std::string_view text) {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/strong.h"
-#include "base/time.h"
 #include "redis/reply.h"
 
 namespace redlock::store {
@@ -43,13 +42,32 @@ struct Notice {
 
 const char* name_of(Notice::Kind kind);
 
-/// The command that stores `notice` for the lock `key`, and offers `run` as its reporter. If that
-/// is accepted, the cause is not reported again for `quiet_period`. An empty `run` only starts the
-/// quiet period. `occurrence` is the ID of the observer's occurrence.
-redis::Command notice_command(const LockKey& key, const Notice& notice, const std::string& run,
-                              Duration quiet_period, std::string_view occurrence);
-/// The reporter in its reply, which may be a text that is no run ID; nullopt after an error.
-std::optional<std::string> parse_reporter(const redis::Reply& reply);
+/// Who reports a notice, and until when its cause is then not reported again.
+struct Reporter {
+  /// In seconds since the epoch. The earliest reporter therefore compares as the smallest.
+  std::int64_t quiet_until = 0;
+  /// The ID of a run, or any other text for nobody.
+  std::string run = {};
+
+  friend auto operator<=>(const Reporter&, const Reporter&) = default;
+};
+
+struct NoticeRequest {
+  /// The lock in whose occurrence record the notice is stored.
+  LockKey key;
+  Notice notice;
+  /// Becomes the reporter, unless the subject has one already or the cause is in a quiet period.
+  Reporter candidate = {};
+  /// When the problem has begun. The quiet period of an earlier notice does not apply to it.
+  std::int64_t since = 0;
+  /// Nothing is stored or reported if the run with the ID `holder` has started `occurrence`.
+  std::string occurrence = {};
+  std::string holder = {};
+};
+
+redis::Command notice_command(const NoticeRequest& request);
+/// The reporter in its reply; nullopt after an error.
+std::optional<Reporter> parse_reporter(const redis::Reply& reply);
 
 /// Parses the notices of a record, with a tab before each. Malformed ones are skipped.
 std::vector<Notice> parse_notices(std::string_view text);

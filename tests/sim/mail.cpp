@@ -11,11 +11,6 @@
 
 namespace redlock::sim {
 
-std::string cause_of_drop(const core::Lease& lease) {
-  const core::KeyHolder& holder = lease.last_held().value().holder;
-  return holder.is_running || holder.is_retained ? holder.id : holder.token;
-}
-
 Mailbox::Mailbox(World& world)
     : world_(world), rng_(~world.plan.seed), granted_run_(world.plan.hosts) {}
 
@@ -38,12 +33,11 @@ void Mailbox::on_run_end(const Host& host, const core::Verdict& verdict) {
   if (id.empty()) return;
   const std::string run = run_name(host.run_id());
   if (core::is_dropped(lease, verdict) && lease.last_held()) {
-    const std::string cause = cause_of_drop(lease);
-    report_once(host, {run, cause, id}, {Mail::Kind::dropped, host.index, id, cause}, "");
+    const std::string& holder = lease.last_held().value().holder.id;
+    report_once(host, {run, kSkipCause, id, holder}, {Mail::Kind::dropped, host.index, id}, "");
   }
   if (verdict.ending == core::Ending::late)
-    report_once(host, {run, "late-" + id, id}, {Mail::Kind::dropped, host.index, id, "late-" + id},
-                "");
+    report_once(host, {run, kSkipCause, id}, {Mail::Kind::dropped, host.index, id}, "");
   const bool skipped = verdict.ending == core::Ending::late ||
                        verdict.ending == core::Ending::already_done ||
                        verdict.ending == core::Ending::exhausted;
@@ -88,7 +82,7 @@ void Mailbox::report_once(const Host& host, const Notice& notice, const Mail& ma
       return reporter && votes >= core::quorum_of(servers);
     };
     if (std::ranges::none_of(*reporters, has_quorum)) undecided_.insert(notice.cause);
-    if (core::is_reporter(notice.reporter, *reporters, servers)) print(mail);
+    if (core::select_reporter(notice.reporter, *reporters, servers) == notice.reporter) print(mail);
   });
 }
 

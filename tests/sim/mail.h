@@ -16,6 +16,9 @@ namespace redlock::sim {
 class Host;
 class World;
 
+/// Notice::cause of every occurrence that was blocked or too late.
+inline constexpr const char* kSkipCause = "skipped";
+
 struct Mail {
   enum class Kind {
     failure,     ///< the run's own result is not routine, or its release has failed
@@ -26,7 +29,6 @@ struct Mail {
   Kind kind = Kind::failure;
   std::size_t host = 0;
   std::string occurrence;  ///< of the run that prints it
-  std::string cause = {};  ///< dropped: the holder
   TimePoint printed = {};
 };
 
@@ -57,8 +59,5 @@ class Mailbox {
   std::set<std::string> undecided_;
   std::vector<std::uint64_t> granted_run_;  ///< the last one, by host
 };
-
-/// Notice::cause for a run that has dropped its occurrence.
-std::string cause_of_drop(const core::Lease& lease);
 
 }  // namespace redlock::sim

@@ -53,12 +53,14 @@ void OccurrenceRecord::add(const std::string& id, const core::Start& start) {
 }
 
 std::string OccurrenceRecord::add_notice(Notice notice, const std::string& id, TimePoint now) {
-  if (std::ranges::count(starts_of(id), notice.cause, &core::Start::run) > 0) return "-";
-  for (const Notice& older : notices) {
-    if (older.subject == notice.subject) return older.reporter;
-    if (older.cause == notice.cause) notice.reporter = older.reporter;
-  }
+  if (std::ranges::count(starts_of(id), notice.holder, &core::Start::run) > 0) return "-";
   expires = now + kRecordTtl;
+  if (const auto same = std::ranges::find(notices, notice.subject, &Notice::subject);
+      same != notices.end())
+    return same->reporter;
+  if (const auto latest = std::ranges::find(notices, notice.cause, &Notice::cause);
+      latest != notices.end())
+    notice.reporter = latest->reporter;
   notices.push_front(std::move(notice));
   if (notices.size() > kMaxNotices) notices.pop_back();
   return notices.front().reporter;

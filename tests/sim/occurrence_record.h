@@ -17,6 +17,8 @@ struct Notice {
   std::string reporter;
   std::string cause;
   std::string subject;
+  /// The run that has held the lock, if any.
+  std::string holder = {};
 };
 
 /// Includes the archives, whose limit of more than 10,000 IDs is not modelled.

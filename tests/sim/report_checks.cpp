@@ -22,10 +22,8 @@ void ReportChecks::on_run_end(const Host& host, const core::Verdict& verdict) {
   Facts& facts = facts_[host.command().occurrence];
   facts.started = true;
   const core::Lease& lease = host.run()->lease();
-  if (core::is_dropped(lease, verdict) && lease.last_held())
-    facts.blockers.insert(cause_of_drop(lease));
-  if (verdict.ending == core::Ending::late)
-    facts.blockers.insert("late-" + host.command().occurrence);
+  const bool is_blocked = core::is_dropped(lease, verdict) && lease.last_held();
+  facts.is_skipped |= is_blocked || verdict.ending == core::Ending::late;
   if (verdict.ending != core::Ending::paused) return;
   ++world_.counts.paused;
   facts.excused = true;
@@ -92,8 +90,8 @@ void ReportChecks::on_data_loss() {
 
 bool ReportChecks::explains(const Mail& mail, const std::string& id, const Facts& facts) {
   if (mail.occurrence == id && mail.kind != Mail::Kind::unfinished) return true;
-  // Exemption: one report covers all occurrences that the same holder blocks.
-  if (mail.kind == Mail::Kind::dropped) return facts.blockers.contains(mail.cause);
+  // Exemption: one report covers all skipped occurrences of a quiet period.
+  if (mail.kind == Mail::Kind::dropped) return facts.is_skipped;
   // Exemption: of several dead holders in a row, only the last is named.
   return mail.kind == Mail::Kind::unfinished && mail.printed >= facts.killed_run_began;
 }
@@ -106,10 +104,7 @@ void ReportChecks::check_all_reported() {
     if (is_hidden(facts) || has_abandoned_start(id, facts)) continue;
     // Exemption: without a quorum for one reporter, a run defers to the smallest that is named. If
     // the servers have different notices, that run may itself have deferred to another.
-    const auto undecided = [this](const std::string& cause) {
-      return world_.mail.was_undecided(cause);
-    };
-    if (std::ranges::any_of(facts.blockers, undecided)) continue;
+    if (facts.is_skipped && world_.mail.was_undecided(kSkipCause)) continue;
     // Exemption: the only evidence of a dead holder is on the servers.
     if (data_lost_at_ >= facts.killed_run_began) continue;
     const auto matches = [&](const Mail& mail) { return explains(mail, id, facts); };

@@ -41,7 +41,7 @@ class ReportChecks {
     /// Those of them whose runner was killed, with the beginning of their last attempt.
     std::map<std::uint64_t, TimePoint> killed_jobs;
     std::set<std::string> killed_before_job;  ///< the other killed runs, by name
-    std::set<std::string> blockers;           ///< the causes for which runs have dropped it
+    bool is_skipped = false;                  ///< a run was blocked by other work, or was too late
     /// The beginning of the first run whose runner was killed.
     TimePoint killed_run_began = TimePoint::never();
   };

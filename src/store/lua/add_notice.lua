@@ -1,10 +1,11 @@
 -- Stores a notice (see store/README.md) in the record, and selects the run that reports it.
--- Returns an error, {INVALID_RECORD} or {OK, REPORTER}. REPORTER is a run ID, or '-' for nobody.
+-- Returns an error, {INVALID_RECORD} or {OK, REPORTER, QUIET_UNTIL}. REPORTER is a run ID, or '-'
+-- for nobody.
 --#include lib/common.lua
 --#include lib/record.lua
 
 local RECORD_KEY = KEYS[1]
--- The ID of this run, or '-' to suppress CAUSE instead of reporting it.
+-- The reporter, unless an earlier notice decides.
 local RUN_ID = ARGV[1]
 -- In seconds since the epoch. Further notices with CAUSE are not reported before QUIET_UNTIL.
 local QUIET_UNTIL = ARGV[2]
@@ -14,7 +15,10 @@ local CAUSE = ARGV[3]
 local SUBJECT = ARGV[4]
 local TIME = ARGV[5]
 local DETAILS = ARGV[6]
-local OCCURRENCE = ARGV[7]
+-- A quiet period no longer applies if its notice is older than this.
+local SINCE = ARGV[7]
+local OCCURRENCE = ARGV[8]
+local HOLDER = ARGV[9]
 
 local MAX_NOTICES = 20
 
@@ -24,29 +28,40 @@ if is_error(text) and not is_wrong_type(text) then return text end
 local notices, others = split_record(text, id)
 if not notices then return {INVALID_RECORD} end
 
--- Reports nothing if CAUSE is a run that has since started this occurrence. On a quorum, a run
--- records its start only after it has acquired the lock, so it first looks like other work.
+-- Reports nothing if the run HOLDER has since started OCCURRENCE. On a quorum, a run records its
+-- start only after it has acquired the lock, so it first looks like other work.
 local starts = split_record(text, OCCURRENCE) or ''
 -- Only the run IDs are searched, because a host name can contain any text.
 starts = starts:gsub('@[^\t]*', '')
-if starts:find(' ' .. CAUSE .. '.', 1, true) then return {OK, '-'} end
+if starts:find(' ' .. HOLDER .. '.', 1, true) then return {OK, '-', '0'} end
 
-local kept, reporter, quiet_until = {''}, RUN_ID, QUIET_UNTIL
+-- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
+redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
+local kept, reporter, quiet_until, has_cause = {''}, RUN_ID, QUIET_UNTIL, false
+-- Notices without a subject have their own limit, so that many skips do not displace them.
+local counts = {[true] = 0, [false] = 0}
+counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do
-  local run, quiet, cause, subject = notice:match('@(%S+) (%d+) (%S+) (%S+)')
+  local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
   local same_job = cause == CAUSE or not CAUSE:find(':', 1, true)
-  if subject == SUBJECT and subject ~= '-' and same_job then return {OK, run} end
-  if cause == CAUSE and RUN_ID ~= '-' and tonumber(TIME) < tonumber(quiet) then
-    if run == '-' or SUBJECT == '-' then return {OK, run} end
-    reporter = run
-    quiet_until = quiet
+  if subject == SUBJECT and subject ~= '-' and same_job then return {OK, run, quiet} end
+  -- Only the latest notice with CAUSE decides.
+  if cause == CAUSE and not has_cause then
+    has_cause = true
+    if tonumber(TIME) < tonumber(quiet) and tonumber(time) >= tonumber(SINCE) then
+      if SUBJECT == '-' then return {OK, run, quiet} end
+      reporter = run
+      quiet_until = quiet
+    end
   end
-  if #kept < MAX_NOTICES and (cause ~= CAUSE or subject ~= '-') then kept[#kept + 1] = notice end
+  local is_lasting = subject == '-'
+  if counts[is_lasting] < MAX_NOTICES and not (is_lasting and cause == CAUSE) then
+    counts[is_lasting] = counts[is_lasting] + 1
+    kept[#kept + 1] = notice
+  end
 end
 local fields = {reporter, quiet_until, CAUSE, SUBJECT, TIME, DETAILS}
 kept[1] = '\tcancelled 0.0@' .. table.concat(fields, ' ')
--- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.
-redis.call('PEXPIRE', RECORD_KEY, RECORD_TTL_MS)
 text = header .. id .. table.concat(kept) .. '\n' .. others
 redis.call('SET', RECORD_KEY, text, 'PX', RECORD_TTL_MS)
-return {OK, reporter}
+return {OK, reporter, quiet_until}
