@@ -3,6 +3,7 @@
 
 #include "admin/actions.h"
 #include "admin/confirm.h"
+#include "admin/job_name.h"
 #include "admin/write_pipeline.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
@@ -129,6 +130,7 @@ int forget_job(const config::Config& config, client::BatchClient& client, Log& l
   }
   if (forgotten && !runs.empty() && runs.front().state == store::RunState::broken)
     log.warning("if the run whose lock was broken is still active, the job reappears when it ends");
+  if (code == 0 && !forgotten) report_unknown_name(job, log);
   if (config.output.json) {
     inspect::print_json(inspect::job_json(job.name, job.key).flag("forgotten", forgotten));
   } else if (code == 0) {

@@ -9,32 +9,32 @@
 #include <string_view>
 
 #include "admin/actions.h"
+#include "admin/job_name.h"
 #include "config/exit_code.h"
 #include "inspect/job_json.h"
+#include "inspect/job_text.h"
 #include "inspect/output.h"
 #include "job/read_job.h"
 #include "os/clock.h"
 #include "os/identity.h"
+#include "report/format.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
 
 namespace redlock::admin {
 namespace {
 
-/// Logs an error and returns true if NAME is a slot, because runs read only the pause of the job.
-bool reject_slot_name(const config::Config& config, client::BatchClient& client, Log& log) {
-  if (!store::split_slot(config.lock.key) || !job::read_job(config, client).is_slot) return false;
+/// Runs read only the pause of the job. Returns the exit status.
+int reject_slot_name(Log& log) {
   log.error("NAME is one slot of a job; omit the slot number to pause or resume the whole job");
-  return true;
+  return config::kExitUsage;
 }
 
-/// Warns if the job is still running, or if NAME may be mistyped.
-void warn_about_paused_job(const config::Config& config, client::BatchClient& client, Log& log) {
+/// Reads the job again, because a run may have started just before the pause.
+void warn_about_running_job(const config::Config& config, client::BatchClient& client, Log& log) {
   const job::RunHistory history = job::read_job(config, client).history;
   if (!history.is_complete)
     return log.warning("cannot determine whether the job is still running; see --status");
-  if (history.runs.empty())
-    log.warning("no runs are recorded under this name; check NAME with --history");
   for (const job::Run& run : history.runs) {
     if (!run.is_running()) continue;
     log.warning(fmt::format("still running on {} (pid {}); the pause does not stop that run",
@@ -42,69 +42,73 @@ void warn_about_paused_job(const config::Config& config, client::BatchClient& cl
   }
 }
 
-/// The user and host to store with the pause; nullopt for --resume.
-std::optional<store::Holder> pause_origin(const config::Config& config) {
-  if (config.action != config::Action::pause) return std::nullopt;
+PauseChange requested_change(const config::Config& config) {
+  const std::string origin = store::format_origin({.host = os::host_name(),
+                                                   .pid = ::getpid(),
+                                                   .since = os::wall_ms() / 1000,
+                                                   .user = os::user_name(),
+                                                   .note = config.lock.note.value_or("")});
+  PauseChange change;
   // Parsing yields the escaped and truncated text that other hosts will see.
-  store::Holder origin =
-      store::parse_origin(store::format_origin({.host = os::host_name(),
-                                                .pid = ::getpid(),
-                                                .since = os::wall_ms() / 1000,
-                                                .user = os::user_name(),
-                                                .note = config.lock.note.value_or("")}))
-          .value();
-  return origin;
+  change.origin = store::parse_origin(origin).value();
+  change.remaining = config.inspect.pause;
+  change.resumes = config.action == config::Action::resume;
+  return change;
 }
 
-/// Prints and logs the `result` of a confirmed --pause NAME.
-void report_pause(const config::Config& config, client::BatchClient& client,
-                  const store::Pause& pause, const PauseResult& result, Log& log) {
-  const std::string& name = config.lock.name.get();
+/// Prints and logs a confirmed --pause NAME. `job` was read before it.
+void report_pause(const config::Config& config, const job::Job& job, const PauseTarget& target,
+                  const store::Pause& pause, Log& log) {
   if (config.output.json) {
     inspect::print_json(
-        inspect::job_json(name, config.lock.key).json("pause", report::pause_json(pause)));
+        inspect::job_json(job.name, job.key).json("pause", report::pause_json(pause)));
   } else if (log.is_enabled(LogLevel::warning)) {
-    inspect::print_line(name, report::pause_text(pause));
+    inspect::print_line(job.name, report::pause_text(pause));
   }
-  if (result.is_changed) log.warning("this replaces an earlier pause");
-  if (log.is_enabled(LogLevel::warning)) warn_about_paused_job(config, client, log);
+  report_unknown_name(job, log, ", but a new one would be paused");
+  if (!target.missed) return;
+  const std::string last_run = inspect::last_run_text(job);
+  log.error(fmt::format(
+      "this pause acknowledges that the job has not succeeded for {}, so --overdue no longer "
+      "reports that{}",
+      report::local_time(*target.missed), last_run.empty() ? "" : "; " + last_run));
 }
 
 /// The same for --resume NAME. Returns the exit status.
-int report_resume(const config::Config& config, client::BatchClient& client,
-                  const PauseResult& result, Log& log) {
-  const std::string& name = config.lock.name.get();
+int report_resume(const config::Config& config, const job::Job& job, const PauseResult& result,
+                  Log& log) {
   if (result.is_partial)
     log.error(
         "a server that still has the pause does not count in the quorum; repeat --resume when all "
         "servers are available");
-  if (!result.is_changed && reject_slot_name(config, client, log)) return config::kExitUsage;
+  if (!result.is_changed && job.is_slot) return reject_slot_name(log);
   if (config.output.json) {
-    inspect::print_json(
-        inspect::job_json(name, config.lock.key).flag("resumed", result.is_changed));
+    inspect::print_json(inspect::job_json(job.name, job.key).flag("resumed", result.is_changed));
   } else if (log.is_enabled(LogLevel::warning)) {
-    inspect::print_line(name, result.is_changed ? "resumed" : "not paused");
+    inspect::print_line(job.name, result.is_changed ? "resumed" : "not paused");
   }
+  if (!result.is_changed) report_unknown_name(job, log);
   return 0;
 }
 
-int change_pause_by_name(const config::Config& config, client::BatchClient& client, Log& log) {
-  const bool pauses = config.action == config::Action::pause;
-  if (pauses && reject_slot_name(config, client, log)) return config::kExitUsage;
-  const std::optional<store::Holder> origin = pause_origin(config);
-  const PauseTarget target{.key = config.lock.key, .is_named = true, .stores_end = true};
+int change_pause_by_name(const config::Config& config, client::BatchClient& client,
+                         const job::Job& job, const PauseChange& change, Log& log) {
+  if (!change.resumes && job.is_slot) return reject_slot_name(log);
+  const std::vector<PauseTarget> targets{PauseTarget(config, job, change)};
   job::Problems problems;
-  const PauseResult result = update_pauses(config, client, {origin}, {target}, problems).front();
+  const std::vector<PauseResult> results = update_pauses(config, client, change, targets, problems);
+  report_side_effects(change, targets, results, log);
   const int code =
-      job::report_problems(problems, config.servers.urls.size(), result.is_confirmed, log);
+      job::report_problems(problems, config.servers.urls.size(), results[0].is_confirmed, log);
   if (code != 0) {
-    log.error(pauses ? "the pause is not confirmed, so the job may still start; repeat --pause, or "
-                       "use --resume to undo it"
-                     : "the job may still be paused; repeat --resume");
+    log.error(change.resumes ? "the job may still be paused; repeat --resume"
+                             : "the pause is not confirmed, so the job may still start; repeat "
+                               "--pause, or use --resume to undo it");
     return code;
   }
-  if (!pauses) return report_resume(config, client, result, log);
-  report_pause(config, client, {*origin, config.inspect.pause}, result, log);
+  if (change.resumes) return report_resume(config, job, results[0], log);
+  report_pause(config, job, targets[0], change, log);
+  if (log.is_enabled(LogLevel::warning)) warn_about_running_job(config, client, log);
   return 0;
 }
 
@@ -123,24 +127,23 @@ std::optional<std::string> escaped_name(std::string_view glob) {
 }  // namespace
 
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log) {
-  const bool pauses = config.action == config::Action::pause;
   const std::string& operand = config.lock.name.get();
-  if (operand.find_first_of("*?") == std::string::npos)
-    return change_pause_by_name(config, client, log);
-
+  PauseChange change = requested_change(config);
   // A pause applies to all slots, whatever --slots says.
   config::Config resolved = config;
   resolved.lock.slot_keys.clear();
   const job::Job literal = job::read_job(resolved, client, {.waiters = false});
+  if (operand.find_first_of("*?") == std::string::npos)
+    return change_pause_by_name(config, client, literal, change, log);
   // A job that has run under this exact name takes precedence; version 1.0.0 accepts such names.
   if (has_ever_run(literal) || literal.has_unlisted_token) {
     log.warning("a job has this name, so it is not used as a pattern");
-    return change_pause_by_name(config, client, log);
+    return change_pause_by_name(config, client, literal, change, log);
   }
   const std::optional<std::string> name = escaped_name(operand);
-  if (!name || (!pauses && !literal.pause_spread.with.empty())) {
-    resolved.inspect.glob = operand;
-    return change_matching_pauses(resolved, client, literal, pause_origin(config), log);
+  if (!name || (change.resumes && !literal.pause_spread.with.empty())) {
+    resolved.inspect.glob = change.glob = operand;
+    return change_matching_pauses(resolved, client, literal, change, log);
   }
   resolved.lock.name = LockName(*name);
   const Result<LockKey> key = store::make_lock_key(config.lock.prefix, resolved.lock.name);
@@ -150,7 +153,8 @@ int change_pause(const config::Config& config, client::BatchClient& client, Log&
   }
   resolved.lock.key =
       config.servers.has_cluster() ? store::key_in_cluster(key.value()) : key.value();
-  return change_pause_by_name(resolved, client, log);
+  const job::Job escaped = job::read_job(resolved, client, {.waiters = false});
+  return change_pause_by_name(resolved, client, escaped, change, log);
 }
 
 }  // namespace redlock::admin

@@ -8,39 +8,53 @@
 #include "client/batch_client.h"
 #include "config/config.h"
 #include "job/job.h"
+#include "job/missed_times.h"
 #include "store/pause.h"
 
 namespace redlock::admin {
 
-struct PauseChange {
-  /// Who pauses the jobs, for the duration of --pause; nullopt to resume them.
-  std::optional<store::Holder> origin = {};
-  /// The glob that has selected the jobs; empty if the user has given a name.
-  std::string glob = {};
+/// The requested pause. For --resume, `origin` is who ends it, and `remaining` is not used.
+struct PauseChange : store::GlobPause {
+  bool resumes = false;
 };
 
-/// A job to pause or resume.
+/// A job to pause or resume, as it was before the change.
 struct PauseTarget {
+  PauseTarget(const config::Config& config, const job::Job& job, const PauseChange& change);
+
+  /// The commands that record that the job is paused for `remaining`, from `now_ms` since the
+  /// epoch.
+  std::vector<redis::Command> mark_commands(std::int64_t now_ms, Duration remaining) const;
+
   /// Not sanitized.
-  std::string name = {};
-  LockKey key = {};
+  std::string name;
+  LockKey key;
   /// The cluster nodes that store the job; empty without a cluster.
-  std::string nodes = {};
+  std::string nodes;
   /// The user has given the job's exact name, so --resume also ends a pause that was set by name.
-  bool is_named = false;
-  /// Whether to record when the pause ends, which excuses all scheduled times until then.
-  bool stores_end = false;
+  bool is_named;
+  bool is_paused;
+  /// The log to continue; nullopt if the job has no occurrence record, or that is unreadable.
+  std::optional<store::PauseLog> log;
+  /// Set for --pause NAME if there is a `log`.
+  std::optional<store::Acknowledgement> acknowledgement;
+  /// The due time, if the job is behind.
+  std::optional<std::int64_t> missed;
+  /// For --resume: the times that the pause has skipped.
+  std::optional<job::MissedTimes> skipped;
 };
 
 struct PauseResult {
-  /// A quorum has executed the update. If false, the other members are not set.
+  /// A quorum has executed the update. If false, only `removed` is set.
   bool is_confirmed = false;
   /// Some servers have failed.
   bool is_partial = false;
-  /// The update has stored or ended a pause. For --pause NAME: it has replaced an earlier one.
+  /// The update has stored or ended a pause.
   bool is_changed = false;
-  /// For a glob: the job's pause that ends last, as of the return of update_pauses(), if any.
+  /// The job's pause that ends last, as of the return of update_pauses(), if any.
   std::optional<store::GlobPause> pause = {};
+  /// The pauses that the update has ended or replaced, once for each server.
+  std::vector<store::GlobPause> removed = {};
 };
 
 /// Applies `change` on all servers. Returns one result for each target, and adds the failures to
@@ -50,14 +64,18 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
 
-/// Whether the servers show that `job` has run. False if it was only paused, or was forgotten.
-bool has_ever_run(const job::Job& job);
+/// Logs the effects of `change` that the user may not expect: the pauses of others that it has
+/// removed, and the scheduled times that the ended pause has skipped.
+void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
+                         const std::vector<PauseResult>& results, Log& log);
 
-/// Pauses the jobs that match the glob as `origin`, or resumes them if there is no `origin`.
-/// `literal` is the job whose name is the glob, and has not run. Returns the exit status: 0 if all
-/// jobs were found and a quorum has confirmed each update, 1 if no job matches.
+/// "3 of 20 jobs (a, b, c)" for `names`, which are not sanitized. At most five are shown.
+std::string jobs_text(const std::vector<std::string>& names, std::size_t total);
+
+/// Applies `change` to the jobs that match its glob. `literal` is the job whose name is the glob,
+/// and has not run. Returns the exit status: 0 if all jobs were found and a quorum has confirmed
+/// each update, 1 if no job matches.
 int change_matching_pauses(const config::Config& config, client::BatchClient& client,
-                           const job::Job& literal, const std::optional<store::Holder>& origin,
-                           Log& log);
+                           const job::Job& literal, const PauseChange& change, Log& log);
 
 }  // namespace redlock::admin

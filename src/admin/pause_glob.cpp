@@ -5,12 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "admin/job_name.h"
 #include "admin/pause.h"
 #include "base/printable.h"
 #include "inspect/job_json.h"
 #include "inspect/output.h"
 #include "job/find_jobs.h"
-#include "job/job_state.h"
 #include "report/holder_text.h"
 #include "store/keys.h"
 
@@ -26,20 +26,6 @@ bool is_pausable(const job::Job& job) {
   return (!job.history.is_complete || job.record_problem) && !store::split_slot(job.key);
 }
 
-/// The end of the pause is not stored for a job that is already behind. It would also excuse the
-/// earlier scheduled times, so frequent deployment freezes would hide that the job has stopped.
-PauseTarget pause_target_of(const config::Config& config, const job::Job& job) {
-  PauseTarget target{.name = job.name,
-                     .key = job.key,
-                     .is_named = job.name == config.inspect.glob,
-                     .stores_end = job.has_record && !job::is_behind(job)};
-  for (std::size_t i = 0; i < job.server_count(); ++i) {
-    if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
-      target.nodes += job.lock().servers[i].name + ' ';
-  }
-  return target;
-}
-
 struct PauseSelection {
   /// Sorted by name.
   std::vector<PauseTarget> targets = {};
@@ -47,19 +33,18 @@ struct PauseSelection {
 };
 
 PauseSelection select_jobs(const config::Config& config, client::BatchClient& client,
-                           const job::Job& literal, Log& log) {
+                           const job::Job& literal, const PauseChange& change, Log& log) {
   PauseSelection selection;
   std::vector<PauseTarget>& targets = selection.targets;
   selection.listing =
       job::find_jobs(config, client, kPausePlan, log, [&](const job::Job& job, bool) {
-        if (job.name != literal.name && is_pausable(job))
-          targets.push_back(pause_target_of(config, job));
+        if (job.name != literal.name && is_pausable(job)) targets.emplace_back(config, job, change);
         return true;
       });
   // --resume also ends a pause that version 1.0.0 has stored with the glob as its name.
-  if (config.action == config::Action::resume && !literal.pause_spread.with.empty()) {
-    targets.insert(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name),
-                   pause_target_of(config, literal));
+  if (change.resumes && !literal.pause_spread.with.empty()) {
+    targets.emplace(std::ranges::lower_bound(targets, literal.name, {}, &PauseTarget::name), config,
+                    literal, change);
   }
   // If the glob could not be read as a name, such a job may be missed, unless the ACL denies it.
   if (!literal.is_complete() && !std::ranges::all_of(literal.problems, &job::Problem::is_denial)) {
@@ -134,35 +119,24 @@ void warn_about_running_jobs(const config::Config& config, client::BatchClient& 
     log.warning("cannot determine for all jobs whether they are still running; see --list");
 }
 
-/// "3 of 20 jobs (a, b, c)"; empty if all updates are confirmed.
-std::string unconfirmed_text(const std::vector<PauseTarget>& targets,
-                             const std::vector<PauseResult>& results) {
-  constexpr std::size_t kMaxNames = 5;
-  std::size_t count = 0;
-  std::string names;
-  for (std::size_t i = 0; i < targets.size(); ++i) {
-    if (results[i].is_confirmed || ++count > kMaxNames) continue;
-    names += (count > 1 ? ", " : "") + printable(targets[i].name);
-  }
-  if (count == 0) return "";
-  return fmt::format("{} of {} jobs ({}{})", count, targets.size(), names,
-                     count > kMaxNames ? ", ..." : "");
-}
-
 /// Logs the failures, and returns the exit status.
 int report_pause_failures(const config::Config& config, const PauseSelection& selection,
                           const std::vector<PauseResult>& results, Log& log) {
   const job::ListingResult& listing = selection.listing;
-  const std::string unconfirmed = unconfirmed_text(selection.targets, results);
+  std::vector<std::string> unconfirmed;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (!results[i].is_confirmed) unconfirmed.push_back(selection.targets[i].name);
+  }
   const int code = job::report_problems(listing.problems, config.servers.urls.size(),
                                         listing.is_complete && unconfirmed.empty(), log);
   const char* const consequence =
       config.action == config::Action::resume
           ? "may still be paused; repeat --resume"
           : "may still start; repeat --pause, or use --resume to undo it";
-  if (!unconfirmed.empty())
-    log.error(
-        fmt::format("the change is not confirmed for {}, which {}", unconfirmed, consequence));
+  if (!unconfirmed.empty()) {
+    log.error(fmt::format("the change is not confirmed for {}, which {}",
+                          jobs_text(unconfirmed, results.size()), consequence));
+  }
   if (!listing.is_complete) {
     log.error(
         fmt::format("the list of jobs is incomplete, so other matching jobs {}", consequence));
@@ -178,20 +152,15 @@ int report_pause_failures(const config::Config& config, const PauseSelection& se
 
 }  // namespace
 
-bool has_ever_run(const job::Job& job) {
-  return !job.history.runs.empty() || job.has_record ||
-         std::ranges::any_of(job.all_locks(), &job::Lock::is_taken);
-}
-
 int change_matching_pauses(const config::Config& config, client::BatchClient& client,
-                           const job::Job& literal, const std::optional<store::Holder>& origin,
-                           Log& log) {
-  PauseSelection selection = select_jobs(config, client, literal, log);
+                           const job::Job& literal, const PauseChange& change, Log& log) {
+  PauseSelection selection = select_jobs(config, client, literal, change, log);
   const std::vector<PauseTarget>& targets = selection.targets;
-  const std::vector<PauseResult> results = update_pauses(
-      config, client, {origin, config.inspect.glob}, targets, selection.listing.problems);
+  const std::vector<PauseResult> results =
+      update_pauses(config, client, change, targets, selection.listing.problems);
   const bool has_output = print_pause_results(config, targets, results, log);
-  if (origin && log.is_enabled(LogLevel::warning) &&
+  report_side_effects(change, targets, results, log);
+  if (!change.resumes && log.is_enabled(LogLevel::warning) &&
       std::ranges::any_of(results, &PauseResult::is_confirmed))
     warn_about_running_jobs(config, client, log);
   if (const int code = report_pause_failures(config, selection, results, log); code != 0)

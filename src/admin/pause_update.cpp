@@ -8,9 +8,9 @@
 #include "admin/pause.h"
 #include "admin/write_pipeline.h"
 #include "base/text.h"
+#include "job/job_state.h"
 #include "os/clock.h"
 #include "store/keys.h"
-#include "store/lock_status.h"
 #include "store/schedule_marks.h"
 
 namespace redlock::admin {
@@ -20,12 +20,23 @@ namespace {
 /// round trip.
 constexpr std::size_t kPausesPerPage = 500;
 
+/// A job that misses more times in a row, each in a separate pause, becomes overdue.
+constexpr std::size_t kMaxPeriods = 32;
+
 using store::scripts::Code;
 
+/// Covers what `job` has shown, and so what is reported. A run that is in progress is not covered.
+store::Acknowledgement acknowledgement_of(const job::Job& job, std::int64_t time) {
+  std::int64_t failures = time - 1;
+  if (const job::Run* const run = job.last_ended())
+    failures = std::max(failures, run->started + run->took.value_or(Duration()).ms() / 1000);
+  if (const job::Run* const run = job.history.running())
+    failures = std::clamp<std::int64_t>(run->started - 1, 0, failures);
+  return {.failures = failures, .misses = time};
+}
+
 /// The result for one job on one server.
-struct ServerPause {
-  bool is_changed = false;
-  std::optional<store::GlobPause> pause = {};
+struct ServerPause : store::PauseReply {
   std::optional<redis::Failure> error = {};
 };
 
@@ -41,12 +52,14 @@ class PauseUpdate : public WritePipeline {
       update_pause_key(*page.front(), jobs.front());
       return;
     }
-    // The scripts for a glob need the time. If the ACL denies TIME, our own clock is used.
+    // The pauses of several globs are compared by the server's clock, unless the ACL denies TIME.
     send({"TIME"}, [this, page](const redis::Reply& time) {
       const auto seconds =
           parse_integer<std::uint32_t>(time.elements.empty() ? "" : time.elements[0].text);
-      now_ms_ = seconds ? std::int64_t{*seconds} * 1000 : os::wall_ms();
-      if (seconds) now_ms_ += parse_integer<int>(time.elements.back().text).value_or(0) / 1000;
+      if (seconds) {
+        const int microseconds = parse_integer<int>(time.elements.back().text).value_or(0);
+        now_ms_ = (std::int64_t{*seconds} * 1000) + (microseconds / 1000);
+      }
       for (std::size_t i = 0; i < page.size(); ++i) update_pause_key(*page[i], jobs[i]);
     });
   }
@@ -55,92 +68,58 @@ class PauseUpdate : public WritePipeline {
   std::vector<ServerPause> jobs;
 
  private:
-  /// With a name, an error fails the whole server, because there is no other job to continue with.
-  std::optional<redis::Failure>& error_of(ServerPause& job) {
-    return change_.glob.empty() ? failure : job.error;
-  }
-
   void update_pause_key(const PauseTarget& target, ServerPause& job) {
     const std::string key = store::pause_key(target.key);
-    update(command(target, key), error_of(job), [this, &target, &job, key](const auto& reply) {
-      const store::PauseReply stored = store::parse_pause_reply(reply);
-      if (change_.origin && stored.code == Code::held) {
-        error_of(job) = redis::misconfigured(store::invalid_pause_text(key));
-      } else if (change_.origin && change_.glob.empty()) {
-        job.is_changed = stored.code == Code::ok;
-        finish_pause_by_name(target);
-      } else {
-        update_copy(target, job, stored);
-      }
+    update(command(target, key), job.error, [this, &target, &job, key](const redis::Reply& reply) {
+      job = {store::parse_pause_reply(reply)};
+      if (change_.resumes || job.code != Code::held) return update_copy(target, job);
+      job.error = redis::misconfigured(store::invalid_pause_text(key));
     });
   }
 
-  void update_copy(const PauseTarget& target, ServerPause& job, const store::PauseReply& stored) {
-    const auto on_reply = [this, &target, &job, stored](const redis::Reply& reply) {
+  void update_copy(const PauseTarget& target, ServerPause& job) {
+    const auto on_reply = [this, &target, &job](const redis::Reply& reply) {
       const store::PauseReply copy = store::parse_pause_reply(reply);
-      job.pause = stored.pause ? stored.pause : copy.pause;
-      job.is_changed = stored.code == Code::ok || copy.code == Code::ok;
-      if (!job.is_changed) return;
-      if (target.stores_end) store_end(target.key, job.pause ? job.pause->remaining : Duration());
+      if (!job.pause) job.pause = copy.pause;
+      if (copy.code == Code::ok) job.code = Code::ok;
+      if (job.code != Code::ok) return;
+      // An error is ignored, because the pause is in effect. At worst, the job becomes overdue.
+      const Duration remaining = job.pause ? job.pause->remaining : Duration();
+      for (redis::Command& mark : target.mark_commands(os::wall_ms(), remaining))
+        send(std::move(mark), [](const redis::Reply&) {});
       // Notifies the waiters. If that fails, they find out by polling.
       if (!job.pause) send(store::notify_command(target.key), [](const redis::Reply&) {});
     };
-    update(command(target, target.key.get()), error_of(job), on_reply);
-  }
-
-  /// Also acknowledges the job's past failures (see job/due_time.h); if that fails, a failed job
-  /// remains overdue. The current run is not acknowledged, so the lock is read in the very next
-  /// batch. If that waited for the other servers, a slow one could delay it until the run failed.
-  void finish_pause_by_name(const PauseTarget& target) {
-    const LockKey& key = target.key;
-    update(command(target, key.get()));
-    store_end(key, config().inspect.pause);
-    send(store::single_key_status_command(key.get()), [this, &key](const redis::Reply& reply) {
-      const std::optional<store::LockStatus> lock = store::parse_lock_status(reply);
-      if (!lock) return;
-      const std::int64_t time = store::acknowledged_time(change_.origin->since, lock->holder);
-      send(store::acknowledge_command(key, time), [](const redis::Reply&) {});
-    });
-  }
-
-  /// Records that the pause ends after `remaining`. An error is ignored, because an ACL may deny
-  /// the occurrence record.
-  void store_end(const LockKey& key, Duration remaining) {
-    const std::int64_t now_ms = os::wall_ms();
-    store::PauseEnd pause{.time = now_ms / 1000};
-    if (!remaining.is_infinite()) pause.end = (now_ms + remaining.ms()) / 1000;
-    send(store::pause_end_command(key, pause), [](const redis::Reply&) {});
+    update(command(target, target.key.get()), job.error, on_reply);
   }
 
   redis::Command command(const PauseTarget& target, const std::string& key) const {
-    const auto& [origin, glob] = change_;
-    if (!origin && target.is_named) return store::resume_command(key);
-    if (!origin) return store::glob_resume_command(key, glob, now_ms_);
-    if (glob.empty()) return store::pause_command(key, *origin, config().inspect.pause);
-    return store::glob_pause_command(key, glob, now_ms_, *origin, config().inspect.pause);
+    if (!change_.resumes) return store::pause_command(key, change_, now_ms_);
+    return store::resume_command(key, target.is_named ? "" : change_.glob, now_ms_);
   }
 
   const PauseChange& change_;
-  std::int64_t now_ms_ = 0;
+  std::int64_t now_ms_ = os::wall_ms();
 };
 
 /// The result for the job at `position` in the page.
 PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t position,
-                          const PauseChange& change, job::Problems& problems) {
+                          job::Problems& problems) {
   job::Problems failed;
   std::vector<store::GlobPause> pauses;
-  bool is_changed = false;
+  PauseResult result;
   for (const PauseUpdate& update : updates) {
     const ServerPause& job = update.jobs[position];
     const std::optional<redis::Failure>& failure = job.error ? job.error : update.failure;
     if (failure) failed.push_back({update.server_index, update.server, *failure});
-    // With a name, a change is reported even if its server has failed afterwards.
-    if (job.is_changed && (!failure || change.glob.empty())) is_changed = true;
+    if (job.code == Code::ok) result.is_changed = true;
     if (job.pause && !failure) pauses.push_back(*job.pause);
+    result.removed.insert(result.removed.end(), job.removed.begin(), job.removed.end());
   }
   job::add_new_problems(problems, failed);
-  if (!job::has_quorum(failed, updates.size())) return {};
-  PauseResult result{.is_confirmed = true, .is_partial = !failed.empty(), .is_changed = is_changed};
+  if (!job::has_quorum(failed, updates.size())) return {.removed = result.removed};
+  result.is_confirmed = true;
+  result.is_partial = !failed.empty();
   // The job is paused if enough servers have a pause to prevent a quorum, counting the failed ones.
   const std::size_t needed = job::blocking_count(updates.size());
   if (pauses.size() + failed.size() < needed) return result;
@@ -150,6 +129,38 @@ PauseResult merge_updates(const std::list<PauseUpdate>& updates, std::size_t pos
 }
 
 }  // namespace
+
+PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
+                         const PauseChange& change)
+    : name(job.name),
+      key(job.key),
+      is_named(change.glob.empty() || name == change.glob),
+      is_paused(job.pause.has_value()) {
+  for (std::size_t i = 0; i < job.server_count(); ++i) {
+    if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
+      nodes += job.lock().servers[i].name + ' ';
+  }
+  if (!job.has_record || job.is_schedule_unknown) return;
+  log = job::relevant_pauses(job);
+  if (is_named && !change.resumes) acknowledgement = acknowledgement_of(job, change.origin.since);
+  if (job::is_behind(job)) missed = job.schedule->due;
+  if (change.resumes) skipped = job::skipped_by_last_pause(job);
+}
+
+std::vector<redis::Command> PauseTarget::mark_commands(std::int64_t now_ms,
+                                                       Duration remaining) const {
+  if (!log) return {};
+  const std::int64_t end =
+      remaining.is_infinite() ? store::kEndless : (now_ms + remaining.ms()) / 1000;
+  store::PauseLog updated = *log;
+  updated.time = now_ms / 1000;
+  if (!is_paused) updated.periods.push_back({.begin = updated.time});
+  updated.periods.back().end = end;
+  if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
+  if (!acknowledgement) return {store::pause_log_command(key, updated, missed ? *missed - 1 : end)};
+  return {store::pause_log_command(key, updated, end),
+          store::acknowledge_command(key, *acknowledgement)};
+}
 
 std::vector<PauseResult> update_pauses(const config::Config& config, client::BatchClient& client,
                                        const PauseChange& change,
@@ -170,7 +181,7 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
       const auto updates = client.query<PauseUpdate>(client::Scope::update, config, change, page);
       for (std::size_t i = 0; i < page.size(); ++i) {
         const auto target = static_cast<std::size_t>(page[i] - targets.data());
-        results[target] = merge_updates(updates, i, change, problems);
+        results[target] = merge_updates(updates, i, problems);
         updated_at[target] = os::boot_now();
       }
     }

@@ -157,8 +157,12 @@ void add_job_state(JsonObject& object, const job::Job& job, Duration tolerance) 
 }
 
 void add_missed_times(JsonObject& object, const job::Job& job, Duration tolerance) {
-  const std::vector<job::MissedTimes> gaps = job::missed_times(job, tolerance);
-  if (!gaps.empty()) object.json("missed", json_array(gaps, gap_json));
+  std::vector<job::MissedTimes> missed;
+  std::vector<job::MissedTimes> paused;
+  for (const job::MissedTimes& gap : job::missed_times(job, tolerance))
+    (gap.is_paused ? paused : missed).push_back(gap);
+  if (!missed.empty()) object.json("missed", json_array(missed, gap_json));
+  if (!paused.empty()) object.json("skipped_by_pause", json_array(paused, gap_json));
 }
 
 JsonObject history_json(const job::Job& job, Duration tolerance, bool is_complete) {

@@ -7,7 +7,6 @@
 #include "base/duration.h"
 #include "base/printable.h"
 #include "job/job_state.h"
-#include "job/missed_times.h"
 #include "report/format.h"
 #include "schedule/canonical_text.h"
 
@@ -27,14 +26,15 @@ std::string next_run_text(const job::Job& job) {
                      format_duration(Duration::seconds(*schedule.next - job.now)));
 }
 
+}  // namespace
+
 std::string gap_text(const job::MissedTimes& gap) {
-  if (gap.count == 1) return "missed " + report::local_time(gap.first);
-  return fmt::format("missed {}{} times, from {} to {}",
+  const char* const what = gap.is_paused ? "skipped by a pause: " : "missed ";
+  if (gap.count == 1) return what + report::local_time(gap.first);
+  return fmt::format("{}{}{} times, from {} to {}", what,
                      gap.count == job::kMaxMissedCount ? "at least " : "", gap.count,
                      report::local_time(gap.first), report::local_time(gap.last));
 }
-
-}  // namespace
 
 std::string overdue_text(const job::Job& job) {
   return "overdue by " + format_duration(Duration::seconds(job.now - job.schedule->due));

@@ -6,9 +6,12 @@
 #include <vector>
 
 #include "job/job.h"
+#include "job/missed_times.h"
 
 namespace redlock::inspect {
 
+/// `missed 2026-12-25 02:30:00`, or `skipped by a pause: 3 times, from ... to ...`.
+std::string gap_text(const job::MissedTimes& gap);
 /// `overdue by 9h30m` for a job that is overdue.
 std::string overdue_text(const job::Job& job);
 /// Why it is unknown whether `job`, which has a schedule, is overdue.

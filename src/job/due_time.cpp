@@ -1,16 +1,17 @@
 #include "job/due_time.h"
 
 #include <algorithm>
-#include <functional>
-#include <utility>
 
 namespace redlock::job {
 namespace {
 
 using schedule::kLookAheadSeconds;
 
-/// A record with this many starts may have lost older ones.
-constexpr std::size_t kFullRecord = 60;
+/// A scheduled time, or its bounds if this host cannot compute it. `latest` is then kUnknownTime.
+struct Bounds {
+  Time earliest = 0;
+  Time latest = 0;
+};
 
 /// The scheduled time that `event` has stored, or an upper bound if it has stored none. The time of
 /// the event replaces a value that is too far in the future.
@@ -28,135 +29,20 @@ Time scheduled_time(const Event& event, ScheduledTimes& times) {
   return event.has_schedule() ? own : times.occurrence_at(own - kLookAheadSeconds);
 }
 
-std::optional<Time> covered_by_successes(const Job& job, const Events& events) {
-  std::optional<Time> covered;
-  if (job.history.success_age) covered = job.now - job.history.success_age->ms() / 1000;
+/// A success counts for all times until its end, and for its own time even if it has started early.
+/// Returns 0 if the job has never succeeded.
+Time done_until(const Job& job, const Events& events) {
+  Time time = job.history.success_age ? job.now - job.history.success_age->ms() / 1000 : 0;
   for (const Event& event : events) {
     if (!event.is_success()) continue;
-    covered = std::max<std::optional<Time>>(covered, own_time(event));
-    if (!event.is_listed) covered = std::max(*covered, std::min(event.end(), job.now));
+    time = std::max(time, own_time(event));
+    if (!event.is_listed) time = std::max(time, std::min(event.end(), job.now));
   }
-  return covered;
-}
-
-/// A run that did not get the lock covers the times up to and including its own. That time may
-/// precede the deployment of its schedule, or have been done under the previous one.
-Time covered_by_refusal(const Event& mark) {
-  return mark.time + kLookAheadSeconds;
-}
-
-/// Covers the times before the first run of a job that has never succeeded. If a full record may
-/// have lost that run, the age of the history tells when it was.
-Time covered_by_first_run(const Job& job, const JobCopies& copies, const Events& events,
-                          ScheduledTimes& times) {
-  const Event& first = events.back();
-  Time time = first.run ? scheduled_time(first, times) : covered_by_refusal(first) + 1;
-  for (const Event& event : events) {
-    if (event.counts) time = std::min(time, scheduled_time(event, times));
-  }
-  for (const JobCopy& copy : copies) {
-    if (copy.starts.size() < kFullRecord || copy.history.runs.empty()) continue;
-    time = std::min(time, times.occurrence_at(job.now - copy.history.age.ms() / 1000));
-  }
-  return time - 1;
-}
-
-/// Returns `before` if the schedule has been the same since then. Otherwise, or if that is unknown,
-/// also covers the times between `before` and the first run after it.
-Time covered_by_new_schedule(const Events& events, ScheduledTimes& times, Time before) {
-  const auto is_later = [before](const Event& event) {
-    return event.time > before && !event.is_success();
-  };
-  const auto last = std::ranges::find_if(events, [&](const Event& event) {
-    if (is_later(event)) return event.has_schedule() && !times.includes(event.details);
-    return event.has_schedule() || event.is_success();
-  });
-  if (last != events.end() && times.includes(last->details)) return before;
-  Time covered = kUnknownTime;
-  std::size_t starts = 0;
-  for (const Event& event : events) {
-    if (!is_later(event)) continue;
-    // A run that could not execute COMMAND has a cancelled start, but has failed for its time.
-    if (event.counts || (event.run && event.run->state == store::RunState::not_started)) {
-      covered = std::min(covered, scheduled_time(event, times) - 1);
-      ++starts;
-    } else if (times.includes(event.details)) {
-      covered = std::min(covered, covered_by_refusal(event));
-    }
-  }
-  return covered == kUnknownTime || starts >= kFullRecord ? before : std::max(before, covered);
-}
-
-/// Returns the latest of the servers' `marks` that a quorum may have reached: of three, the middle
-/// one. A pause that only a minority has stored has not prevented any run.
-template <class Mark, class IsLater = std::greater<>>
-std::optional<Mark> confirmed_mark(const Job& job, std::vector<Mark> marks, IsLater is_later = {}) {
-  const std::size_t unread = job.problems.size() + job.record_problems.size();
-  const std::size_t needed = min_confirming(job.server_count(), unread);
-  if (marks.size() < needed) return std::nullopt;
-  std::ranges::sort(marks, is_later);
-  return marks[needed - 1];
-}
-
-std::optional<store::PauseEnd> last_pause_end(const Job& job, const JobCopies& copies) {
-  std::vector<store::PauseEnd> marks;
-  for (const JobCopy& copy : copies) {
-    const std::optional<store::PauseEnd>& mark = copy.record.marks.pause_end;
-    if (mark && mark->time <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
-  }
-  return confirmed_mark(job, std::move(marks), [](const auto& a, const auto& b) {
-    if (a.time != b.time) return a.time > b.time;
-    // Within one second, the mark with the earlier end is the later one: --resume has written it.
-    return a.end.value_or(kUnknownTime) < b.end.value_or(kUnknownTime);
-  });
-}
-
-/// The latest time that is known to have been in a pause; 0 if there is none.
-Time paused_until(const Job& job, const JobCopies& copies) {
-  std::vector<Time> refused;
-  for (const JobCopy& copy : copies) {
-    const std::optional<store::RefusedRun>& mark = copy.record.marks.paused;
-    if (mark && mark->details.due <= job.now + kMaxEarlySeconds)
-      refused.push_back(mark->details.due);
-  }
-  const Time time = confirmed_mark(job, std::move(refused)).value_or(0);
-  const std::optional<store::PauseEnd> last = last_pause_end(job, copies);
-  if (!last) return time;
-  if (job.pause) return std::max(time, last->end.value_or(job.now));
-  // The pause is over. If its stored end is still to come, an older version has ended it at an
-  // unknown time, so only the time of --pause is certain.
-  const bool has_expired = last->end && *last->end <= job.now + kMaxEarlySeconds;
-  return std::max(time, std::min(has_expired ? *last->end : last->time, job.now));
-}
-
-/// The time until which failures are acknowledged; 0 if none is. This needs a quorum, because a
-/// server that lacks the lock key of the current run would acknowledge that run too.
-Time acknowledged_until(const Job& job, const JobCopies& copies) {
-  std::vector<Time> marks;
-  for (const JobCopy& copy : copies) {
-    const std::optional<Time>& mark = copy.record.marks.acknowledged;
-    if (mark && *mark <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
-  }
-  return confirmed_mark(job, std::move(marks)).value_or(0);
-}
-
-/// Extends `by_runs`, which the runs cover, to the end of the last pause. Stops before the time of
-/// any failed run that is not acknowledged.
-Time covered_by_pauses(const Job& job, const JobCopies& copies, const Events& events,
-                       ScheduledTimes& times, Time by_runs) {
-  Time covered = paused_until(job, copies);
-  if (covered <= by_runs) return by_runs;
-  const Time acknowledged = acknowledged_until(job, copies);
-  for (const Event& event : events) {
-    if (!event.counts || !event.run->is_failure() || event.end() <= acknowledged) continue;
-    const Time failed = scheduled_time(event, times);
-    if (failed > by_runs) covered = std::min(covered, failed - 1);
-  }
-  return covered;
+  return time;
 }
 
 /// The latest time until which the job may have succeeded without that being certain.
-Time possibly_covered(const Job& job, const Schedule& schedule) {
+Time possibly_done_until(const Job& job, const Schedule& schedule) {
   const RunHistory& history = job.history;
   Time time = 0;
   if (history.unconfirmed_success_age)
@@ -175,34 +61,50 @@ Time latest_own_time(const Run& run, const Events& events) {
   return event == events.end() ? run.started : own_time(*event);
 }
 
+/// Rules 3 and 4: the first scheduled time after `time` that is neither paused nor acknowledged.
+Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
+  time = std::max({time, job.acknowledged.misses, job.pause_log.unknown_until});
+  Time next = times.first_after(time);
+  for (const store::PauseLog::Period& period : job.pause_log.periods) {
+    if (next < period.begin || next > period.end) continue;
+    time = period.end;
+    next = times.first_after(time);
+  }
+  return {next == kUnknownTime ? time : next, next};
+}
+
+/// The due time of a job whose successes count for the times until `done`.
+Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Time first_run,
+                 Time done) {
+  // Rule 1. If the first run has started, its own time is one of those in the loop.
+  Bounds due = first_unexcused(job, times, std::max(done, first_run + kLookAheadSeconds));
+  for (const Event& event : events) {
+    if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
+    const Time started = scheduled_time(event, times);
+    if (started > done) due = {std::min(due.earliest, started), std::min(due.latest, started)};
+  }
+  // Rule 2. A run for a later time does not count, so that the alarm of a failing job stays on.
+  const Run* const running = job.history.running();
+  if (running != nullptr && due.latest != kUnknownTime &&
+      latest_own_time(*running, events) < times.first_after(due.latest))
+    return first_unexcused(job, times, due.latest);
+  return due;
+}
+
 }  // namespace
 
-void set_due_time(Schedule& schedule, const Job& job, const JobCopies& copies, const Events& events,
-                  ScheduledTimes& times) {
-  const std::optional<Time> success = covered_by_successes(job, events);
-  const Time initial = success ? *success : covered_by_first_run(job, copies, events, times);
-  const Time by_runs = covered_by_new_schedule(events, times, initial);
-  Time covered = covered_by_pauses(job, copies, events, times, by_runs);
-  if (covered > by_runs) covered = covered_by_new_schedule(events, times, covered);
-  Time due = times.first_after(covered);
-  const Run* const running = job.history.running();
-  // The running run covers one more time, unless it started before a pause that has already moved
-  // the due time. Otherwise frequent pauses would hide a hung run.
-  if (running != nullptr && due != kUnknownTime &&
-      (running->started >= covered || times.first_after(by_runs) == due)) {
-    const Time following = times.first_after(due);
-    if (latest_own_time(*running, events) < following) {
-      covered = due;
-      due = following;
-    }
-  }
-  schedule.due = due == kUnknownTime ? covered : due;
-  const Time possible = possibly_covered(job, schedule);
-  schedule.latest_due = possible > covered ? times.first_after(possible) : due;
-  schedule.valid_after = std::max(schedule.valid_after, paused_until(job, copies));
-  if (due > job.now + kLookAheadSeconds) return;
-  const Time following = times.first_after(due);
-  const auto is_for_due = [&](Time time) { return time >= due && time < following; };
+void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times,
+                  Time first_run) {
+  const Time done = done_until(job, events);
+  const Time possibly_done = possibly_done_until(job, schedule);
+  const Bounds due = due_after(job, events, times, first_run, done);
+  schedule.due = due.earliest;
+  schedule.latest_due = possibly_done > done
+                            ? due_after(job, events, times, first_run, possibly_done).latest
+                            : due.latest;
+  if (due.latest > job.now + kLookAheadSeconds) return;
+  const Time following = times.first_after(due.latest);
+  const auto is_for_due = [&](Time time) { return time >= due.latest && time < following; };
   const auto is_due_start = [&](const Event& e) { return e.counts && is_for_due(own_time(e)); };
   schedule.is_due_started = std::ranges::any_of(events, is_due_start) ||
                             std::ranges::any_of(job.history.runs, is_for_due, &Run::started);

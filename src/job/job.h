@@ -17,6 +17,7 @@
 #include "store/history.h"
 #include "store/incident_notices.h"
 #include "store/lock_status.h"
+#include "store/schedule_marks.h"
 #include "store/start_details.h"
 
 namespace redlock::job {
@@ -142,7 +143,7 @@ struct Schedule {
   std::string expression;
   std::string zone;
   schedule::DstRule dst_rule = schedule::DstRule::cron;
-  /// A different schedule or zone, if recent runs alternate between the two.
+  /// The latest other schedule or zone, if recent runs alternate between several.
   std::optional<store::StartDetails> alternative = {};
   /// Why this host cannot compute scheduled times; printable. It then has only the stored ones.
   std::string problem = {};
@@ -155,7 +156,7 @@ struct Schedule {
   bool is_due_started = false;
   /// The next scheduled time outside of a pause; nullopt if it is unknown or there is none.
   std::optional<std::int64_t> next = {};
-  /// Times until this one are not reported as missed: they precede a pause or a schedule change.
+  /// Times until this one are not listed as missed, because they precede a change of the schedule.
   std::int64_t valid_after = 0;
 
   /// The latest start in the occurrence record, if the history lacks it. A history expires after 90
@@ -195,6 +196,9 @@ struct Job {
   /// time until one can.
   std::optional<store::Pause> pause = {};
   PauseSpread pause_spread = {};
+  /// The past pauses and the current one, whose period ends at `now` if it is endless.
+  store::PauseLog pause_log = {};
+  store::Acknowledgement acknowledged = {};
   /// Only the servers that could not be read can tell whether the job is paused.
   bool is_pause_unknown = false;
   /// No pause was found, but the ACL of a server denies the pause key.

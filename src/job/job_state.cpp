@@ -2,13 +2,11 @@
 
 #include <cstddef>
 
-#include "schedule/occurrence.h"
-
 namespace redlock::job {
 
 Answer is_overdue(const Job& job, Duration tolerance) {
   if (!job.history.is_complete || job.is_schedule_unknown) return Answer::unknown;
-  if (!job.schedule || job.pause) return Answer::no;
+  if (!job.schedule) return Answer::no;
   const std::int64_t deadline = job.now - tolerance.ms() / 1000;
   if (job.schedule->due >= deadline) return Answer::no;
   const bool is_certain = job.schedule->latest_due < deadline && !job.is_pause_unknown;
@@ -16,7 +14,7 @@ Answer is_overdue(const Job& job, Duration tolerance) {
 }
 
 bool is_behind(const Job& job) {
-  return job.schedule && job.schedule->due <= job.now + schedule::kLookAheadSeconds;
+  return job.schedule && (job.schedule->due <= job.now || job.schedule->is_due_started);
 }
 
 JobState state_of(const Job& job, Duration tolerance) {

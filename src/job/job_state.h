@@ -10,11 +10,11 @@ namespace redlock::job {
 /// systemd timer can delay a start. The alert JobOverdue has the same value.
 inline constexpr Duration kDefaultTolerance = Duration::seconds(15LL * 60);
 
-/// Whether `job` is more than `tolerance` past its due time. A paused job and a job without a
-/// schedule are not.
+/// Whether `job` is more than `tolerance` past its due time. A job without a schedule is not.
 Answer is_overdue(const Job& job, Duration tolerance);
 
-/// Whether the due time of `job` has been reached, even if it is paused. False without a schedule.
+/// Whether the due time of `job` has been reached, or a run for it has failed early. False without
+/// a schedule.
 bool is_behind(const Job& job);
 
 /// A job has the first state that applies.

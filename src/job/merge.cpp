@@ -135,6 +135,7 @@ Job merge(const config::Config& config, std::string name, const JobCopies& copie
   job.history = merge_runs(job, copies, now);
   if (!job.has_slots_option())
     job.occurrence = merge_occurrence(config.lock.occurrence, job, copies);
+  merge_past_pauses(job, copies);
   job.schedule = merge_schedule(job, copies);
   job.has_record = job.schedule || std::ranges::any_of(copies, [](const JobCopy& copy) {
                      return !copy.occurrence_ids.empty();

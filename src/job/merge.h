@@ -66,11 +66,12 @@ struct Now {
 /// `config` supplies --slots and the requested occurrence.
 Job merge(const config::Config& config, std::string name, const JobCopies& copies, const Now& now);
 
-/// The parts of merge() that have their own files. `job` must have its locks, and for the
-/// occurrence and the schedule also its history.
+/// The parts of merge() that have their own files. Each requires the results of those
+/// before it, and the locks, in `job`.
 RunHistory merge_runs(const Job& job, const JobCopies& copies, const Now& now);
 std::optional<OccurrenceStatus> merge_occurrence(const config::OccurrenceConfig& requested,
                                                  const Job& job, const JobCopies& copies);
+void merge_past_pauses(Job& job, const JobCopies& copies);
 std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies);
 
 /// The latest starts of `record`, for merge_schedule(): at least ten, and back to the last success.

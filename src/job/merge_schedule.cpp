@@ -2,15 +2,21 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "job/due_time.h"
+#include "job/merge.h"
 
 namespace redlock::job {
 namespace {
 
 /// How many starts are searched for alternating schedules.
 constexpr std::size_t kComparedStarts = 10;
+/// This many other schedules in use cannot be the result of edits, so they alternate too.
+constexpr std::size_t kManySchedules = 3;
+/// A record with this many starts may have lost older ones.
+constexpr std::ptrdiff_t kFullRecord = 60;
 /// An `unrecorded` run within this many seconds of a start in the record is taken to be that start.
 constexpr Time kSameRun = 5;
 
@@ -28,7 +34,7 @@ Event event_of(const core::Start& start, const Job& job) {
     // The run has died, because the history would list it if it held the lock.
     if (event.run->is_running()) event.run->state = store::RunState::unknown;
   }
-  event.time = event.run->started;
+  event.time = event.first_time = event.run->started;
   return event;
 }
 
@@ -40,7 +46,7 @@ Events collect_events(const Job& job, const JobCopies& copies) {
     for (const auto& mark : {copy.record.marks.schedule, copy.record.marks.paused}) {
       if (!mark) continue;
       for (const Time time : {mark->first_time, mark->time})
-        by_time.emplace(time, Event{.time = time, .details = mark->details});
+        by_time.emplace(time, Event{time, mark->first_time, mark->details});
     }
   }
   for (const core::Start& start : starts) {
@@ -54,21 +60,45 @@ Events collect_events(const Job& job, const JobCopies& copies) {
   return events;
 }
 
-/// If the schedule has changed recently, sets `valid_after` to the first run since the change. If
-/// it has changed back (A, B, A), also sets `alternative` to B.
-void compare_schedules(Schedule& schedule, const Events& events, ScheduledTimes& times) {
-  const Event* first = nullptr;
+/// The latest other schedule, if recent runs have changed back from it (A, B, A), or if many are in
+/// use at once, as when each host has its own minute.
+std::optional<store::StartDetails> alternative_of(const Job& job, const Events& events,
+                                                  ScheduledTimes& times) {
   const Event* other = nullptr;
+  std::set<std::string> others_in_use;
   std::size_t compared = 0;
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
-    const bool is_current = times.includes(event.details);
-    if (other == nullptr && is_current) first = &event;
-    if (other == nullptr && !is_current) other = &event;
-    if (other != nullptr && is_current) schedule.alternative = other->details;
-    if (++compared == kComparedStarts) break;
+    if (++compared > kComparedStarts) break;
+    if (times.includes(event.details)) {
+      if (other != nullptr) return other->details;
+      continue;
+    }
+    if (other == nullptr) other = &event;
+    if (event.details.next_due > job.now) others_in_use.insert(event.details.schedule);
+    if (others_in_use.size() == kManySchedules) return other->details;
   }
-  if (other != nullptr && first != nullptr) schedule.valid_after = first->time;
+  return std::nullopt;
+}
+
+/// When the first run since the last change of the schedule took place; for a job that has always
+/// had this schedule, any time before its last success. Sets `valid_after` if there was a change.
+Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
+                    const Events& events, ScheduledTimes& times) {
+  Time first = job.now;
+  for (const Event& event : events) {
+    if (!event.has_schedule()) continue;
+    if (!times.includes(event.details)) return schedule.valid_after = first;
+    first = std::min(first, event.first_time);
+  }
+  if (std::ranges::count_if(events, &Event::counts) < kFullRecord) return first;
+  // Failures may have displaced the first run from the record, but the history began with it.
+  for (const JobCopy& copy : copies) {
+    if (copy.history.runs.empty()) continue;
+    const Time oldest = times.occurrence_at(job.now - copy.history.age.ms() / 1000);
+    first = std::min(first, oldest - schedule::kLookAheadSeconds - 1);
+  }
+  return first;
 }
 
 /// Sets `unlisted_run` and `last_success`.
@@ -99,8 +129,9 @@ std::optional<Schedule> merge_schedule(const Job& job, const JobCopies& copies) 
                     .zone = latest->details.zone,
                     .dst_rule = dst_rule_of(latest->details)};
   add_runs_of_record(schedule, job, copies, events);
-  compare_schedules(schedule, events, times);
-  set_due_time(schedule, job, copies, events, times);
+  schedule.alternative = alternative_of(job, events, times);
+  const Time first_run = find_first_run(schedule, job, copies, events, times);
+  set_due_time(schedule, job, events, times, first_run);
   const Duration paused_for = job.pause ? job.pause->remaining : Duration();
   if (!paused_for.is_infinite()) {
     const Time next = times.first_after(job.now + paused_for.ms() / 1000);

@@ -15,37 +15,79 @@ std::int64_t latest_start(const Run& run) {
   return std::max(run.started, is_plausible ? run.origin.since : 0) + schedule::kLookAheadSeconds;
 }
 
-/// Adds the scheduled times in (`after`, `until`], if there are any.
-void add_gap(std::vector<MissedTimes>& gaps, const schedule::Timetable& times, std::int64_t after,
-             std::int64_t until) {
-  MissedTimes gap{.first = times.first_after(after), .last = times.last_until(until)};
-  for (std::int64_t time = gap.first; time <= gap.last && gap.count < kMaxMissedCount;
-       time = times.first_after(time))
+/// nullopt unless the schedule of `job` is certain, and this host can compute it.
+std::optional<schedule::Timetable> timetable_of(const Job& job) {
+  if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return std::nullopt;
+  const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone,
+                                                job.schedule->dst_rule);
+  return times ? std::optional(times.value()) : std::nullopt;
+}
+
+/// The scheduled times in (`after`, `until`], if there are any.
+std::optional<MissedTimes> times_between(const schedule::Timetable& times, std::int64_t after,
+                                         std::int64_t until, bool is_paused) {
+  if (after >= until) return std::nullopt;
+  MissedTimes gap{
+      .first = times.first_after(after), .last = times.last_until(until), .is_paused = is_paused};
+  for (gap.next = gap.first; gap.next <= gap.last && gap.count < kMaxMissedCount;
+       gap.next = times.first_after(gap.next))
     ++gap.count;
-  if (gap.count > 0) gaps.push_back(gap);
+  return gap.count > 0 ? std::optional(gap) : std::nullopt;
+}
+
+/// The time after which the gap that follows `run` begins.
+std::int64_t gap_start(const Job& job, const Run& run) {
+  const std::int64_t done = run.is_success() ? job.now - run.age.ms() / 1000 : 0;
+  return std::max(
+      {job.schedule->valid_after, job.pause_log.unknown_until, latest_start(run), done});
 }
 
 }  // namespace
 
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   std::vector<MissedTimes> gaps;
-  if (!job.schedule || !job.history.is_complete || job.is_schedule_unknown) return gaps;
-  const auto times = schedule::Timetable::parse(job.schedule->expression, job.schedule->zone,
-                                                job.schedule->dst_rule);
+  const std::optional<schedule::Timetable> times = timetable_of(job);
   if (!times) return gaps;
+  const std::vector<store::PauseLog::Period> periods = relevant_pauses(job).periods;
   std::vector<Run> runs = job.history.runs;
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
-  const std::int64_t end = job.pause ? std::min(job.pause->origin.since, job.now) : job.now;
-  std::int64_t until = end - tolerance.ms() / 1000 - 1;
+  std::int64_t until = job.now;
   for (const Run& run : runs) {
-    std::int64_t after = std::max(job.schedule->valid_after, latest_start(run));
-    if (run.is_success()) after = std::max(after, job.now - run.age.ms() / 1000);
-    add_gap(gaps, times.value(), after, until);
-    until = times.value().last_until(run.started + schedule::kLookAheadSeconds) - 1;
+    // Adds the times after `after`, and so proceeds backward from `until` to the run.
+    const auto add = [&](std::int64_t after, bool is_paused) {
+      const std::int64_t limit = is_paused ? job.now : job.now - tolerance.ms() / 1000 - 1;
+      const auto gap = times_between(*times, std::max(after, gap_start(job, run)),
+                                     std::min(until, limit), is_paused);
+      if (gap) gaps.push_back(*gap);
+      until = std::min(until, after);
+    };
+    for (auto period = periods.rbegin(); period != periods.rend(); ++period) {
+      add(period->end, /*is_paused=*/false);
+      add(period->begin - 1, /*is_paused=*/true);
+    }
+    add(0, /*is_paused=*/false);
+    until = times->last_until(run.started + schedule::kLookAheadSeconds) - 1;
     // Stops at an unrecorded run, because others before it may be unrecorded too.
     if (run.state == store::RunState::unrecorded) break;
   }
   return gaps;
+}
+
+std::optional<MissedTimes> skipped_by_last_pause(const Job& job) {
+  const std::optional<schedule::Timetable> times = timetable_of(job);
+  if (!times || job.pause_log.periods.empty()) return std::nullopt;
+  const auto [begin, end] = job.pause_log.periods.back();
+  const std::int64_t after = job.last_run() == nullptr ? 0 : gap_start(job, *job.last_run());
+  return times_between(*times, std::max(after, begin - 1), std::min(end, job.now), true);
+}
+
+store::PauseLog relevant_pauses(const Job& job) {
+  store::PauseLog log = job.pause_log;
+  const std::optional<schedule::Timetable> times = timetable_of(job);
+  std::erase_if(log.periods, [&](const store::PauseLog::Period& period) {
+    return times && period.end < job.now && times->first_after(period.begin - 1) > period.end;
+  });
+  return log;
 }
 
 }  // namespace redlock::job

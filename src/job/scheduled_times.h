@@ -19,6 +19,8 @@ inline constexpr Time kUnknownTime = std::numeric_limits<Time>::max();
 struct Event {
   /// When it happened: by the history, or else by the host's clock minus any known offset.
   Time time = 0;
+  /// Earlier than `time` for a mark that several runs with the same schedule have written.
+  Time first_time = 0;
   store::StartDetails details = {};
   /// Not set for a mark. The state and the duration are those of the history, if it lists the run.
   std::optional<Run> run = {};
@@ -37,43 +39,45 @@ inline schedule::DstRule dst_rule_of(const store::StartDetails& details) {
   return details.has_systemd_dst ? schedule::DstRule::systemd : schedule::DstRule::cron;
 }
 
-/// Finds the times of the current schedule. It prefers those that runs have stored, which is faster
-/// than computing them and works even if this host lacks the time zone.
+/// Finds the times of the current schedule. If this host lacks the time zone, it knows only those
+/// that runs have stored.
 class ScheduledTimes {
  public:
   /// `current` and `events` must outlive this object.
   ScheduledTimes(const store::StartDetails& current, const Events& events)
-      : current_(current), events_(events) {}
+      : current_(current),
+        events_(events),
+        timetable_(
+            schedule::Timetable::parse(current.schedule, current.zone, dst_rule_of(current))) {}
 
-  /// kUnknownTime if it is neither stored nor computable.
+  /// kUnknownTime if it is neither computable nor stored.
   Time first_after(Time time) {
+    if (timetable_) return timetable_.value().first_after(time);
     for (const Event& event : events_) {
       const store::StartDetails& stored = event.details;
       if (time < stored.due - 1 || time >= stored.next_due || !is_identical(stored)) continue;
       return time < stored.due ? stored.due : stored.next_due;
     }
-    return timetable() != nullptr ? timetable()->first_after(time) : kUnknownTime;
+    problem_ = timetable_.error().message;
+    return kUnknownTime;
   }
 
   /// The scheduled time to which a start at `time` belongs; `time` itself if that is unknown.
-  Time occurrence_at(Time time) {
-    return timetable() != nullptr ? timetable()->last_until(time + schedule::kLookAheadSeconds)
-                                  : time;
+  Time occurrence_at(Time time) const {
+    return timetable_ ? timetable_.value().last_until(time + schedule::kLookAheadSeconds) : time;
   }
 
   /// Whether a run with `other` belongs to this schedule. With a different zone name it does if its
   /// stored times fit, because zones have aliases, and hourly times are the same in most zones.
   bool includes(const store::StartDetails& other) {
     if (is_identical(other)) return true;
-    return has_same_times(other.schedule) && timetable() != nullptr &&
-           timetable()->last_until(other.due) == other.due &&
-           timetable()->first_after(other.due) == other.next_due;
+    return has_same_times(other.schedule) && timetable_ &&
+           timetable_.value().last_until(other.due) == other.due &&
+           timetable_.value().first_after(other.due) == other.next_due;
   }
 
   /// Why a time was unknown; empty if none was.
-  std::string problem() const {
-    return timetable_ && !timetable_->ok() ? timetable_->error().message : "";
-  }
+  const std::string& problem() const { return problem_; }
 
  private:
   bool has_same_times(const std::string& text) {
@@ -87,16 +91,10 @@ class ScheduledTimes {
     return other.zone == current_.zone && has_same_times(other.schedule);
   }
 
-  const schedule::Timetable* timetable() {
-    if (!timetable_)
-      timetable_ =
-          schedule::Timetable::parse(current_.schedule, current_.zone, dst_rule_of(current_));
-    return timetable_->ok() ? &timetable_->value() : nullptr;
-  }
-
   const store::StartDetails& current_;
   const Events& events_;
-  std::optional<Result<schedule::Timetable>> timetable_;
+  const Result<schedule::Timetable> timetable_;
+  std::string problem_;
   /// The results of comparing other texts with that of `current_`.
   std::map<std::string, schedule::Comparison> comparisons_;
 };

@@ -92,6 +92,8 @@ class Expression {
   const Fields& fields() const { return fields_; }
 
   DstRule dst_rule = DstRule::cron;
+  /// A local time that a change of the UTC offset skips is never due, whatever `dst_rule` says.
+  bool omits_skipped_times = false;
 
  private:
   Expression() = default;

@@ -42,7 +42,7 @@ Transition transition_near(const UtcOffset& utc_offset, UtcTime time) {
 bool is_due_at_transition(const Expression& expression, const Transition& transition,
                           CivilTime local) {
   const auto [at, before, after] = transition;
-  if (expression.dst_rule == DstRule::systemd) return false;
+  if (expression.dst_rule == DstRule::systemd || expression.omits_skipped_times) return false;
   if (expression.matches_every_hour() && after - before < kMaxShift / 2) return false;
   return local >= to_civil(at, before) && local < to_civil(at, after);
 }

@@ -30,6 +30,7 @@ Result<Timetable> Timetable::parse(const std::string& text, const std::string& z
   if (!offset) return offset.error();
   Expression& expression = parsed.value().expression;
   expression.dst_rule = dst_rule;
+  expression.omits_skipped_times = !expression.has_fixed_time();
   return Timetable(expression, std::move(offset).value());
 }
 

@@ -11,7 +11,9 @@
 
 namespace redlock::schedule {
 
-/// All times are in seconds since the epoch, and agree with current_occurrence().
+/// All times are in seconds since the epoch, and agree with current_occurrence(), with one
+/// exception: cron(8) does not make up for a skipped local time if the minute or the hour is a
+/// wildcard, so that time is omitted. A run that does start for it still gets its own ID.
 class Timetable {
  public:
   /// `text` and `zone` are an untrusted canonical_text() and zone_name(). The error message is

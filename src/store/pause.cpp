@@ -20,38 +20,33 @@ std::optional<Holder> parse_pause(std::string_view value) {
   return parse_origin(value.substr(kPausePrefix.size()));
 }
 
-redis::Command pause_command(const std::string& key, const Holder& origin, Duration duration) {
-  std::vector arguments{std::string(kPausePrefix) + format_origin(origin)};
-  if (!duration.is_infinite()) arguments.push_back(std::to_string(duration.ms()));
-  return redis::eval_command(scripts::kSetPause, {key}, arguments);
-}
-
-redis::Command resume_command(const std::string& key) {
-  return redis::eval_command(scripts::kSetPause, {key});
-}
-
-redis::Command glob_pause_command(const std::string& key, std::string_view glob,
-                                  std::int64_t now_ms, const Holder& origin, Duration duration) {
-  const std::int64_t ttl = duration.is_infinite() ? scripts::kPttlNoExpiry : duration.ms();
+redis::Command pause_command(const std::string& key, const GlobPause& pause, std::int64_t now_ms) {
+  const std::int64_t ttl =
+      pause.remaining.is_infinite() ? scripts::kPttlNoExpiry : pause.remaining.ms();
   return redis::eval_command(
-      scripts::kSetGlobPause, {key},
-      {percent_encode(glob, " "), std::to_string(now_ms),
-       std::string(kPausePrefix) + format_origin(origin), std::to_string(ttl)});
+      scripts::kSetPause, {key},
+      {percent_encode(pause.glob, " "), std::to_string(now_ms),
+       std::string(kPausePrefix) + format_origin(pause.origin), std::to_string(ttl)});
 }
 
-redis::Command glob_resume_command(const std::string& key, std::string_view glob,
-                                   std::int64_t now_ms) {
-  return redis::eval_command(scripts::kSetGlobPause, {key},
+redis::Command resume_command(const std::string& key, std::string_view glob, std::int64_t now_ms) {
+  return redis::eval_command(scripts::kSetPause, {key},
                              {percent_encode(glob, " "), std::to_string(now_ms)});
 }
 
 PauseReply parse_pause_reply(const redis::Reply& reply) {
-  const std::vector<redis::Reply>& parts = reply.elements;
-  PauseReply parsed{.code = scripts::Code{parts.at(0).integer}};
-  if (parts.size() != 4) return parsed;
-  // The host is "unknown" for a value that the script accepts as a pause but parse_pause() rejects.
-  const Holder origin = parse_pause(parts[3].text).value_or(Holder{.host = "unknown"});
-  parsed.pause = {{origin, remaining_from(parts[1].integer)}, percent_decode(parts[2].text)};
+  PauseReply parsed{.code = scripts::Code{reply.elements.at(0).integer}};
+  for (std::size_t i = 1; i < reply.elements.size(); ++i) {
+    const std::vector<redis::Reply>& parts = reply.elements[i].elements;
+    if (parts.size() != 3) continue;
+    // The host is "unknown" for a value that the script accepts as a pause but parse_pause()
+    // rejects.
+    const Holder origin = parse_pause(parts[2].text).value_or(Holder{.host = "unknown"});
+    const GlobPause pause{{origin, remaining_from(parts[0].integer)},
+                          percent_decode(parts[1].text)};
+    if (i == 1) parsed.pause = pause;
+    if (i > 1) parsed.removed.push_back(pause);
+  }
   return parsed;
 }
 

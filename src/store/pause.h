@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/time.h"
 #include "redis/reply.h"
@@ -22,31 +23,30 @@ struct Pause {
 /// Who has paused the job; nullopt if `value` is not a pause.
 std::optional<Holder> parse_pause(std::string_view value);
 
-/// The command that replaces all pauses in `key` with one by name, unless `key` holds something
-/// else. `duration` may be infinite. See lua/set_pause.lua for the reply.
-redis::Command pause_command(const std::string& key, const Holder& origin, Duration duration);
-/// The command that deletes `key` if it holds a pause, with the same reply.
-redis::Command resume_command(const std::string& key);
-
-/// The command that adds the pause of `glob` to those in `key`, or replaces it. `now_ms` is the
-/// time since the epoch; a wrong value affects the other pauses only while one of them is infinite.
-redis::Command glob_pause_command(const std::string& key, std::string_view glob,
-                                  std::int64_t now_ms, const Holder& origin, Duration duration);
-/// The command that ends the pause of `glob`. If `key` has no line for it, those of all globs end.
-redis::Command glob_resume_command(const std::string& key, std::string_view glob,
-                                   std::int64_t now_ms);
-
 struct GlobPause : Pause {
   /// Not sanitized; empty for a pause by name.
   std::string glob = {};
 };
 
+/// The command that stores `pause` in `key`, unless that holds something else. A pause by name
+/// replaces all others; one by glob only that of the same glob. `now_ms` is the time since the
+/// epoch. A wrong value affects the other pauses only while one of them is infinite.
+redis::Command pause_command(const std::string& key, const GlobPause& pause,
+                             std::int64_t now_ms = 0);
+/// The command that ends the pause of `glob`; if `key` has no line for it, those of all globs. With
+/// an empty `glob`, it ends all pauses.
+redis::Command resume_command(const std::string& key, std::string_view glob = {},
+                              std::int64_t now_ms = 0);
+
 struct PauseReply {
+  /// `ok` if a pause was stored or ended, and `held` if the key holds something else.
   scripts::Code code = scripts::Code::not_found;
-  /// The pause in the key that ends last. Only the commands for a glob return it.
+  /// The pause in the key that ends last.
   std::optional<GlobPause> pause = {};
+  /// The pauses that the command has ended or replaced, with the time that they had left.
+  std::vector<GlobPause> removed = {};
 };
-/// Parses the reply to any of the four commands above. It must have at least one element.
+/// Parses the reply to either command. It must have at least one element.
 PauseReply parse_pause_reply(const redis::Reply& reply);
 std::string invalid_pause_text(std::string_view key);
 

@@ -3,9 +3,11 @@
 #pragma once
 
 #include <cstdint>
+#include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/strong.h"
 #include "redis/reply.h"
@@ -23,12 +25,33 @@ struct RefusedRun {
   StartDetails details = {};
 };
 
-/// When the last pause ends or has ended. The pause key cannot tell, because it expires.
-struct PauseEnd {
+/// The end of a pause that only --resume ends.
+inline constexpr std::int64_t kEndless = std::numeric_limits<std::int64_t>::max();
+
+/// When a job was paused. The pause key cannot tell, because it expires.
+struct PauseLog {
+  /// Both ends are inclusive.
+  struct Period {
+    std::int64_t begin = 0;
+    std::int64_t end = 0;
+  };
+
   /// When this was written, by --pause or --resume.
   std::int64_t time = 0;
-  /// nullopt if only --resume ends the pause.
-  std::optional<std::int64_t> end = {};
+  /// The earliest first.
+  std::vector<Period> periods = {};
+  /// All times until this one count as paused, because an older version has not stored which were.
+  std::int64_t unknown_until = 0;
+};
+
+/// What the last pause by name has acknowledged.
+struct Acknowledgement {
+  /// The runs that have ended until this time. It precedes a run that was still in progress.
+  std::int64_t failures = 0;
+  /// The scheduled times until this one.
+  std::int64_t misses = 0;
+
+  friend auto operator<=>(const Acknowledgement&, const Acknowledgement&) = default;
 };
 
 struct Marks {
@@ -37,18 +60,16 @@ struct Marks {
   std::optional<RefusedRun> schedule = {};
   /// The last run that a pause has refused. This also covers the pauses of version 1.0.0.
   std::optional<RefusedRun> paused = {};
-  std::optional<PauseEnd> pause_end = {};
-  /// A pause by name has acknowledged the failures that ended until this time.
-  std::optional<std::int64_t> acknowledged = {};
+  /// Has at least one period.
+  std::optional<PauseLog> pauses = {};
+  std::optional<Acknowledgement> acknowledged = {};
 };
 
-/// The command that stores `pause` for the lock `key`, if that has an occurrence record.
-redis::Command pause_end_command(const LockKey& key, const PauseEnd& pause);
-/// The time to store as Marks::acknowledged for a pause by name at `time`. If `lock_value` is the
-/// token of a running job, it precedes that run, whose failure or death is then still reported.
-std::int64_t acknowledged_time(std::int64_t time, std::string_view lock_value);
-/// The command that stores `time` as Marks::acknowledged, if the job has an occurrence record.
-redis::Command acknowledge_command(const LockKey& key, std::int64_t time);
+/// The command that stores `log` for the lock `key`. Version 1.1.0 reads only `excused_until`,
+/// which may be kEndless, and expects no success for any time until then.
+redis::Command pause_log_command(const LockKey& key, const PauseLog& log,
+                                 std::int64_t excused_until);
+redis::Command acknowledge_command(const LockKey& key, const Acknowledgement& acknowledged);
 
 /// The last scheduled occurrence that a host has started more than once.
 struct RepeatedStart {
@@ -57,7 +78,7 @@ struct RepeatedStart {
   std::int64_t next_due = 0;
 };
 
-/// The command that stores `repeat` at `time`, if the job has an occurrence record.
+/// The command that stores `repeat` at `time`.
 redis::Command repeated_start_command(const LockKey& key, std::int64_t time,
                                       const RepeatedStart& repeat);
 /// From its reply, the mark that it has replaced. nullopt after an error, or if there was no

@@ -56,7 +56,6 @@ extern const char kRecordStart[];
 extern const char kAddNotice[];
 extern const char kSetMark[];
 extern const char kSetPause[];
-extern const char kSetGlobPause[];
 extern const char kForgetOccurrences[];
 extern const char kForgetArchive[];
 extern const char kForgetHistory[];

@@ -515,7 +515,7 @@ class Sequence {
     transcript += fmt::format("pause for {} ms\n", duration.ms());
     node_.pause_job(duration);
     for (const std::string& key : {store::pause_key(identity_.key), identity_.key.get()})
-      evaluate(store::pause_command(key, {.host = "host", .pid = 1, .since = 1}, duration));
+      evaluate(store::pause_command(key, {{{.host = "host", .pid = 1, .since = 1}, duration}}));
   }
 
   void resume_job() {
@@ -527,24 +527,27 @@ class Sequence {
     if (was_paused) evaluate(store::notify_command(identity_.key));
   }
 
-  /// Also marks the cause as reported in the history.
+  /// Also marks the holder as reported in the history.
   void add_notice() {
     const std::uint64_t run = 1 + pick(run_count_);
-    const std::uint64_t cause = 1 + pick(run_count_);
+    const std::uint64_t holder = 1 + pick(run_count_);
     const std::string id = std::to_string(generation_) + kIdSuffixes[pick(3)];
-    transcript += fmt::format("notice run={} cause={} id={}\n", run, cause, id);
+    transcript += fmt::format("notice run={} holder={} id={}\n", run, holder, id);
     const store::Notice notice{.kind = store::Notice::Kind::held,
-                               .cause = run_id_of(cause),
+                               .cause = pick(2) == 0 ? "skipped" : "other",
                                .subject = id,
                                .host = "host",
                                .time = 1};
-    const redis::Reply reply = evaluate(
-        store::notice_command(identity_.key, notice, run_id_of(run), Duration::seconds(60), id));
-    REQUIRE(normalize(node_.add_notice({sim::run_name(run), sim::run_name(cause), id}, id)) ==
-            store::parse_reporter(reply).value());
-    node_.history().record_unknown(sim::run_name(cause));
+    const redis::Reply reply = evaluate(store::notice_command({.key = identity_.key,
+                                                               .notice = notice,
+                                                               .candidate = {60, run_id_of(run)},
+                                                               .occurrence = id,
+                                                               .holder = run_id_of(holder)}));
+    const sim::Notice modelled{sim::run_name(run), notice.cause, id, sim::run_name(holder)};
+    REQUIRE(normalize(node_.add_notice(modelled, id)) == store::parse_reporter(reply).value().run);
+    node_.history().record_unknown(sim::run_name(holder));
     evaluate(store::record_unknown_command(identity_.key, store::HistoryKey::standard,
-                                           run_id_of(cause)));
+                                           run_id_of(holder)));
   }
 
   std::string channel(std::uint64_t run) const {

@@ -71,7 +71,8 @@ void fuzz_token(std::string_view text) {
   const store::Holder read = store::parse_holder(token).value();
   RR_ASSERT(read.pid == written.pid && read.since == written.since && !read.finished);
   RR_ASSERT(store::parse_holder(token + "+").value().finished);
-  const std::string paused = store::pause_command("key", written, Duration::infinite()).back();
+  const std::string paused =
+      *(store::pause_command("key", {{written, Duration::infinite()}}).end() - 2);
   RR_ASSERT(fields_of(store::parse_pause(paused).value()) == fields_of(read));
   // Names that are empty, very long or contain a delimiter are not returned as they were.
   for (const std::string& name : {printable(written.host), printable(written.user)}) {
@@ -147,24 +148,30 @@ void fuzz_notices(std::string_view text) {
                              .detail = take_text(text),
                              .host = take_text(text),
                              .time = take_number(text)};
-  // lua/add_notice.lua stores the first six of its seven arguments.
-  const redis::Command command = store::notice_command(LockKey("key"), notice, "run", {}, "id");
+  // lua/add_notice.lua stores the first six of its nine arguments.
+  const redis::Command command = store::notice_command({LockKey("key"), notice, {0, "run"}});
   const std::vector<store::Notice> read = store::parse_notices(fmt::format(
-      "\tcancelled 0.0@{}\t{}", fmt::join(command.end() - 7, command.end() - 1, " "), text));
+      "\tcancelled 0.0@{}\t{}", fmt::join(command.end() - 9, command.end() - 3, " "), text));
   RR_ASSERT(read.size() == store::parse_notices(text).size() + 1);
   RR_ASSERT(fields_of(read.front()) == fields_of(notice));
 }
 
-/// The input is TIME|END|MARKS. The end of a pause is added to the other marks.
+/// The input is TIME|END|MARKS. A pause from TIME to END is added to the other marks.
 void fuzz_marks(std::string_view text) {
-  store::PauseEnd pause{.time = take_number(text)};
-  pause.end = parse_integer<std::int64_t>(take_field(text, kSeparator));
-  const std::string value = store::pause_end_command(LockKey("key"), pause).back();
+  const std::int64_t time = take_number(text);
+  const std::int64_t end = parse_integer<std::uint32_t>(take_field(text, kSeparator)).value_or(0);
+  const store::PauseLog written{.time = time,
+                                .periods = {{time, end == 0 ? store::kEndless : end}}};
+  const std::string value = store::pause_log_command(LockKey("key"), written, end).back();
   const store::Marks before = store::parse_marks(text);
-  const store::Marks after = store::parse_marks(
-      fmt::format("{}\tcancelled 0.0@pause_end 0 {} {}", text, pause.time, value));
-  RR_ASSERT(after.pause_end.value().time == pause.time && after.pause_end->end == pause.end);
-  RR_ASSERT(after.acknowledged == before.acknowledged && after.acknowledged.value_or(0) >= 0);
+  const store::Marks after =
+      store::parse_marks(fmt::format("{}\tcancelled 0.0@pause_end 0 {} {}", text, time, value));
+  RR_ASSERT(after.pauses.value().time == time && after.pauses->periods.size() == 1);
+  RR_ASSERT(after.pauses->periods[0].begin == time);
+  RR_ASSERT(after.pauses->periods[0].end == written.periods[0].end);
+  RR_ASSERT(!before.pauses || !before.pauses->periods.empty());
+  RR_ASSERT(after.acknowledged == before.acknowledged);
+  RR_ASSERT(!after.acknowledged || after.acknowledged->failures >= 0);
   for (const auto mark : {&store::Marks::schedule, &store::Marks::paused}) {
     RR_ASSERT((after.*mark).has_value() == (before.*mark).has_value());
     if (!(after.*mark)) continue;

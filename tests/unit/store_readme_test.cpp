@@ -154,11 +154,13 @@ OccurrenceRecord checked_record(const Example& example) {
 }
 
 void check_marks(const Marks& marks) {
-  CHECK(marks.pause_end.value().time == 1798331873);
-  CHECK(marks.pause_end.value().end == 1798360673);
+  CHECK(marks.pauses.value().time == 1798331873);
+  REQUIRE(marks.pauses->periods.size() == 1);
+  CHECK(marks.pauses->periods[0].begin == 1798331872);
+  CHECK(marks.pauses->periods[0].end == 1798360673);
   CHECK(marks.paused.value().time == 1798331873);
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
-  CHECK(marks.acknowledged == 1798331872);
+  CHECK(marks.acknowledged == Acknowledgement{.failures = 1798331871, .misses = 1798331872});
   CHECK(marks.schedule.value().first_time == 1798331868);
   CHECK(marks.schedule.value().details.schedule == "30 1 * * 0");
 }
@@ -217,7 +219,7 @@ void check_pause_by_name(const Example& example) {
   CHECK(status.pause->origin.note == "upgrade");
 }
 
-/// Only set_glob_pause.lua splits the further lines. It returns the PAUSE of one of them.
+/// Only set_pause.lua splits the further lines. It returns the PAUSE of one of them.
 void check_pause_by_glob(const Example& example) {
   CHECK(example.key == pause_key(job_key()));
   const LockStatus status = status_of(example.without_newline());

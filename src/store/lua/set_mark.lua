@@ -1,5 +1,5 @@
--- Stores a mark, if the job has a valid occurrence record. Returns an error, {OK}, or
--- {OK, VALUE} if the mark had another value before.
+-- Stores a mark, unless the key holds something other than an occurrence record. Returns an error,
+-- {OK}, or {OK, VALUE} if the mark had another value before.
 --#include lib/common.lua
 --#include lib/record.lua
 --#include lib/marks.lua
@@ -11,7 +11,6 @@ local VALUE = ARGV[3]
 
 local text = redis.pcall('GET', RECORD_KEY)
 if is_error(text) and not is_wrong_type(text) then return text end
-if not text then return {OK} end
 local record, previous = with_mark(text, NAME, TIME, VALUE)
 if not record then return {OK} end
 -- PEXPIRE comes first: once a script has written, it may use SET even when memory is full.

@@ -1,27 +1,105 @@
--- Stores or deletes a pause. Returns an error or one of:
---   {OK} if the key held a pause
---   {NOT_FOUND} if it did not exist
---   {HELD} if it holds anything else, which is left unchanged
+-- Stores or ends a pause; see "Pause" in store/README.md. Returns an error, {HELD} if the key holds
+-- anything else, or {CODE, LAST, REMOVED...}:
+--   CODE     OK if a pause was stored or ended, otherwise NOT_FOUND
+--   LAST     the pause that now ends last, as {PTTL, GLOB, PAUSE}; {} if none is left
+--   REMOVED  each pause that was ended or replaced, in the same form
 --#include lib/common.lua
 --#include lib/pause.lua
 
 -- The pause key or the lock key.
 local TARGET_KEY = KEYS[1]
--- Absent to delete the pause.
-local PAUSE = ARGV[1]
--- Absent for a pause without an end.
-local TTL_MS = ARGV[2]
+-- Without whitespace. A glob replaces only its own pause; '' stands for a name, which replaces all.
+local GLOB = ARGV[1]
+local NOW_MS = ARGV[2]
+-- Absent to end the pause of GLOB or, if the key has no line for GLOB, those of all globs.
+local PAUSE = ARGV[3]
+-- -1 for a pause without an end.
+local TTL_MS = ARGV[4]
+
+-- The END of a pause without an end: 2^53 - 1.
+local NEVER = 9007199254740991
+local MAX_LINES = 16
+
+local now = tonumber(NOW_MS)
+
+local function end_after(ttl)
+  return ttl < 0 and NEVER or now + ttl
+end
+
+-- Returns the pauses in `value`. The first ends when the key expires, so all ends are shifted by
+-- the same amount onto the scale of `now`. If it is infinite, the stored ends are used as they are.
+local function parse(value)
+  local expiry = end_after(redis.call('PTTL', TARGET_KEY))
+  local pauses, shift = {}, 0
+  for ends, glob, text in value:sub(MAX_HOLDER_BYTES + 1):gmatch('\n(%d+) (%S*) ([^\n]+)') do
+    ends = tonumber(ends)
+    if #pauses == 0 and expiry < NEVER and ends < NEVER then shift = expiry - ends end
+    pauses[#pauses + 1] = {ends = ends < NEVER and ends + shift or NEVER, glob = glob, text = text}
+  end
+  if #pauses == 0 then return {{ends = expiry, glob = '', text = value}} end
+  pauses[1].ends = expiry
+  return pauses
+end
+
+local function describe(pause)
+  local ttl = pause.ends == NEVER and -1 or pause.ends - now
+  return {ttl, pause.glob, pause.text:sub(1, MAX_HOLDER_BYTES)}
+end
+
+-- Formats the sorted `pauses`. Beyond MAX_LINES, the pauses of globs that end first are dropped.
+local function format(pauses)
+  local first = pauses[1].text
+  local head, since = first:match('^(.*:)(.*)$')
+  local lines = {head .. ('0'):rep(math.max(MAX_HOLDER_BYTES - #first, 0)) .. since}
+  local has_glob = false
+  for i, pause in ipairs(pauses) do
+    local ends = pause.ends > now and pause.ends or 0
+    has_glob = has_glob or ends > 0 and pause.glob ~= ''
+    if i <= MAX_LINES or pause.glob == '' then
+      lines[#lines + 1] = ('%.0f %s %s'):format(ends, pause.glob, pause.text)
+    end
+  end
+  return has_glob and table.concat(lines, '\n') or first
+end
 
 local old = redis.pcall('GET', TARGET_KEY)
 if is_error(old) and not is_wrong_type(old) then return old end
 if old and not is_pause(old) then return {HELD} end
 
-local reply
-if TTL_MS then
-  reply = redis.pcall('SET', TARGET_KEY, PAUSE, 'PX', TTL_MS)
-elseif PAUSE then
-  reply = redis.pcall('SET', TARGET_KEY, PAUSE)
-else
-  reply = redis.pcall('DEL', TARGET_KEY)
+local pauses = old and parse(old) or {}
+local own
+for i, pause in ipairs(pauses) do
+  if pause.glob == GLOB then own = i end
 end
-return is_error(reply) and reply or {old and OK or NOT_FOUND}
+
+local result = {PAUSE and OK or NOT_FOUND, {}}
+local ends_all_globs = not PAUSE and not own
+for i, pause in ipairs(pauses) do
+  local is_selected = GLOB == '' or i == own or ends_all_globs and pause.glob ~= ''
+  if is_selected and pause.ends > now then
+    result[1] = OK
+    result[#result + 1] = describe(pause)
+    pause.ends = 0
+  end
+end
+if PAUSE then
+  pauses[own or #pauses + 1] = {ends = end_after(tonumber(TTL_MS)), glob = GLOB, text = PAUSE}
+end
+
+table.sort(pauses, function(a, b)
+  if a.ends == b.ends then return a.glob < b.glob end
+  return a.ends > b.ends
+end)
+local last = pauses[1]
+local ttl = last and last.ends - now or 0
+if ttl > 0 then result[2] = describe(last) end
+if result[1] ~= OK then return result end
+local reply
+if ttl <= 0 then
+  reply = redis.pcall('DEL', TARGET_KEY)
+elseif last.ends == NEVER then
+  reply = redis.pcall('SET', TARGET_KEY, format(pauses))
+else
+  reply = redis.pcall('SET', TARGET_KEY, format(pauses), 'PX', ('%.0f'):format(ttl))
+end
+return is_error(reply) and reply or result

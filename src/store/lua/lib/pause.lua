@@ -1,4 +1,4 @@
--- More than the pauses of 16 globs can take; see ../set_glob_pause.lua.
+-- More than the pauses of 16 globs can take; see ../set_pause.lua.
 local MAX_PAUSE_BYTES = 131072
 
 -- Whether `reply`, a result of redis.pcall('GET', ...), is a pause; see store/README.md.

@@ -1,0 +1,73 @@
+// Decides when a job was paused, and what a pause by name has acknowledged.
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "job/merge.h"
+
+namespace redlock::job {
+namespace {
+
+/// Returns the latest mark that a quorum may have reached: of three, the middle one. A pause that
+/// only a minority has stored has not prevented any run. `order` maps a mark to a pair whose first
+/// member is its time; marks from the future are ignored.
+template <class Mark, class Order>
+std::optional<Mark> confirmed_mark(const Job& job, const JobCopies& copies,
+                                   std::optional<Mark> store::Marks::* member, Order order) {
+  std::vector<Mark> marks;
+  for (const JobCopy& copy : copies) {
+    const std::optional<Mark>& mark = copy.record.marks.*member;
+    if (mark && order(*mark).first <= job.now + kMaxEarlySeconds) marks.push_back(*mark);
+  }
+  const std::size_t unread = job.problems.size() + job.record_problems.size();
+  const std::size_t needed = min_confirming(job.server_count(), unread);
+  if (marks.size() < needed) return std::nullopt;
+  std::ranges::sort(marks, std::greater(), order);
+  return marks[needed - 1];
+}
+
+/// Shortens the last period of `log` if an older version has ended that pause without storing so.
+/// `refused` is the scheduled time of the last run that a pause has refused.
+void correct_last_period(store::PauseLog& log, const Job& job, std::int64_t refused) {
+  std::int64_t& end = log.periods.back().end;
+  if (!job.pause && end > job.now + kMaxEarlySeconds) end = std::max(log.time, refused);
+  end = std::min(end, job.now);
+  for (const Run& run : job.history.runs) {
+    if (run.started > log.time + kMaxEarlySeconds) end = std::min(end, run.started);
+  }
+}
+
+}  // namespace
+
+void merge_past_pauses(Job& job, const JobCopies& copies) {
+  const auto acknowledged =
+      confirmed_mark(job, copies, &store::Marks::acknowledged,
+                     [](const auto& mark) { return std::pair(mark.misses, mark.failures); });
+  job.acknowledged = acknowledged.value_or(store::Acknowledgement());
+
+  // Within one second, the mark with the earlier end is the later one: --resume has written it.
+  const auto log_order = [](const store::PauseLog& mark) {
+    return std::pair(mark.time, -mark.periods.back().end);
+  };
+  store::PauseLog& log = job.pause_log;
+  log = confirmed_mark(job, copies, &store::Marks::pauses, log_order).value_or(store::PauseLog());
+  const auto refusal = confirmed_mark(job, copies, &store::Marks::paused, [](const auto& mark) {
+    return std::pair(mark.details.due, mark.time);
+  });
+  const std::int64_t refused = refusal ? refusal->details.due : 0;
+  if (!log.periods.empty()) correct_last_period(log, job, refused);
+
+  // A run was refused after the last period. That pause was set by an older version, or before the
+  // first run of the job, so it is unknown when it began.
+  if (refused > (log.periods.empty() ? 0 : log.periods.back().end + kMaxEarlySeconds)) {
+    log.unknown_until = refused - 1;
+    log.periods.push_back({refused, refused});
+  }
+  if (!job.pause) return;
+  const std::int64_t since = std::clamp<std::int64_t>(job.pause->origin.since, 0, job.now);
+  if (log.periods.empty() || log.periods.back().end < since) log.periods.push_back({since, since});
+  const Duration left = job.pause->remaining;
+  log.periods.back().end = job.now + (left.is_infinite() ? 0 : left.ms() / 1000);
+}
+
+}  // namespace redlock::job
