@@ -61,6 +61,7 @@ int call_action(const config::Config& config, client::BatchClient& client, Log& 
     case config::Action::list:
       return inspect::list_locks(config, client, log);
     case config::Action::history:
+      if (config.inspect.remind) return admin::check_and_remind(config, client, log);
       return inspect::show_history(config, client, log);
     case config::Action::break_lock:
       return admin::break_lock(config, client, log);

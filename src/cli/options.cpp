@@ -89,6 +89,8 @@ void check_action(const Settings& settings, const CommandLine& line) {
   if (settings.inspect.overdue && settings.action != history) fail("--overdue requires --history");
   if (settings.inspect.overdue && settings.inspect.within)
     fail(fmt::format("--overdue and {} are mutually exclusive", source_of(line, "within")));
+  if (settings.inspect.remind && !settings.inspect.overdue && !settings.inspect.within)
+    fail("--remind requires --overdue or --within");
   if (settings.action == pause && !line.name) fail(fmt::format("NAME is missing{}", kPauseUsage));
   if (settings.action != run && !line.rest.empty()) {
     fail(fmt::format("{}: unexpected argument '{}'; this option does not run a COMMAND{}",

@@ -151,6 +151,8 @@ struct InspectConfig {
   std::optional<Duration> within;
   /// --history fails if a job is more than this past its due time.
   std::optional<Duration> overdue;
+  /// With `within` or `overdue`: a problem is printed again only after this time. May be infinite.
+  std::optional<Duration> remind;
   /// --metrics-file on the command line, as an absolute path; empty if it was not given.
   std::string metrics_file;
   /// The value of --pause; may be infinite.

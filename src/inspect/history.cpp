@@ -92,6 +92,7 @@ class HistoryOutput {
   bool add(const job::Job& job, bool may_miss_jobs) {
     const bool exists = job.last_run() != nullptr || job.schedule || job.pause;
     if (metrics_ && exists) metrics_->add(job);
+    if (check_) check_->add_reminders(job);
     const bool is_listed = check_ ? check_->applies_to(job) : exists || !job.history.is_complete;
     if (is_listed || !is_listing()) show(job, may_miss_jobs);
     if (metrics_ && !check_schedule_for_export(job)) return false;
@@ -100,12 +101,12 @@ class HistoryOutput {
   }
 
   /// Returns the exit status.
-  int finish(job::Problems problems, bool is_complete) {
+  int finish(job::Problems problems, bool is_complete, const MarkRepeats& mark_repeats) {
     if (config_.output.json && is_listing()) array_.finish();
-    if (!config_.output.json && check_) print(check_->text());
     print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
-    const int code = report_result(config_, problems, is_complete, log_);
+    const int code = check_ ? check_->finish(problems, is_complete, mark_repeats, log_)
+                            : report_result(config_, problems, is_complete, log_);
     const int export_code = metrics_ ? export_metrics(is_complete) : 0;
     if (code != 0) return code;
     if (!check_ && !has_runs_ && !config_.output.json) {
@@ -113,8 +114,7 @@ class HistoryOutput {
       log_.warning(glob == "*" ? "no runs recorded"
                                : "no runs recorded for jobs matching '" + printable(glob) + "'");
     }
-    const int check_code = check_ ? check_->finish(log_) : 0;
-    return check_code != 0 ? check_code : export_code;
+    return export_code;
   }
 
   bool is_listing() const { return config_.lock.name.get().empty(); }
@@ -177,7 +177,8 @@ class HistoryOutput {
 
 }  // namespace
 
-int show_history(const config::Config& config, client::BatchClient& client, Log& log) {
+int show_history(const config::Config& config, client::BatchClient& client, Log& log,
+                 const MarkRepeats& mark_repeats) {
   const std::optional<Duration>& within = config.inspect.within;
   if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
     log.warning(
@@ -188,7 +189,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
   if (!output.is_listing()) {
     const job::Job job = job::read_job(config, client, kHistoryPlan);
     const bool is_decided = output.add(job, /*may_miss_jobs=*/false);
-    return output.finish(job.problems, is_decided);
+    return output.finish(job.problems, is_decided, mark_repeats);
   }
   const auto add = [&output](job::Job& job, bool may_miss_jobs) {
     // The runs of a slot are listed with its job.
@@ -196,7 +197,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
     return output.add(job, may_miss_jobs);
   };
   const job::ListingResult listing = job::find_jobs(config, client, kHistoryPlan, log, add);
-  return output.finish(listing.problems, listing.is_complete);
+  return output.finish(listing.problems, listing.is_complete, mark_repeats);
 }
 
 }  // namespace redlock::inspect

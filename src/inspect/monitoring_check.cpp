@@ -8,6 +8,7 @@
 #include "base/printable.h"
 #include "config/exit_code.h"
 #include "inspect/job_text.h"
+#include "inspect/output.h"
 #include "inspect/schedule_text.h"
 #include "job/job_state.h"
 #include "report/format.h"
@@ -17,6 +18,8 @@ namespace redlock::inspect {
 namespace {
 
 constexpr int kExitCheckFailed = 1;
+/// After this many seconds, a pause without an end may have been forgotten.
+constexpr std::int64_t kForgottenPause = 7LL * 86'400;
 
 /// Joins the parts that are not empty.
 std::string with_semicolons(std::initializer_list<std::string> parts) {
@@ -45,7 +48,7 @@ bool MonitoringCheck::applies_to(const job::Job& job) const {
 }
 
 void MonitoringCheck::add(const job::Job& job) {
-  has_jobs_ = true;
+  ++job_count_;
   // An unreadable job gets no line, because a server error must not look like a missed run.
   if (!job.history.is_complete) return;
   config_.inspect.within ? add_within(job) : add_overdue(job);
@@ -61,7 +64,8 @@ void MonitoringCheck::add_within(const job::Job& job) {
   }
   add_line(job, succeeded == job::Answer::no ? kExitCheckFailed : config::kExitUnavailable,
            with_semicolons({no_success_text(job.history, within), running_text(job),
-                            last_run_text(job), pause}));
+                            last_run_text(job), pause}),
+           job.last_success().value_or(0));
 }
 
 void MonitoringCheck::add_overdue(const job::Job& job) {
@@ -87,31 +91,88 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
   const bool is_exact = job.schedule->due == job.schedule->latest_due;
   const std::string due =
       (is_exact ? "due " : "due no earlier than ") + report::local_time(job.schedule->due);
+  const std::string pause = job.pause ? report::pause_text(*job.pause) : "";
   if (overdue == job::Answer::no) {
-    return add_line(
-        job, 0,
-        with_semicolons({"not overdue", job.pause ? report::pause_text(*job.pause) : due,
-                         running_text(job), alternation_text(job)}));
+    return add_line(job, 0,
+                    with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
+                                     alternation_text(job)}));
   }
   add_line(job, kExitCheckFailed,
-           with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job),
-                            alternation_text(job)}));
+           with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
+                            alternation_text(job)}),
+           job.schedule->due);
 }
 
-void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text) {
+void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
+                               std::int64_t since) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
-  if (code != 0 || config_.output.log_level != LogLevel::error)
-    text_ += printable(job.name) + ": " + text + '\n';
+  if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
+  alerts_.push_back({.text = printable(job.name) + ": " + text,
+                     .topic = code == 0 ? "" : fmt::format("status {}", code),
+                     .job = job.key,
+                     .since = since,
+                     .is_result = true});
 }
 
-int MonitoringCheck::finish(Log& log) const {
-  if (has_jobs_) return code_;
-  const std::string& glob = config_.inspect.glob;
-  if (!config_.output.json) {
-    log.error(fmt::format("no runs {}recorded{}", config_.inspect.overdue ? "with --schedule " : "",
-                          glob == "*" ? "" : " for jobs matching '" + printable(glob) + "'"));
+void MonitoringCheck::add_reminders(const job::Job& job) {
+  if (!config_.inspect.remind) return;
+  const std::string label = config_.lock.name.get().empty() ? printable(job.name) + ": " : "";
+  const std::optional<store::Pause>& pause = job.pause;
+  if (pause && pause->remaining.is_infinite() && pause->origin.since <= job.now - kForgottenPause) {
+    alerts_.push_back(
+        {fmt::format("{}still paused since {}, and possibly forgotten: {}", label,
+                     report::local_time(pause->origin.since), report::pause_text(*pause)),
+         "pause", job.key, pause->origin.since});
   }
-  return kExitCheckFailed;
+  // The other schedule is no longer in use once it has missed a time.
+  if (job.schedule && job.schedule->alternative && job.schedule->alternative->next_due > job.now)
+    alerts_.push_back({label + alternation_text(job), "schedules", job.key});
+}
+
+/// Adds the alerts about a complete result as a whole.
+void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
+  for (const job::Problem& problem : problems) {
+    if (!config_.inspect.remind) {
+      log.warning(problem.text());
+      continue;
+    }
+    alerts_.push_back({problem.text() + "; the other servers still form a quorum",
+                       config_.servers.urls[problem.server_index].display()});
+  }
+  if (config_.inspect.remind) {
+    alerts_.push_back({fmt::format("this check has no earlier state, because it is new or the "
+                                   "servers have lost their data; it covers {} job{}",
+                                   job_count_, job_count_ == 1 ? "" : "s"),
+                       kFirstCheck});
+  }
+  if (job_count_ > 0) return;
+  code_ = kExitCheckFailed;
+  if (config_.output.json) return;
+  const std::string& glob = config_.inspect.glob;
+  alerts_.push_back(
+      {fmt::format("no runs {}recorded{}", config_.inspect.overdue ? "with --schedule " : "",
+                   glob == "*" ? "" : " for jobs matching '" + printable(glob) + "'"),
+       "no jobs"});
+}
+
+int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,
+                            const MarkRepeats& mark_repeats, Log& log) {
+  if (is_complete) {
+    add_summary(problems, log);
+  } else {
+    for (const job::Problem& problem : problems) alerts_.push_back({problem.text(), "incomplete"});
+    alerts_.push_back({kIncompleteResult, "incomplete"});
+    code_ = job::exit_status(problems, job::blocking_count(config_.servers.urls.size()));
+  }
+  if (mark_repeats) mark_repeats(alerts_, problems);
+  for (const Alert& alert : alerts_) {
+    if (!alert.is_result) {
+      log.write(alert.is_repeat ? LogLevel::warning : LogLevel::error, alert.text);
+    } else if (!alert.is_repeat || log.is_enabled(LogLevel::warning)) {
+      print(alert.text + '\n');
+    }
+  }
+  return code_;
 }
 
 }  // namespace redlock::inspect

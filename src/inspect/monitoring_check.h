@@ -2,9 +2,11 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "base/log.h"
 #include "config/config.h"
+#include "inspect/alert.h"
 #include "job/job.h"
 
 namespace redlock::inspect {
@@ -18,22 +20,25 @@ class MonitoringCheck {
   /// Whether a pattern selects `job` for the check.
   bool applies_to(const job::Job& job) const;
   void add(const job::Job& job);
+  /// With --remind, adds what needs a person but does not fail the check. Call it for every job.
+  void add_reminders(const job::Job& job);
 
-  /// One line for each job or, with -q, for each that has not passed.
-  const std::string& text() const { return text_; }
-  /// The exit status: 1 if a job has failed the check or there was none; otherwise 69, 77 or 78 if
-  /// the result for one is unknown; otherwise 0. Logs what text() does not explain. Call only if
-  /// the jobs were read completely.
-  int finish(Log& log) const;
+  /// Prints a line for each job or, with -q, for each that has not passed, and logs the `problems`.
+  /// Returns the exit status: that of the `problems` unless the result `is_complete`; 1 if a job
+  /// has failed the check or there was none; 69, 77 or 78 if the result for one is unknown;
+  /// otherwise 0.
+  int finish(const job::Problems& problems, bool is_complete, const MarkRepeats& mark_repeats,
+             Log& log);
 
  private:
   void add_within(const job::Job& job);
   void add_overdue(const job::Job& job);
-  void add_line(const job::Job& job, int code, const std::string& text);
+  void add_line(const job::Job& job, int code, const std::string& text, std::int64_t since = 0);
+  void add_summary(const job::Problems& problems, Log& log);
 
   const config::Config& config_;
-  std::string text_;
-  bool has_jobs_ = false;
+  std::vector<Alert> alerts_;
+  std::size_t job_count_ = 0;
   int code_ = 0;
 };
 

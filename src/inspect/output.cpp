@@ -27,7 +27,7 @@ std::string text_or_null(const std::string& text) {
 int report_result(const config::Config& config, const job::Problems& problems, bool is_complete,
                   Log& log) {
   const int code = job::report_problems(problems, config.servers.urls.size(), is_complete, log);
-  if (code != 0) log.error("the result is incomplete");
+  if (code != 0) log.error(kIncompleteResult);
   return code;
 }
 

@@ -12,6 +12,8 @@
 
 namespace redlock::inspect {
 
+inline constexpr const char* kIncompleteResult = "the result is incomplete";
+
 /// Writes `text` to stdout; errors are detected when stdout is flushed.
 void print(const std::string& text);
 /// Prints the line `NAME: TEXT`, unless `text` is empty. Sanitizes only `name`.

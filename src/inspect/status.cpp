@@ -66,7 +66,7 @@ void print_status_text(const job::Job& job) {
   // The table of servers has already shown the errors.
   if (job.is_available == job::Answer::unknown) return;
   line("last run unknown; " + history_problem(job));
-  if (!job.is_complete()) line("the result is incomplete");
+  if (!job.is_complete()) line(kIncompleteResult);
 }
 
 }  // namespace

@@ -1,0 +1,80 @@
+// --remind: decides which alerts of a check this host prints. Each alert is stored as a notice, so
+// that the servers select one reporter, as for the incidents of a run.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <functional>
+#include <set>
+
+#include "admin/actions.h"
+#include "client/notice_vote.h"
+#include "inspect/actions.h"
+#include "os/clock.h"
+#include "os/entropy.h"
+#include "store/keys.h"
+
+namespace redlock::admin {
+namespace {
+
+/// The quiet period of an alert that is never repeated, in seconds.
+constexpr std::int64_t kForever = 100LL * 365 * 86'400;
+/// A quiet period ends up to this many seconds early, because cron starts each check with a
+/// different delay. Otherwise a daily check with --remind 1d would skip every other day.
+constexpr std::int64_t kStartJitter = 30;
+
+/// Identifies the command line. Different checks may have different recipients, so each has its own
+/// state.
+std::string check_id(const config::Config& config) {
+  const config::InspectConfig& check = config.inspect;
+  return fmt::format("{} {} {} {} {}", check.overdue.has_value(),
+                     (check.overdue ? *check.overdue : *check.within).ms(), check.remind->ms(),
+                     check.glob, config.lock.name.get());
+}
+
+void mark_repeats(const config::Config& config, client::BatchClient& client,
+                  std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
+  const std::string check = check_id(config);
+  const LockKey check_key(
+      fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, store::stable_hash(check)));
+  const std::int64_t now = os::wall_ms() / 1000;
+  const std::int64_t interval = std::min(config.inspect.remind->ms() / 1000, kForever);
+  const std::int64_t quiet = interval - std::min(interval / 100, kStartJitter);
+  const std::string run = os::random_id();
+  std::vector<inspect::Alert*> stored;
+  std::vector<store::NoticeRequest> requests;
+  for (inspect::Alert& alert : alerts) {
+    if (alert.topic.empty()) continue;
+    stored.push_back(&alert);
+    const std::uint64_t cause = store::stable_hash(check + ' ' + alert.topic);
+    requests.push_back(
+        {.key = alert.job.value_or(check_key),
+         .notice = {.cause = fmt::format("remind:{:016x}", cause), .time = now},
+         .candidate = {now + (alert.topic == inspect::kFirstCheck ? kForever : quiet), run},
+         .since = alert.since});
+  }
+  std::set<std::size_t> failing;
+  for (const job::Problem& problem : problems) failing.insert(problem.server_index);
+  const std::vector<client::NoticeVote> votes =
+      client::vote_on_notices(client, requests, config.servers.urls.size(), failing);
+  for (std::size_t i = 0; i < votes.size(); ++i) {
+    stored[i]->is_repeat = !votes[i].is_reporter;
+    if (stored[i]->topic != inspect::kFirstCheck) continue;
+    if (!votes[i].error.empty()) {
+      stored[i]->text =
+          "cannot store the state of --remind, so every check prints this: " + votes[i].error +
+          "; see --check, and PERMISSIONS in redlock-run-servers(7)";
+    } else if (stored[i]->is_repeat) {
+      stored[i]->text.clear();
+    }
+  }
+  std::erase_if(alerts, [](const inspect::Alert& alert) { return alert.text.empty(); });
+}
+
+}  // namespace
+
+int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log) {
+  return inspect::show_history(config, client, log,
+                               std::bind_front(mark_repeats, std::cref(config), std::ref(client)));
+}
+
+}  // namespace redlock::admin
