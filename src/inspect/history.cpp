@@ -107,6 +107,7 @@ class HistoryOutput {
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
     const int code = check_ ? check_->finish(problems, is_complete, mark_repeats, log_)
                             : report_result(config_, problems, is_complete, log_);
+    if (metrics_) metrics_->add_servers(config_.servers, problems);
     const int export_code = metrics_ ? export_metrics(is_complete) : 0;
     if (code != 0) return code;
     if (!check_ && !has_runs_ && !config_.output.json) {
@@ -155,9 +156,8 @@ class HistoryOutput {
   int export_metrics(bool is_complete) {
     const std::int64_t now = job::current_time().seconds;
     const std::optional<Error> error = report::replace_file(
-        config_.inspect.metrics_file, report::WriteMode::shared, [&](const std::string& before) {
-          return is_complete ? metrics_->text(before, now) : metrics_->text_after_failure(before);
-        });
+        config_.inspect.metrics_file, report::WriteMode::shared,
+        [&](const std::string& before) { return metrics_->text(before, now, is_complete); });
     if (error) log_.error(error->message);
     return error ? config::kExitOsError : 0;
   }

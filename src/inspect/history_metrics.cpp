@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/text.h"
+#include "redis/errors.h"
 #include "report/result_file.h"
 
 namespace redlock::inspect {
@@ -15,6 +16,7 @@ constexpr std::string_view kExportMetric = "redlock_history_export_timestamp_sec
 constexpr std::string_view kSuccessMetric = "redlock_history_last_success_timestamp_seconds";
 constexpr std::string_view kDueMetric = "redlock_history_due_timestamp_seconds";
 constexpr std::string_view kPausedMetric = "redlock_history_paused";
+constexpr std::string_view kServerMetric = "redlock_history_server_up";
 
 struct Gauge {
   std::string_view name;
@@ -27,6 +29,7 @@ constexpr Gauge kGauges[] = {
     {kSuccessMetric, "End of the last success on any host; 0: none yet."},
     {kDueMetric, "Scheduled time for which the job still has to succeed."},
     {kPausedMetric, "1 if the job is paused, otherwise 0."},
+    {kServerMetric, "1 if the last export could read the server, otherwise 0."},
 };
 
 /// The label `glob="..."` of the series in `line`; empty if it has none.
@@ -49,6 +52,13 @@ bool is_success_expected(const job::Job& job) {
   return job.last_ended() != nullptr || std::ranges::any_of(job.history.runs, is_overlong);
 }
 
+/// Whether the server works in spite of `failure`: a key is invalid, or the ACL denies a request.
+/// Every other error counts as an outage, because proxies have no common error code for one.
+bool is_server_working(const redis::Failure& failure) {
+  return failure.reason.starts_with("the key '") ||
+         failure.cause == redis::Failure::Cause::denied_by_acl;
+}
+
 }  // namespace
 
 HistoryMetrics::HistoryMetrics(const config::Config& config) {
@@ -58,40 +68,49 @@ HistoryMetrics::HistoryMetrics(const config::Config& config) {
 }
 
 void HistoryMetrics::add(const job::Job& job) {
-  std::string labels = report::metric_label("name", job.name);
-  if (!glob_label_.empty()) labels += ',' + glob_label_;
-  const auto add_series = [&](std::string_view metric, std::int64_t value) {
-    series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
-  };
+  const std::string label = report::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
-    add_series(kSuccessMetric, job.last_success().value_or(0));
+    add_series(kSuccessMetric, label, job.last_success().value_or(0));
   // Exports the lower bound of an unknown due time, which cannot hide a missed run.
-  if (job.schedule) add_series(kDueMetric, job.schedule->due);
-  add_series(kPausedMetric, job.pause ? 1 : 0);
+  if (job.schedule) add_series(kDueMetric, label, job.schedule->due);
+  add_series(kPausedMetric, label, job.pause ? 1 : 0);
 }
 
-std::string HistoryMetrics::text(const std::string& before, std::int64_t now) const {
-  return replace_series(before, series_, now);
+void HistoryMetrics::add_servers(const redis::ServerConfig& servers,
+                                 const job::Problems& problems) {
+  for (std::size_t i = 0; i < servers.urls.size(); ++i) {
+    const bool is_up = std::ranges::all_of(problems, [i](const job::Problem& problem) {
+      return problem.server_index != i || is_server_working(problem.failure);
+    });
+    const std::string label = report::metric_label("server", servers.urls[i].address());
+    add_series(kServerMetric, label, is_up ? 1 : 0);
+  }
 }
 
-std::string HistoryMetrics::text_after_failure(const std::string& before) const {
-  const bool has_export = std::ranges::any_of(split_words(before, "\n"), [this](auto line) {
+void HistoryMetrics::add_series(std::string_view metric, std::string labels, std::int64_t value) {
+  if (!glob_label_.empty()) labels += ',' + glob_label_;
+  series_[metric] += fmt::format("{}{{{}}} {}\n", metric, labels, value);
+}
+
+std::string HistoryMetrics::text(std::string_view before, std::int64_t now,
+                                 bool is_complete) const {
+  const auto is_own_export = [this](std::string_view line) {
     return line.starts_with(kExportMetric) && glob_label_of(line) == glob_label_;
-  });
-  return has_export ? before : replace_series(before, {}, 0);
-}
-
-std::string HistoryMetrics::replace_series(std::string_view before, Series series,
-                                           std::int64_t export_time) const {
+  };
+  const bool keeps_jobs =
+      !is_complete && std::ranges::any_of(split_words(before, "\n"), is_own_export);
+  Series series = is_complete ? series_ : Series{{kServerMetric, series_.at(kServerMetric)}};
   const std::string labels = glob_label_.empty() ? "" : '{' + glob_label_ + '}';
-  series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, export_time);
+  if (!keeps_jobs)
+    series[kExportMetric] = fmt::format("{}{} {}\n", kExportMetric, labels, is_complete ? now : 0);
   std::string text;
   for (const std::string_view line : split_words(before, "\n")) {
     const auto* const gauge = std::ranges::find(kGauges, report::metric_name(line), &Gauge::name);
     if (gauge == std::end(kGauges)) {
       text.append(line) += '\n';
-    } else if (!line.starts_with('#') && glob_label_of(line) != glob_label_) {
-      series[gauge->name].append(line) += '\n';
+    } else if (!line.starts_with('#')) {
+      const bool is_kept = keeps_jobs && gauge->name != kServerMetric;
+      if (is_kept || glob_label_of(line) != glob_label_) series[gauge->name].append(line) += '\n';
     }
   }
   // The format requires all series of a metric to be adjacent.

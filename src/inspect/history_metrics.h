@@ -8,6 +8,8 @@
 
 #include "config/config.h"
 #include "job/job.h"
+#include "job/problem.h"
+#include "redis/server_config.h"
 
 namespace redlock::inspect {
 
@@ -18,21 +20,20 @@ class HistoryMetrics {
   explicit HistoryMetrics(const config::Config& config);
 
   void add(const job::Job& job);
+  /// Adds each server as up or down, by the `problems` of the listing. Required before text().
+  void add_servers(const redis::ServerConfig& servers, const job::Problems& problems);
 
-  /// Returns the content `before` of the file with the series of the added jobs in place of the
-  /// previous ones. The lines of other globs, of runs and of other programs are preserved. `now` is
-  /// in seconds since the epoch.
-  std::string text(const std::string& before, std::int64_t now) const;
-  /// The content after an incomplete listing: `before`, unless this glob has no export time. It
-  /// then gets the time 0, so that an export that has never worked raises an alert too.
-  std::string text_after_failure(const std::string& before) const;
+  /// Returns the content `before` of the file with the added series in place of the previous ones.
+  /// The lines of other globs, of runs and of other programs are preserved. `now` is in seconds
+  /// since the epoch. An incomplete listing updates only the servers. If this glob has no export
+  /// time, it then gets the time 0, so that an export that has never worked raises an alert too.
+  std::string text(std::string_view before, std::int64_t now, bool is_complete) const;
 
  private:
   /// The lines of each metric, by its name.
   using Series = std::map<std::string_view, std::string>;
 
-  std::string replace_series(std::string_view before, Series series,
-                             std::int64_t export_time) const;
+  void add_series(std::string_view metric, std::string labels, std::int64_t value);
 
   /// Empty if all jobs are exported.
   std::string glob_label_;

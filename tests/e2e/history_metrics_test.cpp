@@ -22,6 +22,7 @@ const std::string kExportSeries = "redlock_history_export_timestamp_seconds";
 const std::string kSuccessSeries = "redlock_history_last_success_timestamp_seconds";
 const std::string kDueSeries = "redlock_history_due_timestamp_seconds";
 const std::string kPausedSeries = "redlock_history_paused";
+const std::string kServerSeries = "redlock_history_server_up";
 
 /// The value of `series`, which must occur once; -1 if it is missing.
 std::time_t exported_value(const std::string& metrics, const std::string& series) {
@@ -29,6 +30,11 @@ std::time_t exported_value(const std::string& metrics, const std::string& series
   const std::size_t at = metrics.find(start);
   CHECK(at == metrics.rfind(start));
   return at == std::string::npos ? -1 : std::stol(metrics.substr(at + start.size()));
+}
+
+/// The series of `server`; `labels` follow its own.
+std::string series_of(const RedisServer& server, const std::string& labels = "") {
+  return kServerSeries + "{server=\"" + server.url() + '"' + labels + '}';
 }
 
 struct ExportingHost {
@@ -77,7 +83,7 @@ TEST_CASE("the export has each job's last success, due time and pause") {
 }
 
 TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
-  const ExportingHost host;
+  ExportingHost host;
   for (const char* name : {"db", "web"}) host.run({"--schedule", "@yearly", name, "true"});
   for (const std::string glob : {"d*", "db"}) {
     const std::string metrics = host.export_metrics({glob});
@@ -87,6 +93,7 @@ TEST_CASE("the export of a GLOB or NAME has it as a label of every series") {
     CHECK(exported_value(metrics, kExportSeries + '{' + label) > 0);
     for (const std::string& metric : {kSuccessSeries, kDueSeries, kPausedSeries})
       CHECK(exported_value(metrics, metric + job_labels) >= 0);
+    CHECK(exported_value(metrics, series_of(host.quorum[0], ",glob=\"" + glob + '"')) == 1);
     CHECK(!contains(metrics, "web"));
   }
   std::filesystem::remove(host.file);
@@ -146,16 +153,22 @@ TEST_CASE("exports, runs and other programs share a valid file, whatever the nam
   }
 }
 
-TEST_CASE("an export needs a quorum, and keeps the old values without one") {
+TEST_CASE("an export needs a quorum, and updates only the servers without one") {
   ExportingHost host(3);
   host.run({"--schedule", "@yearly", "job", "true"});
   host.quorum[0].kill9();
   CHECK_EXIT(host.exporter().run(), exit_with(0));
   const std::string complete = read_file(host.file);
   CHECK(exported_value(complete, kDueSeries + R"({name="job"})") > 0);
+  CHECK(exported_value(complete, series_of(host.quorum[0])) == 0);
+  CHECK(exported_value(complete, series_of(host.quorum[2])) == 1);
   host.quorum[1].kill9();
   CHECK_EXIT(host.exporter().run(), exit_with(69));
-  CHECK(read_file(host.file) == complete);
+  const std::string was_up = series_of(host.quorum[1]) + " 1\n";
+  REQUIRE(contains(complete, was_up));
+  std::string expected = complete;
+  expected.replace(complete.find(was_up), was_up.size(), series_of(host.quorum[1]) + " 0\n");
+  CHECK(read_file(host.file) == expected);
 
   // The time 0 raises HistoryExportStale for an export that has never worked.
   host.dir.write("jobs.prom", "size_bytes 17\n");
@@ -163,7 +176,58 @@ TEST_CASE("an export needs a quorum, and keeps the old values without one") {
   const std::string first = read_file(host.file);
   CHECK(first.starts_with("size_bytes 17\n"));
   CHECK(exported_value(first, kExportSeries) == 0);
+  CHECK(exported_value(first, series_of(host.quorum[1])) == 0);
+  CHECK(exported_value(first, series_of(host.quorum[2])) == 1);
   CHECK(!contains(first, "name="));
+}
+
+TEST_CASE("a server is down if it hangs or rejects the login, but not because of one job's key") {
+  ExportingHost host(3);
+  RedisServer& server = host.quorum[0];
+  host.run({"--schedule", "@yearly", "job", "true"});
+  int expected = 1;
+  SUBCASE("invalid history") {
+    server.set("{lock:job}:history{}:fence", "other data");
+  }
+  SUBCASE("invalid lock") {
+    server.command({"RPUSH", "lock:job", "other data"});
+  }
+  SUBCASE("invalid counter") {
+    server.set("{lock:job}:fence", "other data");
+  }
+  SUBCASE("denied key") {
+    server.command({"ACL", "SETUSER", "default", "resetkeys", "~*lock:other*"});
+  }
+  SUBCASE("missing password") {
+    server.command({"CONFIG", "SET", "requirepass", "secret"});
+    expected = 0;
+  }
+  SUBCASE("no reply") {
+    server.pause();
+    expected = 0;
+  }
+  for (const std::string operand : {"j*", "job"}) {
+    CHECK_EXIT(host.exporter().args({operand}).run(), exit_with(0));
+    const std::string metrics = read_file(host.file);
+    CAPTURE(metrics);
+    const std::string glob = ",glob=\"" + operand + '"';
+    CHECK(exported_value(metrics, series_of(server, glob)) == expected);
+    CHECK(exported_value(metrics, series_of(host.quorum[1], glob)) == 1);
+  }
+}
+
+TEST_CASE("the export names only the configured servers, and without their credentials") {
+  ExportingHost host;
+  host.run({"job", "true"});
+  host.export_metrics();
+  const RedisServer other({.password = "secret"});
+  host.quorum.set_url(0, other.url("default:secret"));
+  host.run({"job", "true"});
+  const std::string metrics = host.export_metrics();
+  CAPTURE(metrics);
+  CHECK(exported_value(metrics, series_of(other)) == 1);
+  CHECK(exported_value(metrics, series_of(host.quorum[0])) == -1);
+  CHECK(!contains(metrics, "secret"));
 }
 
 TEST_CASE("an unreadable schedule keeps the old values") {
