@@ -2,16 +2,16 @@
 rule_files: [../../scripts/packaging/redlock-run.rules.yml]
 evaluation_interval: 5m
 tests:
-  - name: a job is overdue after 15 minutes, until it succeeds, unless it is paused
+  - name: a job is overdue after 15 minutes, until it succeeds; a pause counts only through the due time
     interval: 5m
     input_series:
       - {series: 'redlock_history_export_timestamp_seconds', values: '0+300x12'}
       - {series: 'redlock_history_due_timestamp_seconds{name="missed"}', values: '600x8 9000x3'}
-      - {series: 'redlock_history_paused{name="missed"}', values: '0x12'}
+      - {series: 'redlock_history_paused{name="missed"}', values: '0x3 1x8'}
       - {series: 'redlock_history_due_timestamp_seconds{name="healthy"}', values: '300+300x12'}
       - {series: 'redlock_history_paused{name="healthy"}', values: '0x12'}
-      - {series: 'redlock_history_due_timestamp_seconds{name="paused"}', values: '600x12'}
-      - {series: 'redlock_history_paused{name="paused"}', values: '1x12'}
+      - {series: 'redlock_history_due_timestamp_seconds{name="frozen"}', values: '9000x12'}
+      - {series: 'redlock_history_paused{name="frozen"}', values: '1x12'}
     alert_rule_test:
       - {eval_time: 25m, alertname: JobOverdue}
       - eval_time: 30m
@@ -51,45 +51,65 @@ tests:
         eval_time: 2h
         exp_samples:
           - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="JobOverdue",name="missed"}'}
-          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="HistoryExportStale",instance="b",glob="r*"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="HistoryExportStale",glob="r*"}'}
 
-  - name: JobWithoutSuccess ignores a job with a due time, also for a day after the exporting host has gone down
+  - name: JobWithoutSuccess applies only to the selected jobs, each with its own limit and the latest success of any host
     interval: 5m
     input_series:
-      - {series: 'redlock_history_export_timestamp_seconds{instance="a"}', values: '0+300x360 stale'}
-      - {series: 'redlock_history_last_success_timestamp_seconds{instance="a",name="monthly"}', values: '1x360 stale'}
-      - {series: 'redlock_history_due_timestamp_seconds{instance="a",name="monthly"}', values: '2600000x360 stale'}
-      - {series: 'redlock_history_paused{instance="a",name="monthly"}', values: '0x360 stale'}
-      - {series: 'redlock_run_last_success_timestamp_seconds{instance="b",name="monthly"}', values: '1x700'}
-    promql_expr_test:
-      - {expr: ALERTS, eval_time: 30h}
-      - {expr: ALERTS, eval_time: 30h10m}
-      - expr: ALERTS
-        eval_time: 53h
-        exp_samples:
-          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="HistoryExportStale",instance="a"}'}
-      - expr: ALERTS
-        eval_time: 55h
-        exp_samples:
-          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="JobWithoutSuccess",name="monthly"}'}
-
-  - name: JobWithoutSuccess fires for a job that succeeds on no host, and at once for one that has lost its due time
-    interval: 5m
-    input_series:
-      - {series: 'redlock_history_last_success_timestamp_seconds{name="never"}', values: '0x360'}
-      - {series: 'redlock_run_last_success_timestamp_seconds{name="done"}', values: '0x360'}
-      - {series: 'redlock_history_last_success_timestamp_seconds{name="done"}', values: '0x200 60000x159'}
-      - {series: 'redlock_history_last_success_timestamp_seconds{name="evicted"}', values: '1x358 0 0'}
-      - {series: 'redlock_history_due_timestamp_seconds{name="evicted"}', values: '2600000x358 stale'}
-      - {series: 'redlock_history_paused{name="evicted"}', values: '0x360'}
+      # Each job has succeeded 25 hours before the start.
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="deploy"}', values: '-90000x24'}
+      - {series: 'redlock_run_last_success_timestamp_seconds{name="deploy"}', values: '-90000x24'}
+      - {series: 'redlock_job_max_age_seconds{name="monthly"}', values: '2764800x24'}
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="monthly"}', values: '-90000x24'}
+      - {series: 'redlock_job_max_age_seconds{name="late"}', values: '93600x24'}
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="late"}', values: '-90000x24'}
+      - {series: 'redlock_job_max_age_seconds{name="done"}', values: '93600x24'}
+      - {series: 'redlock_run_last_success_timestamp_seconds{name="done"}', values: '-90000x24'}
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="done"}', values: '-90000x5 1800x18'}
     alert_rule_test:
-      - eval_time: 30h
+      - {eval_time: 1h, alertname: JobWithoutSuccess}
+      - eval_time: 2h
         alertname: JobWithoutSuccess
         exp_alerts:
-          - exp_labels: {name: never}
-            exp_annotations: {summary: "never has not succeeded on any host for more than 26 hours"}
-          - exp_labels: {name: evicted}
-            exp_annotations: {summary: "evicted has not succeeded on any host for more than 26 hours"}
+          - exp_labels: {name: late}
+            exp_annotations: {summary: "late has no known success in the last 1d 2h 0m 0s"}
+
+  - name: JobWithoutSuccess fires for a name that is not exported, but not for a late first scrape or a gap
+    interval: 5m
+    input_series:
+      - {series: 'redlock_job_max_age_seconds{name="typo"}', values: '2764800x300'}
+      - {series: 'redlock_job_max_age_seconds{name="gap"}', values: '2764800x300'}
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="gap"}', values: '_ 1x3 stale _x12 1x282'}
+      - {series: 'redlock_job_max_age_seconds{name="lost"}', values: '2764800x300'}
+      - {series: 'redlock_history_last_success_timestamp_seconds{name="lost"}', values: '1x3 stale'}
+    promql_expr_test:
+      - expr: count by (name) (last_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 24h
+        exp_samples:
+          - {value: 1, labels: '{name="typo"}'}
+      - expr: count by (name) (ALERTS{alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {value: 1, labels: '{name="typo"}'}
+          - {value: 1, labels: '{name="lost"}'}
+
+  - name: HistoryExportStale fires once, for a day after the last host with the same labels has gone down
+    interval: 1m
+    input_series:
+      - {series: 'redlock_history_export_timestamp_seconds{instance="a",env="prod"}', values: '0+60x10 stale'}
+      - {series: 'redlock_history_export_timestamp_seconds{instance="b",env="prod"}', values: '0+60x40 stale'}
+      # The first exports of this host fail.
+      - {series: 'redlock_history_export_timestamp_seconds{instance="c",env="test"}', values: '_x20 0x2 1380+60x1500'}
+    promql_expr_test:
+      - {expr: 'last_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 50m}
+      - expr: ALERTS
+        eval_time: 55m
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="HistoryExportStale",env="prod"}'}
+      - expr: ALERTS
+        eval_time: 24h
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="HistoryExportStale",env="prod"}'}
 
   - name: a changed glob is not a stale export
     interval: 5m
@@ -113,3 +133,91 @@ tests:
             exp_annotations: {summary: "new lost its lock while it ran"}
           - exp_labels: {name: grown}
             exp_annotations: {summary: "grown lost its lock while it ran"}
+
+  - name: LockServersAway ignores a short outage between other runs, but not a long one, a rare job or a denial
+    interval: 1m
+    input_series:
+      - {series: 'redlock_run_runs_total{name="restart",outcome="success"}', values: '0+1x100 100 101+1x20'}
+      - {series: 'redlock_run_runs_total{name="restart",outcome="unavailable"}', values: '0x100 1x21'}
+      - {series: 'redlock_run_runs_total{name="outage",outcome="success"}', values: '0+1x50 50x70'}
+      - {series: 'redlock_run_runs_total{name="outage",outcome="unavailable"}', values: '0x50 1+1x70'}
+      - {series: 'redlock_run_runs_total{name="daily",outcome="success"}', values: '9x120'}
+      - {series: 'redlock_run_runs_total{name="daily",outcome="unavailable"}', values: '0x100 1x21'}
+      - {series: 'redlock_run_runs_total{name="denied",outcome="success"}', values: '0+1x120'}
+      - {series: 'redlock_run_runs_total{name="denied",outcome="denied"}', values: '0x100 1x21'}
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 2h
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServersAway",name="outage"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServersAway",name="daily"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServersAway",name="denied"}'}
+
+  - name: LockServerDown fires once per server after 10 minutes, in spite of a failed scrape, and not for a restart
+    interval: 1m
+    input_series:
+      - {series: 'redlock_history_export_timestamp_seconds{instance="a"}', values: '0+60x30'}
+      - {series: 'redlock_history_server_up{instance="a",server="dead"}', values: '1x4 0x25'}
+      - {series: 'redlock_history_server_up{instance="a",server="restarted"}', values: '1x4 0x5 1x19'}
+      - {series: 'redlock_history_export_timestamp_seconds{instance="b",glob="db*"}', values: '0+60x9 stale 660+60x19'}
+      - {series: 'redlock_history_server_up{instance="b",glob="db*",server="dead"}', values: '1x4 0x4 stale 0x19'}
+      - {series: 'redlock_history_server_up{instance="b",glob="db*",server="only-b"}', values: '1x4 0x4 stale 0x19'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: LockServerDown}
+      - eval_time: 15m
+        alertname: LockServerDown
+        exp_alerts:
+          - exp_labels: {server: dead}
+            exp_annotations: {summary: "dead has been unavailable for 10 minutes; run redlock-run --check"}
+          - exp_labels: {server: only-b}
+            exp_annotations: {summary: "only-b has been unavailable for 10 minutes; run redlock-run --check"}
+
+  - name: a stale export counts for LockServerDown only if the server has no current one
+    interval: 1m
+    input_series:
+      - {series: 'redlock_history_export_timestamp_seconds{instance="current"}', values: '0+60x30'}
+      - {series: 'redlock_history_server_up{instance="current",server="dead"}', values: '0x30'}
+      - {series: 'redlock_history_server_up{instance="current",server="restarted"}', values: '1x30'}
+      - {series: 'redlock_history_export_timestamp_seconds{instance="abandoned"}', values: '0x30'}
+      - {series: 'redlock_history_server_up{instance="abandoned",server="dead"}', values: '1x30'}
+      - {series: 'redlock_history_server_up{instance="abandoned",server="restarted"}', values: '0x30'}
+      - {series: 'redlock_history_export_timestamp_seconds{instance="incomplete"}', values: '0x30'}
+      - {series: 'redlock_history_server_up{instance="incomplete",server="single"}', values: '0x30'}
+    promql_expr_test:
+      - expr: last_over_time(ALERTS{alertstate="firing"}[30m])
+        eval_time: 30m
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServerDown",server="dead"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServerDown",server="single"}'}
+
+  - name: the alerts name the job and the server if the targets have the labels name, server and glob
+    interval: 1m
+    input_series:
+      - series: 'redlock_history_export_timestamp_seconds{instance="a",name="a",server="a",glob="g",exported_glob="*b"}'
+        values: '0+60x30'
+      - series: 'redlock_history_due_timestamp_seconds{instance="a",name="a",server="a",glob="g",exported_glob="*b",exported_name="web"}'
+        values: '0x30'
+      - series: 'redlock_history_due_timestamp_seconds{instance="a",name="a",server="a",glob="g",exported_glob="*b",exported_name="db"}'
+        values: '9000x30'
+      - series: 'redlock_history_last_success_timestamp_seconds{instance="a",name="a",server="a",glob="g",exported_glob="*b",exported_name="db"}'
+        values: '0+60x30'
+      - series: 'redlock_history_server_up{instance="a",name="a",server="a",glob="g",exported_glob="*b",exported_server="dead"}'
+        values: '0x30'
+      - series: 'redlock_history_server_up{instance="a",name="a",server="a",glob="g",exported_glob="*b",exported_server="restarted"}'
+        values: '1x30'
+      - {series: 'redlock_run_runs_total{name="a",exported_name="db",outcome="lost"}', values: '0x9 1x20'}
+      - {series: 'redlock_run_runs_total{name="a",exported_name="web",outcome="denied"}', values: '0x9 1x20'}
+      - {series: 'redlock_job_max_age_seconds{name="db"}', values: '600x30'}
+      # This file is no longer updated after 20 minutes.
+      - series: 'redlock_history_export_timestamp_seconds{instance="b",name="b",server="b",glob="g",exported_glob="*b"}'
+        values: '0+60x20 1200x9'
+      - series: 'redlock_history_due_timestamp_seconds{instance="b",name="b",server="b",glob="g",exported_glob="*b",exported_name="db"}'
+        values: '0x30'
+    promql_expr_test:
+      - expr: ALERTS
+        eval_time: 30m
+        exp_samples:
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="JobOverdue",name="web"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServerDown",server="dead"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockLost",name="db"}'}
+          - {value: 1, labels: 'ALERTS{alertstate="firing",alertname="LockServersAway",name="web"}'}

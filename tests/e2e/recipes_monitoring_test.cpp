@@ -46,6 +46,8 @@ struct MonitoringHost {
   explicit MonitoringHost(const std::string& user = kGroupMember) : sandbox(user) {}
 
   Sandbox sandbox;
+  /// The job that gets the limit in the recipe's rule file. If empty, that file is not used.
+  std::string selected_job;
 
   Launch shell(const std::string& script) const { return sandbox.shell(script); }
   Launch exporter() const {
@@ -62,9 +64,13 @@ struct MonitoringHost {
   }
 
   /// Checks that exactly `alerts` fire if the file stays unchanged for `minutes`.
-  void check_alerts(const std::vector<std::string>& alerts, int minutes = 1) const {
+  void check_alerts(const std::vector<std::string>& alerts, int minutes = 6) const {
+    std::string limits = recipe("Prometheus").at(1);
+    const std::string example = "refresh";
+    limits.replace(limits.find(example), example.size(), selected_job);
+    sandbox.write("/srv/limits.yml", selected_job.empty() ? "" : limits);
     std::ostringstream test;
-    test << "rule_files: [" RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml]\n"
+    test << "rule_files: [limits.yml, " RR_SOURCE_DIR "/scripts/packaging/redlock-run.rules.yml]\n"
          << "tests:\n- interval: 1m\n  input_series:\n";
     std::istringstream lines(metrics());
     for (std::string line; std::getline(lines, line);) {
@@ -75,7 +81,7 @@ struct MonitoringHost {
       if (contains(series, "_timestamp_")) value -= std::time(nullptr);
       test << "  - {series: '" << series << "', values: '" << value << "+0x" << minutes << "'}\n";
     }
-    test << "  promql_expr_test:\n  - expr: ALERTS\n    eval_time: " << minutes
+    test << "  promql_expr_test:\n  - expr: ALERTS{alertstate='firing'}\n    eval_time: " << minutes
          << "m\n    exp_samples:\n";
     for (const std::string& alert : alerts) {
       test << "    - {value: 1, labels: 'ALERTS{alertstate=\"firing\"," << alert << "}'}\n";
@@ -116,7 +122,9 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
 TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until it succeeds") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
-  const MonitoringHost host(root_and_group_member());
+  MonitoringHost host(root_and_group_member());
+  host.selected_job = "refresh";
+  CHECK_EXIT(host.shell("redlock-run unselected false").run(), exit_with(1));
   const Launch check = host.shell(monitoring_command(guide("Monitor the jobs").at(1)));
   CHECK_EXIT(host.shell("redlock-run refresh false").run(), exit_with(1));
   CHECK(contains(check.run().out, "refresh: no success recorded; last run 20"));
@@ -129,6 +137,16 @@ TEST_CASE("monitoring: cron and Prometheus report a job without a schedule until
   CHECK(healthy.out + healthy.err == "");
   host.export_metrics();
   host.check_alerts({});
+}
+
+TEST_CASE("monitoring: Prometheus reports a selected name that no job has") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("promtool", "prometheus"));
+  MonitoringHost host;
+  host.selected_job = "dump";
+  CHECK_EXIT(host.shell("redlock-run dumps true").run(), exit_with(0));
+  host.export_metrics();
+  host.check_alerts({kDumpAlert});
 }
 
 TEST_CASE("monitoring: the README and the guide have the same check") {
@@ -155,7 +173,8 @@ TEST_CASE("monitoring: the Nagios plugin reports OK, CRITICAL and UNKNOWN") {
 TEST_CASE("monitoring: the jq script of version 1.0.0 still works, and the export takes its file") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
-  const MonitoringHost host;
+  MonitoringHost host;
+  host.selected_job = "dump";
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
   CHECK_EXIT(host.shell(run_due_earlier() + "report true").run(), exit_with(0));
   CHECK_EXIT(host.shell(kJqExporter).run(), exit_with(0));
@@ -169,10 +188,11 @@ TEST_CASE("monitoring: the jq script of version 1.0.0 still works, and the expor
   host.check_alerts({kDumpAlert});
 }
 
-TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
+TEST_CASE("monitoring: the alert fires for a selected job whose history was evicted") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
   MonitoringHost host;
+  host.selected_job = "dump";
   RedisServer& server = host.sandbox.server();
   CHECK_EXIT(host.shell(run_due_earlier() + "dump true").run(), exit_with(0));
   const std::string history = "{lock:dump}:history{}:fence";
@@ -190,11 +210,12 @@ TEST_CASE("monitoring: the alert fires for a job whose history was evicted") {
 TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears none") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
-  const MonitoringHost host;
+  MonitoringHost host;
   const Launch unreachable = host.exporter().env("REDLOCK_RUN_REDIS", "redis://lock-1");
   CHECK_EXIT(unreachable.run(), exit_with(69));
   host.check_alerts({kExportAlert});
 
+  host.selected_job = "dump";
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
   const std::string complete = host.export_metrics();
   // The only reachable server has no record of the job.
@@ -204,8 +225,11 @@ TEST_CASE("monitoring: a failed or incomplete export raises an alert and clears 
           .env("REDLOCK_RUN_REDIS", "redis://lock-1 redis://lock-2 redis://lock-3")
           .env("REDLOCK_RUN_PASSWORD", host.sandbox.password());
   CHECK_EXIT(minority.run(), exit_with(69));
-  CHECK(host.metrics() == complete);
-  host.check_alerts({kDumpAlert, kExportAlert}, 11);
+  CHECK(host.metrics().starts_with(complete.substr(0, complete.find("redlock_history_server_up"))));
+  host.check_alerts(
+      {kDumpAlert, kExportAlert, R"(alertname="LockServerDown",server="redis://lock-2:6379")",
+       R"(alertname="LockServerDown",server="redis://lock-3:6379")"},
+      11);
 }
 
 TEST_CASE("monitoring: a first run has no time of success until it has lasted a day") {
@@ -223,10 +247,11 @@ TEST_CASE("monitoring: a first run has no time of success until it has lasted a 
   CHECK(contains(export_after_hours(25), series + " 0\n"));
 }
 
-TEST_CASE("monitoring: --pause neither adds nor clears JobWithoutSuccess, and --forget clears it") {
+TEST_CASE("monitoring: --pause does not clear JobWithoutSuccess, and --forget removes the series") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("promtool", "prometheus"));
-  const MonitoringHost host;
+  MonitoringHost host;
+  host.selected_job = "dump";
   CHECK_EXIT(host.shell("redlock-run dump false").run(), exit_with(1));
   CHECK_EXIT(host.shell("redlock-run --pause 1h dump && redlock-run --pause 1h new").run(),
              exit_with(0));

@@ -189,7 +189,7 @@ TEST_CASE("the example alerts are valid Prometheus rules and use only existing m
     CHECK(contains(metrics, text.substr(at, end - at) + "{"));
     at = end;
   }
-  CHECK(names == 6);
+  CHECK(names == 8);
 }
 
 TEST_CASE("an unwritable result file is logged and does not affect the status or the release") {
