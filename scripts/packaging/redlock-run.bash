@@ -21,7 +21,7 @@ declare -gA _redlock_run_options=(
   [--result-file]=FILE [--metrics-file]=FILE [--json]=''
   [-q]='' [--quiet]='' [-v]='' [--verbose]=''
   [-x]='' [-e]='' [--exclusive]='' [-o]='' [--close]=''
-  [--status]='' [--list]='' [--history]='' [--overdue]=ANY [--within]=ANY
+  [--status]='' [--list]='' [--history]='' [--overdue]=ANY [--within]=ANY [--remind]=ANY
   [--break]='' [--yes]='' [--check]=''
   [--pause]=ANY [--resume]='' [--forget]='' [--note]=ANY
 )
