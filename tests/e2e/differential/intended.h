@@ -33,7 +33,7 @@ struct Intended {
   Scenario example;
 };
 
-/// The differences that Unreleased announces.
+/// The differences that 1.2.0 announces.
 inline std::vector<Intended> intended_since_110() {
   const Step daily{{{"--quiet"}, {"--schedule", daily_schedule()}}, "job", {"./job"}};
   const Step hourly{{{"--quiet"}, {"--schedule", hourly_schedule()}}, "job", {"./job"}};
