@@ -22,6 +22,8 @@ constexpr std::size_t kPausesPerPage = 500;
 
 /// A job that misses more times in a row, each in a separate pause, becomes overdue.
 constexpr std::size_t kMaxPeriods = 32;
+/// A pause also skips a time up to this many seconds before it, because cron starts jobs late.
+constexpr std::int64_t kStartDelay = 5;
 
 using store::scripts::Code;
 
@@ -154,7 +156,7 @@ std::vector<redis::Command> PauseTarget::mark_commands(std::int64_t now_ms,
       remaining.is_infinite() ? store::kEndless : (now_ms + remaining.ms()) / 1000;
   store::PauseLog updated = *log;
   updated.time = now_ms / 1000;
-  if (!is_paused) updated.periods.push_back({.begin = updated.time});
+  if (!is_paused) updated.periods.push_back({.begin = updated.time - kStartDelay});
   updated.periods.back().end = end;
   if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
   if (!acknowledgement) return {store::pause_log_command(key, updated, missed ? *missed - 1 : end)};

@@ -156,7 +156,7 @@ OccurrenceRecord checked_record(const Example& example) {
 void check_marks(const Marks& marks) {
   CHECK(marks.pauses.value().time == 1798331873);
   REQUIRE(marks.pauses->periods.size() == 1);
-  CHECK(marks.pauses->periods[0].begin == 1798331872);
+  CHECK(marks.pauses->periods[0].begin == 1798331867);
   CHECK(marks.pauses->periods[0].end == 1798360673);
   CHECK(marks.paused.value().time == 1798331873);
   CHECK(marks.paused.value().details.schedule == "30 1 * * *");
