@@ -1,0 +1,60 @@
+// Decides what a pause stores in the occurrence record of a job, for job/due_time.h.
+#include <algorithm>
+
+#include "admin/pause.h"
+#include "job/job_state.h"
+
+namespace redlock::admin {
+namespace {
+
+/// A job that misses more times in a row, each in a separate pause, becomes overdue.
+constexpr std::size_t kMaxPeriods = 32;
+/// A pause also skips a time up to this many seconds before it, because cron starts jobs late.
+constexpr std::int64_t kStartDelay = 5;
+
+/// Acknowledges only what `job` shows, so that --pause can name it, and not a run in progress. A
+/// failure can appear to end after `time`, because its host's clock may be ahead.
+store::Acknowledgement acknowledgement_of(const job::Job& job, std::int64_t time) {
+  std::int64_t failures = time - 1;
+  if (const job::Run* const run = job.last_ended())
+    failures = std::max(failures, run->started + run->took.value_or(Duration()).ms() / 1000);
+  if (const job::Run* const run = job.history.running())
+    failures = std::clamp<std::int64_t>(run->started - 1, 0, failures);
+  return {.failures = failures, .misses = time};
+}
+
+}  // namespace
+
+PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
+                         const PauseChange& change)
+    : name(job.name),
+      key(job.key),
+      is_named(change.glob.empty() || name == change.glob),
+      is_paused(job.pause.has_value()) {
+  for (std::size_t i = 0; i < job.server_count(); ++i) {
+    if (config.servers.urls[i].kind == redis::Url::Kind::cluster)
+      nodes += job.lock().servers[i].name + ' ';
+  }
+  if (!job.has_record || job.is_schedule_unknown) return;
+  log = job::relevant_pauses(job);
+  if (is_named && !change.resumes) acknowledgement = acknowledgement_of(job, change.origin.since);
+  if (job::is_behind(job)) missed = job.schedule->due;
+  if (change.resumes) skipped = job::skipped_by_last_pause(job);
+}
+
+std::vector<redis::Command> PauseTarget::mark_commands(std::int64_t now_ms,
+                                                       Duration remaining) const {
+  if (!log) return {};
+  const std::int64_t end =
+      remaining.is_infinite() ? store::kEndless : (now_ms + remaining.ms()) / 1000;
+  store::PauseLog updated = *log;
+  updated.time = now_ms / 1000;
+  if (!is_paused) updated.periods.push_back({.begin = updated.time - kStartDelay});
+  updated.periods.back().end = end;
+  if (updated.periods.size() > kMaxPeriods) updated.periods.erase(updated.periods.begin());
+  if (!acknowledgement) return {store::pause_log_command(key, updated, missed ? *missed - 1 : end)};
+  return {store::pause_log_command(key, updated, end),
+          store::acknowledge_command(key, *acknowledgement)};
+}
+
+}  // namespace redlock::admin
