@@ -170,7 +170,8 @@ int break_lock(const config::Config& config, client::BatchClient& client, Log& l
   // The pause stays, because it may keep other hosts from starting until the holder has stopped.
   if (job.pause)
     report_remaining("--break does not end the pause; use --resume when the job may start again");
-  if (!job.pause) report_unknown_name(job, log);
+  // Reads the job again, because it may have nothing but an occurrence record.
+  if (!job.pause && !has_ever_run(job)) report_unknown_name(job::read_job(config, client), log);
   // Breaking a lock can stop a job, so it never extends to slots that the user has not specified.
   if (!job.has_slots_option() && std::ranges::any_of(job.other_slots, has_holder))
     report_remaining("the slots were not broken; use --break 'NAME#N' for one, or --slots for all");

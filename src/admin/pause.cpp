@@ -42,20 +42,6 @@ void warn_about_running_job(const config::Config& config, client::BatchClient& c
   }
 }
 
-PauseChange requested_change(const config::Config& config) {
-  const std::string origin = store::format_origin({.host = os::host_name(),
-                                                   .pid = ::getpid(),
-                                                   .since = os::wall_ms() / 1000,
-                                                   .user = os::user_name(),
-                                                   .note = config.lock.note.value_or("")});
-  PauseChange change;
-  // Parsing yields the escaped and truncated text that other hosts will see.
-  change.origin = store::parse_origin(origin).value();
-  change.remaining = config.inspect.pause;
-  change.resumes = config.action == config::Action::resume;
-  return change;
-}
-
 /// Prints and logs a confirmed --pause NAME. `job` was read before it.
 void report_pause(const config::Config& config, const job::Job& job, const PauseTarget& target,
                   const store::Pause& pause, Log& log) {
@@ -126,9 +112,22 @@ std::optional<std::string> escaped_name(std::string_view glob) {
 
 }  // namespace
 
+store::Holder own_origin(const std::string& note) {
+  const std::string text = store::format_origin({.host = os::host_name(),
+                                                 .pid = ::getpid(),
+                                                 .since = os::wall_ms() / 1000,
+                                                 .user = os::user_name(),
+                                                 .note = note});
+  // Parsing yields the escaped and truncated text that other hosts will see.
+  return store::parse_origin(text).value();
+}
+
 int change_pause(const config::Config& config, client::BatchClient& client, Log& log) {
   const std::string& operand = config.lock.name.get();
-  PauseChange change = requested_change(config);
+  PauseChange change;
+  change.origin = own_origin(config.lock.note.value_or(""));
+  change.remaining = config.inspect.pause;
+  change.resumes = config.action == config::Action::resume;
   // A pause applies to all slots, whatever --slots says.
   config::Config resolved = config;
   resolved.lock.slot_keys.clear();

@@ -35,8 +35,8 @@ struct PauseTarget {
   bool is_named;
   bool is_paused;
   /// The log to continue; nullopt if the job has no occurrence record, or that is unreadable.
-  std::optional<store::PauseLog> log;
-  /// Set for --pause NAME if there is a `log`.
+  std::optional<store::PauseLog> pause_log;
+  /// Set if --pause NAME has something to acknowledge.
   std::optional<store::Acknowledgement> acknowledgement;
   /// The due time, if the job is behind.
   std::optional<std::int64_t> missed;
@@ -63,6 +63,11 @@ std::vector<PauseResult> update_pauses(const config::Config& config, client::Bat
                                        const PauseChange& change,
                                        const std::vector<PauseTarget>& targets,
                                        job::Problems& problems);
+
+/// This user and process, at the present time, as a pause stores them.
+store::Holder own_origin(const std::string& note);
+/// Whether this user has set `pause` on this host.
+bool is_own_pause(const store::Pause& pause);
 
 /// Logs the effects of `change` that the user may not expect: the pauses of others that it has
 /// removed, and the scheduled times that the ended pause has skipped.

@@ -14,18 +14,17 @@
 namespace redlock::admin {
 namespace {
 
-/// A skipped time is only a warning if the job is due again within this many seconds.
+/// Skipped times are an error, or a warning if the job runs again within this many seconds.
 constexpr std::int64_t kRunsAgainSoon = 3600;
 
 /// Whether the user has evidently intended that `change` removes the pause `removed`.
 bool is_intended(const PauseChange& change, const store::GlobPause& removed) {
-  if (removed.origin.user != change.origin.user || removed.origin.host != change.origin.host)
-    return false;
+  if (!is_own_pause(removed)) return false;
   if (change.resumes) return change.glob.empty() || removed.glob == change.glob;
   return removed.remaining <= change.remaining;
 }
 
-/// Logs one message for each pause, however many jobs and servers have had it.
+/// Logs each removed pause once, with its jobs. Omits those that --resume was meant to end.
 void report_removed_pauses(const PauseChange& change, const std::vector<PauseTarget>& targets,
                            const std::vector<PauseResult>& results, Log& log) {
   struct Removed {
@@ -55,6 +54,11 @@ void report_removed_pauses(const PauseChange& change, const std::vector<PauseTar
 }
 
 }  // namespace
+
+bool is_own_pause(const store::Pause& pause) {
+  static const store::Holder own = own_origin("");
+  return pause.origin.user == own.user && pause.origin.host == own.host;
+}
 
 void report_side_effects(const PauseChange& change, const std::vector<PauseTarget>& targets,
                          const std::vector<PauseResult>& results, Log& log) {

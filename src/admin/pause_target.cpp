@@ -7,7 +7,7 @@
 namespace redlock::admin {
 namespace {
 
-/// A job that misses more times in a row, each in a separate pause, becomes overdue.
+/// Older periods are dropped, so their times count as missed again.
 constexpr std::size_t kMaxPeriods = 32;
 /// A pause also skips a time up to this many seconds before it, because cron starts jobs late.
 constexpr std::int64_t kStartDelay = 5;
@@ -36,18 +36,20 @@ PauseTarget::PauseTarget(const config::Config& config, const job::Job& job,
       nodes += job.lock().servers[i].name + ' ';
   }
   if (!job.has_record || job.is_schedule_unknown) return;
-  log = job::relevant_pauses(job);
-  if (is_named && !change.resumes) acknowledgement = acknowledgement_of(job, change.origin.since);
+  pause_log = job::relevant_pauses(job);
   if (job::is_behind(job)) missed = job.schedule->due;
+  // Nothing is acknowledged that --pause does not name, unless no schedule is stored to tell.
+  if (is_named && !change.resumes && (missed || !job.schedule))
+    acknowledgement = acknowledgement_of(job, change.origin.since);
   if (change.resumes) skipped = job::skipped_by_last_pause(job);
 }
 
 std::vector<redis::Command> PauseTarget::mark_commands(std::int64_t now_ms,
                                                        Duration remaining) const {
-  if (!log) return {};
+  if (!pause_log) return {};
   const std::int64_t end =
       remaining.is_infinite() ? store::kEndless : (now_ms + remaining.ms()) / 1000;
-  store::PauseLog updated = *log;
+  store::PauseLog updated = *pause_log;
   updated.time = now_ms / 1000;
   if (!is_paused) updated.periods.push_back({.begin = updated.time - kStartDelay});
   updated.periods.back().end = end;

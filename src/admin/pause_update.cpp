@@ -68,7 +68,7 @@ class PauseUpdate : public WritePipeline {
       if (!job.pause) job.pause = copy.pause;
       if (copy.code == Code::ok) job.code = Code::ok;
       if (job.code != Code::ok) return;
-      // An error is ignored, because the pause is in effect. At worst, the job becomes overdue.
+      // An error is ignored, because the pause is in effect, and a refused run leaves a mark too.
       const Duration remaining = job.pause ? job.pause->remaining : Duration();
       for (redis::Command& mark : target.mark_commands(os::wall_ms(), remaining))
         send(std::move(mark), [](const redis::Reply&) {});

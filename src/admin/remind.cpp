@@ -31,8 +31,8 @@ std::string check_id(const config::Config& config) {
                      check.glob, config.lock.name.get());
 }
 
-void mark_repeats(const config::Config& config, client::BatchClient& client,
-                  std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
+void filter_alerts(const config::Config& config, client::BatchClient& client,
+                   std::vector<inspect::Alert>& alerts, const job::Problems& problems) {
   const std::string check = check_id(config);
   const LockKey check_key(
       fmt::format("{}redlock-run --remind {:016x}", config.lock.prefix, store::stable_hash(check)));
@@ -74,7 +74,7 @@ void mark_repeats(const config::Config& config, client::BatchClient& client,
 
 int check_and_remind(const config::Config& config, client::BatchClient& client, Log& log) {
   return inspect::show_history(config, client, log,
-                               std::bind_front(mark_repeats, std::cref(config), std::ref(client)));
+                               std::bind_front(filter_alerts, std::cref(config), std::ref(client)));
 }
 
 }  // namespace redlock::admin

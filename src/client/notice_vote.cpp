@@ -4,6 +4,7 @@
 #include <limits>
 #include <list>
 #include <optional>
+#include <utility>
 
 #include "core/incident.h"
 
@@ -27,7 +28,8 @@ class NoticeUpdate : public Pipeline {
   std::vector<std::optional<redis::Failure>> errors;
 };
 
-/// The request that replaces the reporter and the quiet period of the cause in `request`.
+/// The request that replaces the reporter and the quiet period of the cause in `request`. Its
+/// `since` makes the script ignore the stored period.
 store::NoticeRequest correction_of(const store::NoticeRequest& request,
                                    const store::Reporter& reporter) {
   return {.key = request.key,
@@ -55,7 +57,8 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client,
       if (const auto& failure = update.errors[i] ? update.errors[i] : update.failure)
         votes[i].error = update.server + ": " + failure->reason;
     }
-    if (is_stored) votes[i].error.clear();
+    const auto failures = std::count(replies.begin(), replies.end(), std::nullopt);
+    if (is_stored && std::cmp_less(failures, core::quorum_of(servers))) votes[i].error.clear();
     const store::Reporter reporter = core::select_reporter(candidate, replies, servers);
     votes[i].is_reporter = reporter == candidate;
     // A server that has accepted the candidate in vain, as after a restart, now has a quiet period

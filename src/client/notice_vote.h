@@ -14,7 +14,8 @@ namespace redlock::client {
 struct NoticeVote {
   /// The candidate of the request has to report the notice. Also true if no server has replied.
   bool is_reporter = true;
-  /// "SERVER: REASON" if no server has stored the notice; otherwise empty.
+  /// "SERVER: REASON" if all servers, or a quorum, have failed to store the notice; otherwise
+  /// empty.
   std::string error = {};
 };
 

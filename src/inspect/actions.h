@@ -17,8 +17,8 @@ int list_locks(const config::Config& config, client::BatchClient& client, Log& l
 
 /// --history: the runs of one job, or the last run of each job that matches the glob. With
 /// --within or --overdue, the status is that of monitoring_check.h. 71 if --metrics-file cannot be
-/// written. `mark_repeats` is for --remind.
+/// written. `filter` is for --remind.
 int show_history(const config::Config& config, client::BatchClient& client, Log& log,
-                 const MarkRepeats& mark_repeats = {});
+                 const AlertFilter& filter = {});
 
 }  // namespace redlock::inspect

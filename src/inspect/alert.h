@@ -18,11 +18,12 @@ inline constexpr const char* kFirstCheck = "first check";
 struct Alert {
   /// Printable, and without a newline.
   std::string text;
-  /// Identifies the problem among those of the job, whatever `text` says; empty if there is none.
+  /// Identifies the problem among those of the job, whatever `text` says. Empty for a job that
+  /// passes.
   std::string topic;
   /// nullopt for a problem of the whole check.
   std::optional<LockKey> job = {};
-  /// When the problem has begun, in seconds since the epoch. Earlier reports were about another.
+  /// When the problem began, in seconds since the epoch. An earlier report does not suppress it.
   std::int64_t since = 0;
   /// It is the result for a job, and goes to stdout. Other alerts are logged as errors.
   bool is_result = false;
@@ -30,7 +31,7 @@ struct Alert {
   bool is_repeat = false;
 };
 
-/// Sets `is_repeat` in the alerts. The problems are those of reading the jobs.
-using MarkRepeats = std::function<void(std::vector<Alert>&, const job::Problems&)>;
+/// Sets `is_repeat`, and removes kFirstCheck unless it applies. Gets the servers that have failed.
+using AlertFilter = std::function<void(std::vector<Alert>&, const job::Problems&)>;
 
 }  // namespace redlock::inspect

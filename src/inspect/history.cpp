@@ -101,11 +101,11 @@ class HistoryOutput {
   }
 
   /// Returns the exit status.
-  int finish(job::Problems problems, bool is_complete, const MarkRepeats& mark_repeats) {
+  int finish(job::Problems problems, bool is_complete, const AlertFilter& filter) {
     if (config_.output.json && is_listing()) array_.finish();
     print(columns_ ? overview_.text(*columns_, report::use_colours()) : table_.take_text());
     problems.insert(problems.end(), record_problems_.begin(), record_problems_.end());
-    const int code = check_ ? check_->finish(problems, is_complete, mark_repeats, log_)
+    const int code = check_ ? check_->finish(problems, is_complete, filter, log_)
                             : report_result(config_, problems, is_complete, log_);
     if (metrics_) metrics_->add_servers(config_.servers, problems);
     const int export_code = metrics_ ? export_metrics(is_complete) : 0;
@@ -178,7 +178,7 @@ class HistoryOutput {
 }  // namespace
 
 int show_history(const config::Config& config, client::BatchClient& client, Log& log,
-                 const MarkRepeats& mark_repeats) {
+                 const AlertFilter& filter) {
   const std::optional<Duration>& within = config.inspect.within;
   if (within && *within > store::kHistoryTtl && !within->is_infinite()) {
     log.warning(
@@ -189,7 +189,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
   if (!output.is_listing()) {
     const job::Job job = job::read_job(config, client, kHistoryPlan);
     const bool is_decided = output.add(job, /*may_miss_jobs=*/false);
-    return output.finish(job.problems, is_decided, mark_repeats);
+    return output.finish(job.problems, is_decided, filter);
   }
   const auto add = [&output](job::Job& job, bool may_miss_jobs) {
     // The runs of a slot are listed with its job.
@@ -197,7 +197,7 @@ int show_history(const config::Config& config, client::BatchClient& client, Log&
     return output.add(job, may_miss_jobs);
   };
   const job::ListingResult listing = job::find_jobs(config, client, kHistoryPlan, log, add);
-  return output.finish(listing.problems, listing.is_complete, mark_repeats);
+  return output.finish(listing.problems, listing.is_complete, filter);
 }
 
 }  // namespace redlock::inspect

@@ -71,7 +71,7 @@ void HistoryMetrics::add(const job::Job& job) {
   const std::string label = report::metric_label("name", job.name);
   if (job.last_success() || is_success_expected(job))
     add_series(kSuccessMetric, label, job.last_success().value_or(0));
-  // Exports the lower bound of an unknown due time, which cannot hide a missed run.
+  // If the due time is uncertain, this is its lower bound: an alert may be early, but never late.
   if (job.schedule) add_series(kDueMetric, label, job.schedule->due);
   add_series(kPausedMetric, label, job.pause ? 1 : 0);
 }

@@ -48,7 +48,7 @@ bool MonitoringCheck::applies_to(const job::Job& job) const {
 }
 
 void MonitoringCheck::add(const job::Job& job) {
-  ++job_count_;
+  if (applies_to(job)) ++job_count_;
   // An unreadable job gets no line, because a server error must not look like a missed run.
   if (!job.history.is_complete) return;
   config_.inspect.within ? add_within(job) : add_overdue(job);
@@ -97,18 +97,22 @@ void MonitoringCheck::add_overdue(const job::Job& job) {
                     with_semicolons({"not overdue", job.pause ? pause : due, running_text(job),
                                      alternation_text(job)}));
   }
+  // A run that lasts too long is the same problem each time, even if it succeeds in between.
+  const job::Run* const running = job.history.running();
+  const bool overruns = running != nullptr && running->started < job.schedule->due;
   add_line(job, kExitCheckFailed,
            with_semicolons({overdue_text(job), due, running_text(job), last_run_text(job), pause,
                             alternation_text(job)}),
-           job.schedule->due);
+           overruns ? 0 : job.schedule->due);
 }
 
 void MonitoringCheck::add_line(const job::Job& job, int code, const std::string& text,
                                std::int64_t since) {
   if (code_ == 0 || code == kExitCheckFailed) code_ = code;
   if (config_.output.json || (code == 0 && config_.output.log_level == LogLevel::error)) return;
+  // A line without `since` gets a topic of its own, so that no earlier failure suppresses it.
   alerts_.push_back({.text = printable(job.name) + ": " + text,
-                     .topic = code == 0 ? "" : fmt::format("status {}", code),
+                     .topic = code == 0 ? "" : fmt::format("status {} {}", code, since > 0),
                      .job = job.key,
                      .since = since,
                      .is_result = true});
@@ -145,7 +149,7 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
                                    job_count_, job_count_ == 1 ? "" : "s"),
                        kFirstCheck});
   }
-  if (job_count_ > 0) return;
+  if (job_count_ > 0 || !config_.lock.name.get().empty()) return;
   code_ = kExitCheckFailed;
   if (config_.output.json) return;
   const std::string& glob = config_.inspect.glob;
@@ -156,7 +160,7 @@ void MonitoringCheck::add_summary(const job::Problems& problems, Log& log) {
 }
 
 int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,
-                            const MarkRepeats& mark_repeats, Log& log) {
+                            const AlertFilter& filter, Log& log) {
   if (is_complete) {
     add_summary(problems, log);
   } else {
@@ -164,7 +168,7 @@ int MonitoringCheck::finish(const job::Problems& problems, bool is_complete,
     alerts_.push_back({kIncompleteResult, "incomplete"});
     code_ = job::exit_status(problems, job::blocking_count(config_.servers.urls.size()));
   }
-  if (mark_repeats) mark_repeats(alerts_, problems);
+  if (filter) filter(alerts_, problems);
   for (const Alert& alert : alerts_) {
     if (!alert.is_result) {
       log.write(alert.is_repeat ? LogLevel::warning : LogLevel::error, alert.text);

@@ -27,8 +27,7 @@ class MonitoringCheck {
   /// Returns the exit status: that of the `problems` unless the result `is_complete`; 1 if a job
   /// has failed the check or there was none; 69, 77 or 78 if the result for one is unknown;
   /// otherwise 0.
-  int finish(const job::Problems& problems, bool is_complete, const MarkRepeats& mark_repeats,
-             Log& log);
+  int finish(const job::Problems& problems, bool is_complete, const AlertFilter& filter, Log& log);
 
  private:
   void add_within(const job::Job& job);

@@ -76,14 +76,15 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
 /// The due time of a job whose successes count for the times until `done`.
 Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Time first_run,
                  Time done) {
-  // Rule 1. If the first run has started, its own time is one of those in the loop.
+  // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
   Bounds due = first_unexcused(job, times, std::max(done, first_run + kLookAheadSeconds));
   for (const Event& event : events) {
     if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
     const Time started = scheduled_time(event, times);
     if (started > done) due = {std::min(due.earliest, started), std::min(due.latest, started)};
   }
-  // Rule 2. A run for a later time does not count, so that the alarm of a failing job stays on.
+  // Rule 2. Any run that started before the following time counts, because its success would cover
+  // the due time. A later one does not, so that the alarm of a failing job stays on.
   const Run* const running = job.history.running();
   if (running != nullptr && due.latest != kUnknownTime &&
       latest_own_time(*running, events) < times.first_after(due.latest))

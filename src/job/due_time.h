@@ -13,6 +13,7 @@
 namespace redlock::job {
 
 /// Sets `due`, `latest_due` and `is_due_started`. `first_run` is when the schedule was first used.
+/// `schedule.unlisted_run` must be set already.
 void set_due_time(Schedule& schedule, const Job& job, const Events& events, ScheduledTimes& times,
                   Time first_run);
 

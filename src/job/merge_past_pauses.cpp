@@ -57,8 +57,8 @@ void merge_past_pauses(Job& job, const JobCopies& copies) {
   const std::int64_t refused = refusal ? refusal->details.due : 0;
   if (!log.periods.empty()) correct_last_period(log, job, refused);
 
-  // A run was refused after the last period. That pause was set by an older version, or before the
-  // first run of the job, so it is unknown when it began.
+  // A run was refused after the last period. That pause was set by an older version, or without
+  // access to a record of the job, so it is unknown when it began.
   if (refused > (log.periods.empty() ? 0 : log.periods.back().end + kMaxEarlySeconds)) {
     log.unknown_until = refused - 1;
     log.periods.push_back({refused, refused});

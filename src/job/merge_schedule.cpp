@@ -18,7 +18,7 @@ constexpr std::size_t kManySchedules = 3;
 /// A record with this many starts may have lost older ones.
 constexpr std::ptrdiff_t kFullRecord = 60;
 /// An `unrecorded` run within this many seconds of a start in the record is taken to be that start.
-constexpr Time kSameRun = 5;
+constexpr Time kSameRunSeconds = 5;
 
 Event event_of(const core::Start& start, const Job& job) {
   Event event{.details = store::details_of(start), .counts = start.counts()};
@@ -29,6 +29,7 @@ Event event_of(const core::Start& start, const Job& job) {
     if (start.state == core::Start::State::succeeded) event.run->state = store::RunState::success;
   } else {
     event.run = Run{store::entry_of(start)};
+    // The limit keeps a corrupt time from overflowing.
     const Time since = std::min(event.run->origin.since, kUnknownTime / 2);
     event.run->started = since - event.details.clock_offset.value_or(0);
     // The run has died, because the history would list it if it held the lock.
@@ -88,11 +89,15 @@ Time find_first_run(Schedule& schedule, const Job& job, const JobCopies& copies,
   Time first = job.now;
   for (const Event& event : events) {
     if (!event.has_schedule()) continue;
-    if (!times.includes(event.details)) return schedule.valid_after = first;
+    if (!times.includes(event.details)) {
+      schedule.valid_after = first;
+      return first;
+    }
     first = std::min(first, event.first_time);
   }
   if (std::ranges::count_if(events, &Event::counts) < kFullRecord) return first;
-  // Failures may have displaced the first run from the record, but the history began with it.
+  // A full record may have lost the first run. The history still has the time of its own first run,
+  // so go back to just before the scheduled time of that.
   for (const JobCopy& copy : copies) {
     if (copy.history.runs.empty()) continue;
     const Time oldest = times.occurrence_at(job.now - copy.history.age.ms() / 1000);
@@ -110,7 +115,7 @@ void add_runs_of_record(Schedule& schedule, const Job& job, const JobCopies& cop
   const auto last = std::ranges::find_if(events, &Event::counts);
   if (last == events.end() || last->is_listed) return;
   const auto is_later = [&last](const Run& run) {
-    return run.state != store::RunState::unrecorded || run.started > last->time + kSameRun;
+    return run.state != store::RunState::unrecorded || run.started > last->time + kSameRunSeconds;
   };
   if (std::ranges::any_of(job.history.runs, is_later)) return;
   schedule.unlisted_run = last->run;

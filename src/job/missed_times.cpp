@@ -10,7 +10,7 @@ namespace {
 
 /// The latest scheduled time to which `run` can belong. A host whose clock is slightly ahead starts
 /// early.
-std::int64_t latest_start(const Run& run) {
+std::int64_t latest_scheduled_time(const Run& run) {
   const bool is_plausible = run.origin.since <= run.started + kMaxEarlySeconds;
   return std::max(run.started, is_plausible ? run.origin.since : 0) + schedule::kLookAheadSeconds;
 }
@@ -27,10 +27,12 @@ std::optional<schedule::Timetable> timetable_of(const Job& job) {
 std::optional<MissedTimes> times_between(const schedule::Timetable& times, std::int64_t after,
                                          std::int64_t until, bool is_paused) {
   if (after >= until) return std::nullopt;
-  MissedTimes gap{
-      .first = times.first_after(after), .last = times.last_until(until), .is_paused = is_paused};
-  for (gap.next = gap.first; gap.next <= gap.last && gap.count < kMaxMissedCount;
-       gap.next = times.first_after(gap.next))
+  MissedTimes gap{.first = times.first_after(after),
+                  .last = times.last_until(until),
+                  .next = times.first_after(until),
+                  .is_paused = is_paused};
+  for (std::int64_t time = gap.first; time <= gap.last && gap.count < kMaxMissedCount;
+       time = times.first_after(time))
     ++gap.count;
   return gap.count > 0 ? std::optional(gap) : std::nullopt;
 }
@@ -39,7 +41,7 @@ std::optional<MissedTimes> times_between(const schedule::Timetable& times, std::
 std::int64_t gap_start(const Job& job, const Run& run) {
   const std::int64_t done = run.is_success() ? job.now - run.age.ms() / 1000 : 0;
   return std::max(
-      {job.schedule->valid_after, job.pause_log.unknown_until, latest_start(run), done});
+      {job.schedule->valid_after, job.pause_log.unknown_until, latest_scheduled_time(run), done});
 }
 
 }  // namespace
@@ -53,7 +55,8 @@ std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance) {
   if (job.schedule->unlisted_run) runs = {*job.schedule->unlisted_run};
   std::int64_t until = job.now;
   for (const Run& run : runs) {
-    // Adds the times after `after`, and so proceeds backward from `until` to the run.
+    // Adds the gap (`after`, `until`], limited to the times after `run`, and moves `until` back to
+    // `after`. The calls must therefore go from the latest period to the earliest.
     const auto add = [&](std::int64_t after, bool is_paused) {
       const std::int64_t limit = is_paused ? job.now : job.now - tolerance.ms() / 1000 - 1;
       const auto gap = times_between(*times, std::max(after, gap_start(job, run)),
@@ -78,7 +81,9 @@ std::optional<MissedTimes> skipped_by_last_pause(const Job& job) {
   if (!times || job.pause_log.periods.empty()) return std::nullopt;
   const auto [begin, end] = job.pause_log.periods.back();
   const std::int64_t after = job.last_run() == nullptr ? 0 : gap_start(job, *job.last_run());
-  return times_between(*times, std::max(after, begin - 1), std::min(end, job.now), true);
+  const std::optional<MissedTimes> gap =
+      times_between(*times, std::max(after, begin - 1), std::min(end, job.now), /*is_paused=*/true);
+  return gap && gap->next > job.now ? gap : std::nullopt;
 }
 
 store::PauseLog relevant_pauses(const Job& job) {

@@ -30,7 +30,8 @@ struct MissedTimes {
 /// schedule.
 std::vector<MissedTimes> missed_times(const Job& job, Duration tolerance);
 
-/// The times that the last pause has skipped, unless a run has started since.
+/// The times that the last pause has skipped, unless a run has started since, or a later time has
+/// come.
 std::optional<MissedTimes> skipped_by_last_pause(const Job& job);
 
 /// Job::pause_log without the past periods that contain no scheduled time.

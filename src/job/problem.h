@@ -47,9 +47,9 @@ std::size_t min_confirming(std::size_t servers, std::size_t unread);
 /// Whether a quorum of the `servers` has no problem.
 bool has_quorum(const Problems& problems, std::size_t servers);
 
-/// The exit status of an action that has failed because of `problems`, by the rule for a run: 78 if
-/// `blocking` servers are misconfigured, 77 if that many deny access, and otherwise 69, because a
-/// retry may succeed. `blocking` is normally the blocking_count().
+/// The exit status of a failed action, by the rule for a run: 78 if at least `blocking` servers are
+/// misconfigured, 77 if that many deny access, and otherwise 69, because a retry may succeed.
+/// `blocking` is normally the blocking_count().
 int exit_status(const Problems& problems, std::size_t blocking);
 /// For an action that needs all `servers`: logs `problems` as errors, and returns 0 if there are
 /// none. Otherwise returns the exit_status(), for which a minority suffices if all have one cause.

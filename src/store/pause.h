@@ -46,7 +46,7 @@ struct PauseReply {
   /// The pauses that the command has ended or replaced, with the time that they had left.
   std::vector<GlobPause> removed = {};
 };
-/// Parses the reply to either command. It must have at least one element.
+/// Parses the reply to pause_command() or resume_command(), which must be a non-empty array.
 PauseReply parse_pause_reply(const redis::Reply& reply);
 std::string invalid_pause_text(std::string_view key);
 

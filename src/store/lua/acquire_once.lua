@@ -30,8 +30,8 @@ local function is_finished(starts)
   return LIMIT ~= '0' and count >= tonumber(LIMIT)
 end
 
--- Stores the mark 'paused' for a paused run, or 'schedule' if no start has this run's schedule. A
--- refused run records no start, so the record would otherwise lack these facts.
+-- A refused run records no start, so this stores its schedule in a mark: 'paused' if a pause has
+-- refused it, otherwise 'schedule', unless a start of this occurrence has that schedule.
 local function mark_refusal(starts, paused)
   if not paused and starts:find(schedule, 1, true) then return end
   local name = paused and 'paused' or 'schedule'

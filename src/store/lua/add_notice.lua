@@ -9,7 +9,7 @@ local RECORD_KEY = KEYS[1]
 local RUN_ID = ARGV[1]
 -- In seconds since the epoch. Further notices with CAUSE are not reported before QUIET_UNTIL.
 local QUIET_UNTIL = ARGV[2]
--- With a ':', as in 'schedule:HASH', SUBJECT is reported once per CAUSE; otherwise once in total.
+-- A SUBJECT is reported once. If CAUSE has a ':', as in 'schedule:HASH', once for each such CAUSE.
 local CAUSE = ARGV[3]
 -- What is reported only once, such as an ID. With '-', only the latest notice for CAUSE is kept.
 local SUBJECT = ARGV[4]
@@ -43,8 +43,8 @@ local counts = {[true] = 0, [false] = 0}
 counts[SUBJECT == '-'] = 1
 for notice in notices:gmatch('\t[^\t]+') do
   local run, quiet, cause, subject, time = notice:match('@(%S+) (%d+) (%S+) (%S+) (%d+)')
-  local same_job = cause == CAUSE or not CAUSE:find(':', 1, true)
-  if subject == SUBJECT and subject ~= '-' and same_job then return {OK, run, quiet} end
+  local cause_matches = cause == CAUSE or not CAUSE:find(':', 1, true)
+  if subject == SUBJECT and subject ~= '-' and cause_matches then return {OK, run, quiet} end
   -- Only the latest notice with CAUSE decides.
   if cause == CAUSE and not has_cause then
     has_cause = true

@@ -90,14 +90,14 @@ table.sort(pauses, function(a, b)
   if a.ends == b.ends then return a.glob < b.glob end
   return a.ends > b.ends
 end)
-local last = pauses[1]
-local ttl = last and last.ends - now or 0
-if ttl > 0 then result[2] = describe(last) end
+local longest = pauses[1]
+local ttl = longest and longest.ends - now or 0
+if ttl > 0 then result[2] = describe(longest) end
 if result[1] ~= OK then return result end
 local reply
 if ttl <= 0 then
   reply = redis.pcall('DEL', TARGET_KEY)
-elseif last.ends == NEVER then
+elseif longest.ends == NEVER then
   reply = redis.pcall('SET', TARGET_KEY, format(pauses))
 else
   reply = redis.pcall('SET', TARGET_KEY, format(pauses), 'PX', ('%.0f'):format(ttl))
