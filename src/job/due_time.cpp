@@ -77,7 +77,8 @@ Bounds first_unexcused(const Job& job, ScheduledTimes& times, Time time) {
 Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Time first_run,
                  Time done) {
   // Rule 1. This skips the time of the first run; the loop restores it unless that has succeeded.
-  Bounds due = first_unexcused(job, times, std::max(done, first_run + kLookAheadSeconds));
+  const Time before_schedule = first_run + kLookAheadSeconds;
+  Bounds due = first_unexcused(job, times, std::max(done, before_schedule));
   for (const Event& event : events) {
     if (!event.run || event.is_success() || event.end() <= job.acknowledged.failures) continue;
     const Time started = scheduled_time(event, times);
@@ -88,7 +89,7 @@ Bounds due_after(const Job& job, const Events& events, ScheduledTimes& times, Ti
   const Run* const running = job.history.running();
   if (running != nullptr && due.latest != kUnknownTime &&
       latest_own_time(*running, events) < times.first_after(due.latest))
-    return first_unexcused(job, times, due.latest);
+    return first_unexcused(job, times, std::max(due.latest, before_schedule));
   return due;
 }
 
