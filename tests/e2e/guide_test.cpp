@@ -144,7 +144,8 @@ TEST_CASE("guide: jobs run at every step of a password rotation, which survives 
       Launch(job).env("REDLOCK_RUN_REDIS", "redis://:" + sandbox.password() + "@lock-server");
   Run first = server.start();
   CHECK_EXIT(job.run(), exit_with(0));
-  for (const std::string& step : guide("Rotate a password")) {
+  for (const std::string& step :
+       blocks_under("man/redlock-run-servers.7.md", "Rotate a password")) {
     CHECK_EXIT(job_with_old_password.run(), exit_with(0));
     run_procedure(sandbox, step);
     CHECK_EXIT(job.run(), exit_with(0));

@@ -15,17 +15,6 @@ namespace {
 
 const std::string kRecipesPage = "man/redlock-run-recipes.7.md";
 
-/// The code blocks of the first section of `page` whose heading starts with `title`.
-std::vector<std::string> blocks_under(const std::string& page, const std::string& title) {
-  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
-    if (!section.heading.starts_with(title)) continue;
-    REQUIRE_MESSAGE(!section.code_blocks.empty(), page << " has no code under " << title);
-    return section.code_blocks;
-  }
-  FAIL(page << " has no heading " << title);
-  return {};
-}
-
 std::string without_indent(const std::string& line) {
   return line.substr(std::min(line.find_first_not_of(' '), line.size()));
 }
@@ -41,6 +30,16 @@ std::string source_text(const std::string& path) {
   std::string text = read_file(RR_SOURCE_DIR "/" + path);
   REQUIRE_MESSAGE(!text.empty(), path);
   return text;
+}
+
+std::vector<std::string> blocks_under(const std::string& page, const std::string& title) {
+  for (const MarkdownSection& section : markdown_sections(source_text(page))) {
+    if (!section.heading.starts_with(title)) continue;
+    REQUIRE_MESSAGE(!section.code_blocks.empty(), page << " has no code under " << title);
+    return section.code_blocks;
+  }
+  FAIL(page << " has no heading " << title);
+  return {};
 }
 
 std::string recipe_config() {

@@ -10,6 +10,9 @@ namespace redlock::test {
 
 /// The content of `path`, relative to the source tree; fails the test if it is missing or empty.
 std::string source_text(const std::string& path);
+/// The code blocks of the first section of `page` whose heading starts with `title`; fails the test
+/// if there are none.
+std::vector<std::string> blocks_under(const std::string& page, const std::string& title);
 
 /// The configuration file that redlock-run-recipes(7) assumes.
 std::string recipe_config();
