@@ -123,7 +123,7 @@ TEST_CASE("an archive is bounded, and dropping an ID is reported once if it is r
   }
 }
 
-TEST_CASE("the stored size is within the bound in redlock-run-limits(7)") {
+TEST_CASE("the stored size is within the bound in src/store/README.md") {
   constexpr std::size_t kBytesPerStart = 80;
   constexpr std::size_t kMaxStarts = 109;
   // Every number has its greatest length.

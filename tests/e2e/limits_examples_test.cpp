@@ -1,0 +1,200 @@
+// Runs the examples under "Reports" and "Monitoring" in redlock-run-limits(7).
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <filesystem>
+#include <fstream>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/text.h"
+#include "e2e/virtual_time.h"
+#include "support/document.h"
+#include "support/markdown.h"
+#include "support/temp_dir.h"
+
+TEST_SUITE_BEGIN("limits_examples");
+
+namespace redlock::test::limits_examples {
+namespace {
+
+constexpr std::int64_t kMinute = VirtualTime::kMinute;
+constexpr std::int64_t kHour = VirtualTime::kHour;
+constexpr std::int64_t kDay = VirtualTime::kDay;
+
+/// The text under `heading`, up to the next heading.
+std::string prose_under(const std::string& heading) {
+  const auto sections = markdown_sections(source_text("man/redlock-run-limits.7.md"));
+  const auto section = std::ranges::find(sections, heading, &MarkdownSection::heading);
+  REQUIRE_MESSAGE(section != sections.end(), "no section " << heading);
+  return section->prose;
+}
+
+/// The part of `text` from the first `opening` to the next `closing`, without both.
+std::string between(const std::string& text, const std::string& opening,
+                    const std::string& closing) {
+  const std::size_t found = text.find(opening);
+  REQUIRE_MESSAGE(found != std::string::npos, "no '" << opening << "' in: " << text);
+  const std::size_t begin = found + opening.size();
+  return text.substr(begin, text.find(closing, begin) - begin);
+}
+
+/// Converts a time such as "Tuesday 14:30" to seconds for VirtualTime::advance_to().
+std::int64_t seconds_at(std::string_view text) {
+  const std::vector<std::string_view> weekdays{"Monday", "Tuesday", "Wednesday"};
+  const auto weekday = std::ranges::find(weekdays, take_field(text, " "));
+  REQUIRE(weekday != weekdays.end());
+  const std::int64_t hour = std::stoll(std::string(take_field(text, ":")));
+  const std::int64_t minute = std::stoll(std::string(text));
+  const std::int64_t since_monday =
+      (weekday - weekdays.begin()) * kDay + hour * kHour + minute * kMinute;
+  return since_monday - VirtualTime::kStart % kDay;
+}
+
+/// One start of the job. `result` is "runs the job", "silent: REASON" or "error: `MESSAGE`".
+struct Row {
+  std::string start;
+  std::string host;
+  std::string result;
+};
+
+std::vector<Row> rows_in(const std::string& prose) {
+  std::vector<Row> rows;
+  const std::string table = between(prose, "| Start | Host | Result |\n|---|---|---|\n", "\n\n");
+  for (const std::string& line : lines_of(table)) {
+    const std::vector<std::string_view> cells = split_words(line, "|");
+    REQUIRE_MESSAGE(cells.size() == 3, line);
+    const auto cell = [&cells](std::size_t i) { return std::string(trim_blanks(cells[i])); };
+    rows.push_back({.start = cell(0), .host = cell(1), .result = cell(2)});
+  }
+  return rows;
+}
+
+/// A job that is started for the rows of a table, in their order.
+class ExampleJob {
+ public:
+  /// Each run that gets the lock keeps it for `run_seconds` of virtual time.
+  ExampleJob(std::string schedule, std::int64_t run_seconds)
+      : schedule_(std::move(schedule)), run_seconds_(run_seconds) {}
+
+  /// Starts the job at the time and on the host of `row`, and checks the result.
+  void check(const Row& row) {
+    INFO(row.start, " on ", row.host);
+    const std::int64_t now = seconds_at(row.start);
+    if (holder_ && holder_start_ + run_seconds_ <= now) finish_holder();
+    time_.advance_to(now);
+    time_.host = row.host;
+
+    // The command prints a line, and then waits for the file that finish_holder() creates.
+    Run run = time_.launch({"-q", "--ttl", "10m", "--schedule", schedule_, "job"})
+                  .args({"sh", "-c", R"(echo started; exec "$0" await "$1")", probe(), end_file_})
+                  .start();
+    REQUIRE(wait_until([&run] { return run.ended() || !run.out().empty(); }));
+    const bool has_started = !run.out().empty();
+    CHECK_SAFETY(!(has_started && holder_));
+    REQUIRE(has_started == (row.result == "runs the job"));
+
+    if (has_started) {
+      holder_.emplace(std::move(run));
+      holder_start_ = now;
+    } else if (row.result.starts_with("silent: ")) {
+      CHECK(run.err() == "");
+    } else {
+      CHECK_MESSAGE(contains(run.err(), between(row.result, "error: `", "`")), run.err());
+    }
+  }
+
+ private:
+  /// Sets the time back to the holder's start, and lets it exit. The clock of a running process
+  /// does not advance, so the next run would report a later end as a wrong clock.
+  void finish_holder() {
+    time_.advance_to(holder_start_);
+    std::ofstream(end_file_).close();
+    CHECK_EXIT(holder_->wait(), exit_with(0));
+    CHECK(holder_->err() == "");
+    holder_.reset();
+    std::filesystem::remove(end_file_);
+  }
+
+  const std::string schedule_;
+  const std::int64_t run_seconds_;
+  RedisServer server_;
+  VirtualTime time_{server_};
+  const TempDir dir_;
+  const std::string end_file_ = dir_.file("end");
+  std::optional<Run> holder_;
+  std::int64_t holder_start_ = 0;
+};
+
+void check_table(const std::string& prose, std::int64_t run_seconds) {
+  const std::vector<Row> rows = rows_in(prose);
+  REQUIRE(rows.size() >= 4);
+  ExampleJob job(between(prose, "`-q --schedule '", "'`"), run_seconds);
+  for (const Row& row : rows) job.check(row);
+}
+
+TEST_CASE("an overrunning job is reported as the table under Reports shows") {
+  const std::string prose = prose_under("Reports");
+  check_table(prose, std::stoll(between(prose, "` takes ", " hours")) * kHour);
+}
+
+TEST_CASE("a line with too many times is reported as the table under Repeated starts shows") {
+  check_table(prose_under("Repeated starts"), kMinute);
+}
+
+void run_scheduled(const VirtualTime& time, const std::string& schedule) {
+  CHECK_EXIT(time.run({"--schedule", schedule, "job", "true"}), exit_with(0));
+}
+
+TEST_CASE("a job that is moved to a later time is overdue until its first run at that time") {
+  RedisServer server;
+  VirtualTime time(server);
+  run_scheduled(time, "30 2 * * *");
+  time.advance_to(seconds_at("Tuesday 03:59"));
+  CHECK(time.monitor() == exit_with(1));
+  time.advance_to(seconds_at("Tuesday 04:00"));
+  run_scheduled(time, "0 4 * * *");
+  CHECK(time.monitor() == exit_with(0));
+}
+
+TEST_CASE("a failed yearly job is overdue again 90 days after a manual success") {
+  // The virtual time starts on January 7.
+  constexpr std::int64_t kJanuary1 = -6 * kDay;
+  RedisServer server;
+  VirtualTime time(server);
+  time.advance_to(kJanuary1);
+  CHECK_EXIT(time.run({"--schedule", "30 2 1 1 *", "job", "false"}), exit_with(1));
+  time.advance_to(kJanuary1 + kDay);
+  CHECK_EXIT(time.run({"job", "true"}), exit_with(0));
+  time.advance_to(kJanuary1 + 90 * kDay);
+  CHECK(time.monitor() == exit_with(0));
+  time.advance_to(kJanuary1 + 92 * kDay);
+  CHECK(time.monitor() == exit_with(1));
+}
+
+TEST_CASE("a job that has never been started fails only a check by name") {
+  RedisServer server;
+  const VirtualTime time(server);
+  run_scheduled(time, "30 2 * * *");
+  CHECK(time.monitor() == exit_with(0));
+  CHECK_EXIT(time.run({"-q", "--history", "other", "--overdue", "15m"}), exit_with(1));
+}
+
+TEST_CASE("a job with two schedules is not overdue if only one of them stops") {
+  RedisServer server;
+  VirtualTime time(server);
+  run_scheduled(time, "30 2 * * *");
+  time.advance_to(seconds_at("Monday 14:30"));
+  run_scheduled(time, "30 14 * * *");
+  time.advance_to(seconds_at("Tuesday 14:00"));
+  CHECK(time.monitor() == exit_with(0));
+}
+
+}  // namespace
+}  // namespace redlock::test::limits_examples
+
+TEST_SUITE_END();
