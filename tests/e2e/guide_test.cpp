@@ -3,10 +3,13 @@
 #include <doctest/doctest.h>
 #include <signal.h>
 
+#include <cstdint>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
 #include "e2e/recipes_zone.h"
+#include "e2e/virtual_time.h"
 #include "support/document.h"
 #include "support/lock_run.h"
 #include "support/requirements.h"
@@ -49,24 +52,48 @@ TEST_CASE("guide: a failed job is inspected and acknowledged") {
   CHECK_EXIT(monitor.run(), exit_with(0));
 }
 
-TEST_CASE("guide: a job is rerun after a failed occurrence and during a cooldown") {
+TEST_CASE("guide: a rerun with the job's own line is not repeated, unlike an extra run") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/report", "#!/bin/sh\necho ${REDLOCK_OCCURRENCE:+scheduled} run >> ran\n",
+                0755);
+  const std::string zone = "export TZ=" + NightlyZones().first_morning() + "\n";
+  const std::string rerun = zone + guide("Rerun a job").at(0);
+  const std::string late_host = zone + "redlock-run --schedule '30 2 * * *' nightly ./report";
+  run_procedure(sandbox, rerun);
+  run_procedure(sandbox, late_host);
+  CHECK(sandbox.ran() == "scheduled run\n");
+
+  run_procedure(sandbox, "redlock-run --forget nightly --yes; rm ran");
+  run_procedure(sandbox, "redlock-run nightly ./report");
+  run_procedure(sandbox, late_host);
+  CHECK(sandbox.ran() == "run\nscheduled run\n");
+}
+
+TEST_CASE("guide: a job is rerun after a failure, after a success and during a cooldown") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
-  const std::vector<std::string> rerun = guide("Rerun a job");
+  const std::vector<std::string> steps = guide("Rerun a job");
   const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
-  const Launch failing = sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false");
-  CHECK_EXIT(failing.run(), exit_with(1));
-  run_procedure(sandbox, rerun.at(0));
-  CHECK_EXIT(failing.run(), exit_with(75));
-  run_procedure(sandbox, zone + rerun.at(1));
-  run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly /srv/report");
-  CHECK_EXIT(failing.run(), exit_with(0));
+  const Launch rerun = sandbox.shell(zone + steps.at(0));
+  const std::string forget = zone + steps.at(1);
+  CHECK_EXIT(sandbox.shell(zone + "redlock-run --schedule '30 2 * * *' nightly false").run(),
+             exit_with(1));
+  const ProcessResult exhausted = rerun.run();
+  CHECK_EXIT(exhausted, exit_with(75));
+  CHECK(contains(exhausted.err, "no attempts left"));
+  run_procedure(sandbox, forget);
+  CHECK_EXIT(rerun.run(), exit_with(0));
+  CHECK(contains(rerun.run().err, "already done"));
+  CHECK(sandbox.ran() == "nightly: report\n");
 
-  run_procedure(sandbox, "redlock-run --once-per 1h nightly true");
-  CHECK_EXIT(sandbox.shell(rerun.at(0)).run(), exit_with(75));
-  run_procedure(sandbox, rerun.at(2) + rerun.at(0));
-  CHECK(sandbox.ran() == "nightly: report\nnightly: report\nnightly: report\n");
+  run_procedure(sandbox, forget + "redlock-run --once-per 1h nightly true");
+  CHECK(contains(sandbox.shell("redlock-run --status nightly").run().out, "free again in"));
+  CHECK_EXIT(rerun.run(), exit_with(75));
+  run_procedure(sandbox, steps.at(2));
+  CHECK_EXIT(rerun.run(), exit_with(0));
+  CHECK(sandbox.ran() == "nightly: report\nnightly: report\n");
 }
 
 TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs afterwards") {
@@ -75,6 +102,7 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   sandbox.install_stub("/srv/report");
   const std::vector<std::string> freeze = guide("Freeze for a deployment");
   run_procedure(sandbox, "redlock-run lost true; redlock-run delayed true");
+  run_procedure(sandbox, "redlock-run --once-for 4.1 migrate true");
   Run running = start_nightly(sandbox);
   const ProcessResult pause = sandbox.shell(freeze.at(0)).run();
   CHECK_EXIT(pause, exit_with(0));
@@ -94,6 +122,26 @@ TEST_CASE("guide: a freeze lists the running job, and only a job with -w runs af
   CHECK(sandbox.ran() == "delayed: report\n");
 }
 
+TEST_CASE("guide: a freeze does not block the deployment's own migration") {
+  SKIP_UNLESS(is_privileged());
+  const Sandbox sandbox(kGroupMember);
+  sandbox.write("/srv/migrate", "#!/bin/sh\necho migrate $VERSION >> ran\n", 0755);
+  sandbox.write("/srv/serve", "#!/bin/sh\n", 0755);
+  Launch deployment = sandbox.shell(recipe("Database migration").at(0));
+  CHECK_EXIT(deployment.env("VERSION", "4.1").run(), exit_with(0));
+  run_procedure(sandbox, "redlock-run nightly true");
+
+  const std::vector<std::string> freeze = guide("Freeze for a deployment");
+  const std::vector<std::string> commands = lines_of(freeze.at(0));
+  run_procedure(sandbox, commands.at(0));
+  CHECK_EXIT(sandbox.shell("redlock-run migrate true").run(), exit_with(75));
+  run_procedure(sandbox, commands.at(1));
+  CHECK_EXIT(deployment.env("VERSION", "4.2").run(), exit_with(0));
+  CHECK(sandbox.ran() == "migrate 4.1\nmigrate 4.2\n");
+  CHECK_EXIT(sandbox.shell("redlock-run nightly true").run(), exit_with(75));
+  run_procedure(sandbox, freeze.at(2) + "redlock-run nightly true");
+}
+
 TEST_CASE("guide: a hung job is stopped from another host, and no run starts in the meantime") {
   SKIP_UNLESS(is_privileged());
   Sandbox sandbox(kGroupMember);
@@ -105,17 +153,57 @@ TEST_CASE("guide: a hung job is stopped from another host, and no run starts in 
   CHECK_EXIT(hung.wait(), exit_with(122));
 }
 
+TEST_CASE("guide: a changed schedule causes a false alarm only if it postpones the next run") {
+  constexpr std::int64_t kHour = VirtualTime::kHour;
+  constexpr std::int64_t kDay = VirtualTime::kDay;
+  constexpr std::int64_t kMinute = VirtualTime::kMinute;
+  // All times are in seconds after Monday 02:30.
+  constexpr std::int64_t kEndOfTolerance = kDay + 15 * kMinute;
+  struct Example {
+    std::string schedule;
+    std::int64_t next_run;
+    std::string rest_of_row;
+  };
+  const std::vector<Example> examples{
+      {"0 1 * * *", kDay - kHour - 30 * kMinute, "Tuesday 01:00 | none"},
+      {"0 4 * * *", kDay + kHour + 30 * kMinute, "Tuesday 04:00 | from Tuesday 02:45"},
+      {"30 2 * * 0", 6 * kDay, "Sunday 02:30 | from Tuesday 02:45"}};
+  for (const Example& example : examples) {
+    CAPTURE(example.schedule);
+    CHECK(contains(source_text("man/redlock-run-guide.7.md"),
+                   "| `" + example.schedule + "` | " + example.rest_of_row + " |"));
+    RedisServer server;
+    VirtualTime time(server);
+    const auto monitor_at = [&time](std::int64_t seconds) {
+      time.advance_to(seconds);
+      return time.monitor();
+    };
+    CHECK_EXIT(time.run({"--schedule", "30 2 * * *", "nightly", "true"}), exit_with(0));
+    if (example.next_run > kEndOfTolerance) {
+      CHECK(monitor_at(kEndOfTolerance - kMinute) == exit_with(0));
+      CHECK(monitor_at(kEndOfTolerance + kMinute) == exit_with(1));
+      CHECK(monitor_at(example.next_run - kMinute) == exit_with(1));
+    }
+    time.advance_to(example.next_run);
+    CHECK(time.run({"--schedule", example.schedule, "nightly", "echo", "ran"}).out == "ran\n");
+    CHECK(monitor_at(example.next_run + 3 * kHour) == exit_with(0));
+  }
+}
+
 TEST_CASE("guide: a changed schedule is stored without running the job") {
   SKIP_UNLESS(is_privileged());
   const Sandbox sandbox(kGroupMember);
   sandbox.install_stub("/srv/report");
-  const std::vector<std::string> steps = guide("Change a schedule");
-  const std::string zone = "export TZ=" + NightlyZones().first_night() + "\n";
+  const std::string zone = "export TZ=" + NightlyZones().first_morning() + "\n";
   run_procedure(sandbox, zone + "redlock-run --schedule '30 2 * * *' nightly true");
-  run_procedure(sandbox, steps.at(0));
-  CHECK_EXIT(sandbox.shell(zone + steps.at(1)).run(), exit_with(0));
+  const ProcessResult stored = sandbox.shell(zone + guide("Change a schedule").at(0)).run();
+  CHECK_EXIT(stored, exit_with(75));
+  CHECK(contains(stored.err, "was skipped"));
   CHECK(sandbox.ran() == "");
   CHECK(contains(run_procedure(sandbox, "redlock-run --status nightly"), "schedule '0 4 * * *'"));
+  const auto job =
+      nlohmann::json::parse(run_procedure(sandbox, "redlock-run --json --status nightly"));
+  CHECK(job.at("due") == job.at("next"));
   run_procedure(sandbox, "redlock-run --history --overdue 1s");
 }
 

@@ -29,6 +29,7 @@ class CiRunner {
                   "#!/bin/sh\necho \"begin $1\" >> /srv/ran\n"
                   "until [ -e go ]; do sleep 0.02; done\necho end >> /srv/ran\n",
                   0755);
+    sandbox.install_stub("/srv/verify.sh");
   }
 
   /// Runs the workflow's steps, each in its own shell, except the last, which is returned.
@@ -85,7 +86,7 @@ class CiRunner {
   }
 };
 
-TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") {
+TEST_CASE("CI: two concurrent pipelines deploy and verify sequentially, and both succeed") {
   SKIP_UNLESS(is_privileged());
   for (const bool github : {true, false}) {
     CAPTURE(github);
@@ -99,7 +100,8 @@ TEST_CASE("CI: two concurrent pipelines deploy sequentially, and both succeed") 
     runner.sandbox.write("/srv/go", "");
     CHECK_EXIT(first.wait(), exit_with(0));
     CHECK_EXIT(second.wait(), exit_with(0));
-    CHECK(runner.sandbox.ran() == "begin production\nend\nbegin production\nend\n");
+    const std::string pipeline = "begin production\nend\ndeploy-production: verify.sh\n";
+    CHECK(runner.sandbox.ran() == pipeline + pipeline);
   }
 }
 
@@ -120,6 +122,7 @@ TEST_CASE("GitHub Actions: cancelling the step stops the deployment and releases
   step.signal(SIGINT);
   CHECK_EXIT(step.wait(), killed_by(SIGINT));
   CHECK(!runner.sandbox.server().exists("lock:deploy-production"));
+  CHECK(runner.sandbox.ran() == "begin production\n");
 }
 
 TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline runs it again") {
@@ -136,6 +139,10 @@ TEST_CASE("GitLab: a retry repeats the step only after a failure; a new pipeline
   sandbox.write("/srv/publish.sh", "#!/bin/sh\necho $CI_PIPELINE_ID >> /srv/ran\n", 0755);
   for (const char* pipeline : {"41", "41", "42", "41"}) CHECK_EXIT(run(pipeline), exit_with(0));
   CHECK(sandbox.ran() == "41\ntest\ntest\n42\ntest\ntest\n");
+
+  // IDs are not ordered, so an older pipeline can still publish.
+  CHECK_EXIT(run("40"), exit_with(0));
+  CHECK(sandbox.ran().ends_with("\n40\ntest\n"));
 }
 
 }  // namespace

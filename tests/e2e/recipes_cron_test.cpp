@@ -2,6 +2,8 @@
 #include <doctest/doctest.h>
 
 #include <array>
+#include <cstddef>
+#include <ctime>
 #include <string>
 #include <vector>
 
@@ -142,13 +144,108 @@ TEST_CASE("converted lines keep their quotes, % and input, and record a failure 
   CHECK(sandbox.mail() == "");
 }
 
+TEST_CASE("the forms that the guide warns about hide a failure, and their replacements do not") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("dash", "dash"));
+  const Sandbox sandbox(kGroupMember);
+  sandbox.write("/usr/local/bin/job", "#!/bin/sh\nexit 1\n", 0755);
+  const auto check_status = [&sandbox](const std::string& command, int status) {
+    CAPTURE(command);
+    CHECK(contains(source_text("man/redlock-run-guide.7.md"), "`" + command + "`"));
+    CHECK_EXIT(
+        sandbox.launch({"redlock-run", "job", "-c", command}).env("SHELL", "/bin/dash").run(),
+        exit_with(status));
+  };
+  for (const char* hiding : {"job || echo failed", "job &", "job &> /dev/null"})
+    check_status(hiding, 0);
+  for (const char* replacement : {"job || { echo failed; exit 1; }", "job", "job > /dev/null 2>&1"})
+    check_status(replacement, 1);
+}
+
+TEST_CASE("dispatcher: one host starts it each minute, although an earlier task still runs") {
+  SKIP_UNLESS(is_privileged());
+  Sandbox sandbox(kGroupMember);
+  sandbox.write("/usr/local/bin/php",
+                "#!/bin/sh\necho $REDLOCK_OCCURRENCE >> /srv/ran\n"
+                "until [ -e /srv/go ]; do sleep 0.02; done\necho >> /srv/ended\nexit 1\n",
+                0755);
+  sandbox.write("/srv/ahead.so", read_file(RR_CLOCK_AHEAD));
+  // The server's clock cannot advance, and a run would report the difference.
+  sandbox.server().command({"ACL", "SETUSER", "default", "-time"});
+  const std::string line = recipe("A dispatcher").at(0);
+  const std::string command = line.substr(line.find("redlock-run "));
+  // The output goes to a file, because the tasks would keep a pipe open until they end.
+  const auto dispatch_at = [&](long time) {
+    const std::string clock =
+        "LD_PRELOAD=/srv/ahead.so RR_AHEAD=" + std::to_string(time - std::time(nullptr));
+    return sandbox.shell("exec >> output 2>&1; TZ=UTC " + clock + " " + command).run();
+  };
+  CHECK_EXIT(dispatch_at(kHalfPastTwo), exit_with(0));
+  CHECK_EXIT(dispatch_at(kHalfPastTwo + 1), exit_with(0));
+  CHECK(wait_until([&] { return !sandbox.ran().empty(); }));
+  CHECK_EXIT(dispatch_at(kHalfPastTwo + 60), exit_with(0));
+  CHECK(wait_until([&] { return lines_of(sandbox.ran()).size() >= 2; }));
+  CHECK(!sandbox.exists("/srv/ended"));
+
+  sandbox.write("/srv/go", "");
+  CHECK(wait_until([&] { return sandbox.read("/srv/ended") == "\n\n"; }));
+  CHECK(sandbox.ran() == "2026-12-17T02:30Z\n2026-12-17T02:31Z\n");
+  CHECK(sandbox.read("/srv/output") == "");
+  const std::string history = sandbox.shell("redlock-run --history dispatch --json").run().out;
+  CHECK(contains(history, R"("outcome":"success")"));
+  CHECK(!contains(history, R"("outcome":"failure")"));
+}
+
+/// Checks that two hosts run the job of `crontab` once. `placeholder` is replaced by a command with
+/// quotes, a % and a pipe, in single quotes as a generator writes it.
+void check_generated_crontab(std::string crontab, const std::string& placeholder) {
+  Sandbox sandbox(kGroupMember);
+  sandbox.remove("/etc/profile");  // a login shell must not read the profile of this machine
+  crontab.replace(crontab.find(placeholder), placeholder.size(),
+                  R"('echo '\''100\% done'\'' | tr a-z A-Z >> /srv/ran')");
+  const std::string zone = NightlyZones().first_night();
+  for (const long long requests : {2, 1}) {
+    run_cron(sandbox, crontab + "\n", zone, requests);
+    CHECK(sandbox.ran() == "100% DONE\n");
+  }
+  CHECK(sandbox.mail() == "");
+}
+
+TEST_CASE("Ansible: the task's line runs the job on only one of two hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  const std::string tasks = recipe("Ansible and whenever").at(0);
+  const std::string path = array_in(tasks, "- ansible.builtin.cron: ").at(0);
+  const std::string times =
+      array_in(tasks, "minute: ").at(0) + " " + array_in(tasks, "hour: ").at(0) + " * * *";
+  const std::string job = values_in(tasks, "job: ").front();
+  CHECK(contains(job, "--schedule '" + times + "'"));
+  check_generated_crontab("PATH=" + path + "\n" + times + " " + job, "{{ job | quote }}");
+}
+
+TEST_CASE("whenever: the template's line runs the job on only one of two hosts") {
+  SKIP_UNLESS(is_privileged());
+  SKIP_UNLESS(has_program("cron", "cron"));
+  const std::string file = recipe("Ansible and whenever").at(1);
+  const auto quoted_after = [&file](const std::string& key) {
+    const std::size_t begin = file.find(key + " '") + key.size() + 2;
+    return file.substr(begin, file.find('\'', begin) - begin);
+  };
+  CHECK(quoted_after("schedule:") == quoted_after("every"));
+  std::string job = array_in(file, "set :job_template, ").at(0);
+  for (const std::string key : {"schedule", "name"})
+    job.replace(job.find(":" + key), key.size() + 1, quoted_after(key + ":"));
+  check_generated_crontab(
+      "PATH=" + quoted_after(":PATH,") + "\n" + quoted_after("every") + " " + job, "':job'");
+}
+
 TEST_CASE("a file in /etc/cron.d runs its job as the named user, on only one of two hosts") {
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("cron", "cron"));
   Sandbox sandbox(kGroupMember);
   sandbox.write("/srv/report", "#!/bin/sh\nid -un >> /srv/ran\n", 0755);
   const std::string zone = NightlyZones().first_night();
-  const auto [path, content] = files_in(guide("Convert a crontab").at(3)).at(0);
+  const auto [path, content] = files_in(recipe("cron.d").at(0)).at(0);
   sandbox.write(path, "TZ=" + zone + "\n" + content);
   for (const long long requests : {2, 1}) {
     run_cron(sandbox, "", zone, requests);

@@ -108,6 +108,10 @@ TEST_CASE("monitoring: cron and Prometheus report an overdue job until it is pau
   CHECK_EXIT(overdue, exit_with(1));
   CHECK(overdue.out.starts_with("report: overdue by "));
   CHECK(std::ranges::count(overdue.out, '\n') == 1);
+  CHECK(contains(overdue.err, "it covers 3 jobs"));
+  const ProcessResult repeated = check.run();
+  CHECK_EXIT(repeated, exit_with(1));
+  CHECK(repeated.out + repeated.err == "");
   host.export_metrics();
   host.check_alerts({kOverdueAlert});
 

@@ -42,10 +42,16 @@ struct TimerRecipe {
   std::vector<std::string> blocks = recipe("systemd timer");
   std::string install = blocks.at(0);
   std::string drop_ins = blocks.at(1);
-  std::string user_drop_in = blocks.at(2);
-  std::string enable = blocks.at(3);
-  std::string retry = blocks.at(4);
+  std::string enable = blocks.at(2);
 };
+
+/// `units` without their line User=app if the sandbox runs its jobs as root.
+std::string for_user_of(const Sandbox& sandbox, std::string units) {
+  const std::string user_line = "User=" + kGroupMember + "\n";
+  REQUIRE(contains(units, user_line));
+  if (sandbox.user() == "root") units.erase(units.find(user_line), user_line.size());
+  return units;
+}
 
 /// Follows the timer recipe up to the systemctl commands, with `script` as the job.
 void install_report(const Sandbox& sandbox, const std::string& script) {
@@ -53,11 +59,10 @@ void install_report(const Sandbox& sandbox, const std::string& script) {
   sandbox.write("/srv/report", script);
   CHECK_EXIT(Launch({"sh", "-ec", timer.install}).under(sandbox.command_prefix()).run(),
              exit_with(0));
-  for (const auto& [path, content] : files_in(timer.drop_ins + timer.user_drop_in)) {
+  for (const auto& [path, content] : files_in(timer.drop_ins)) {
     CHECK_MESSAGE(sandbox.exists(std::filesystem::path(path).parent_path()), path);
   }
-  write_files(sandbox, timer.drop_ins);
-  if (sandbox.user() != "root") write_files(sandbox, timer.user_drop_in);
+  write_files(sandbox, for_user_of(sandbox, timer.drop_ins));
 }
 
 void set_zone(const Sandbox& sandbox, const std::string& unit, const std::string& zone) {
@@ -144,7 +149,8 @@ TEST_CASE("systemd timer: after a failure, starting the unit runs nothing, but t
   sandbox.write("/srv/repaired", "");
   host.systemctl("start " + kReportService);
   CHECK(sandbox.ran() == "attempt\n");
-  Launch retry = host.shell("set -e\n" + TimerRecipe().retry);
+  const std::string forget = "redlock-run --forget report --schedule '*-*-* 02:30' --yes";
+  Launch retry = host.shell(forget + " && systemctl start " + kReportService);
   CHECK_EXIT(retry.without_env("REDLOCK_RUN_CONFIG").env("CRON_TZ", zone).run(), exit_with(0));
   CHECK(sandbox.ran() == "attempt\nattempt\n");
 }
@@ -168,7 +174,7 @@ TEST_CASE("systemd service: with --attempts and -w in the drop-in, a waiting hos
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
-  std::string files = TimerRecipe().drop_ins;
+  std::string files = for_user_of(sandbox, TimerRecipe().drop_ins);
   files.insert(files.rfind('"'), " --attempts 3 -w 2h");
   write_files(sandbox, files);
   set_report_zone(sandbox, NightlyZones().first_night());
@@ -339,7 +345,7 @@ TEST_CASE("systemd timer: with retries, the units stay failed after the last att
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox("root");
   install_report(sandbox, "#!/bin/sh\necho attempt >> /srv/log\nexit 1\n");
-  std::string files = TimerRecipe().drop_ins;
+  std::string files = for_user_of(sandbox, TimerRecipe().drop_ins);
   files.insert(files.rfind('"'), " -E 75 --attempts 3 -w 2h");
   const std::string retries = recipe("Existing systemd timer").at(3);
   write_files(sandbox, files + retries.substr(retries.find("Restart=")));
@@ -375,18 +381,13 @@ TEST_CASE("leader election: the standby takes over, and the former leader become
   SKIP_UNLESS(is_privileged());
   SKIP_UNLESS(has_program("systemctl", "systemd"));
   Sandbox sandbox(root_and_group_member());
-  const std::vector<std::string> blocks = recipe("Leader election");
-  std::string unit = blocks.at(0);
-  const std::string user_line = "User=" + kGroupMember + "\n";
-  REQUIRE(contains(unit, user_line));
-  if (sandbox.user() == "root") unit.erase(unit.find(user_line), user_line.size());
-  write_files(sandbox, unit);
+  write_files(sandbox, for_user_of(sandbox, recipe("Leader election").at(0)));
   sandbox.write("/usr/local/bin/scheduler", prefork_script("$REDLOCK_NAME"), 0755);
   const SystemdHost first(sandbox);
   const SystemdHost second(sandbox);
   CHECK(unit_diagnostics(first, "scheduler.service") == "");
   // Neither call waits for the lock.
-  CHECK_EXIT(first.shell(blocks.at(1)).run(), exit_with(0));
+  first.systemctl("enable --now scheduler");
   first.wait_for("scheduler", "StatusText", "holding the lock scheduler");
   second.systemctl("start scheduler");
   second.wait_for("scheduler", "StatusText", "waiting for the lock scheduler");

@@ -17,6 +17,7 @@ namespace {
 TEST_CASE("every recipe has a test") {
   const std::vector<std::string> tested{
       // recipes_cron_test.cpp
+      "A dispatcher that runs every minute", "cron.d and cron.daily", "Ansible and whenever",
       "Retries on other hosts", "Catching up and retrying by polling", "A preferred host",
       "A warning status that counts as success",
       // this file
