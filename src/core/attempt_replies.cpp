@@ -112,8 +112,8 @@ std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& contex
   for (const Answer& candidate : answers_) {
     const std::optional<PastRun>& run = candidate.previous_run;
     if (!candidate.was_free || !run || !run->unfinished) continue;
-    // Count the servers on which the run has possibly, or certainly, held the lock. Without a
-    // quorum of them it cannot have started COMMAND.
+    // Count the servers on which the unfinished run has possibly, or certainly, held the lock.
+    // Without a quorum of them it cannot have started COMMAND.
     std::size_t possible = 0;
     std::size_t certain = 0;
     bool ended = false;
@@ -125,13 +125,14 @@ std::optional<PastRun> AttemptReplies::unfinished_run(const LeaseContext& contex
         if (answer.was_free && other->id == run->id) ++certain;
       } else if (other) {
         ended = ended || other->id == run->id;
-        // The node timeout allows for the delays with which different servers record one event.
+        // The other run counts as later only if it is younger by more than the node timeout, which
+        // allows for the delays with which different servers record one event.
         superseded = superseded || other->age + context.config.timing.node_timeout < run->age;
       }
     }
     if (ended) continue;
-    // If a quorum lists the run last, no later run has held the lock. An entry that looks more
-    // recent is then an earlier run whose release was delayed.
+    // Return the run despite `superseded` if a quorum lists it last: no later run has then held the
+    // lock, and an entry that looks more recent is an earlier run whose release was delayed.
     if (certain >= context.quorum() || (possible >= context.quorum() && !superseded)) return run;
   }
   return std::nullopt;

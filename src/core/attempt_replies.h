@@ -20,7 +20,6 @@ class AttemptReplies {
   /// Stores the starts of the occurrence that `server` has reported.
   void add_starts(std::size_t server, const Starts& starts) { answers_[server].starts = starts; }
 
-  /// When the attempt began.
   TimePoint began() const { return began_; }
   /// Whether the attempt began after --max-delay, so that it only reads.
   bool began_late(const LeaseContext& context) const { return began_ >= context.late_at; }
@@ -34,7 +33,7 @@ class AttemptReplies {
   std::size_t outstanding_count(const LeaseContext& context) const;
   /// How many servers have not replied with a permanent error.
   std::size_t usable_count(const LeaseContext& context) const;
-  /// How many servers had no other holder.
+  /// How many servers had no other holder: they have replied `granted` or `finished`.
   std::size_t free_count() const;
   /// How many servers have reported the starts of the occurrence, and the union of those starts.
   std::size_t record_count() const;
@@ -60,11 +59,10 @@ class AttemptReplies {
   std::optional<PastRun> unfinished_run(const LeaseContext& context) const;
 
  private:
-  /// What one server has replied.
   struct Answer {
     bool has_replied = false;
     bool was_free = false;                ///< it had no other holder
-    std::optional<PastRun> previous_run;  ///< with its age at `began_`
+    std::optional<PastRun> previous_run;  ///< its age is as of `began_`
     std::optional<Starts> starts;
   };
 

@@ -23,7 +23,7 @@ constexpr Duration kTurnDuration = Duration::milliseconds(200);
 /// duration of the previous attempt, within these bounds.
 constexpr Duration kMinNotificationWait = Duration::milliseconds(2);
 constexpr Duration kMaxNotificationWait = Duration::milliseconds(50);
-/// Caps the number of waiters ahead of us, which is untrusted server input.
+/// The limit for QueueEntry::ahead, which comes from a server and so is not trusted.
 constexpr std::uint64_t kMaxAhead = 1000;
 
 /// After a lease expires, a waiter delays its attempt by this much for each waiter ahead of it.
@@ -65,7 +65,7 @@ void Backoff::join(LeaseContext& context, const AttemptReplies& replies, std::si
 
 bool Backoff::drop_entry(const LeaseContext& context, std::size_t server) {
   if (!std::exchange(queues_[server].entry, {}).subscribed) return false;
-  // All waiters on this server see the disconnect at once; a random delay spreads their retries.
+  // Poll again after a short random delay, because all waiters see the disconnect at once.
   began_ = context.now;
   poll_interval_ = std::min(poll_interval_, context.error_backoff());
   return true;
@@ -106,8 +106,7 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
   }
   next = std::min({next, notified_attempt_at_, standby_until_});
 
-  // Wait for the queue replies of a quorum: they report whether the lock is now free, and our
-  // place.
+  // Give a quorum time to reply to `queue`: that shows our place, and whether the lock is now free.
   const std::size_t settled = context.count([&](std::size_t i) {
     const ServerState& server = context.servers[i];
     return !(server.up && server.pending && server.pending->kind == RequestKind::queue);
@@ -123,8 +122,8 @@ void Backoff::plan(const LeaseContext& context, const AttemptReplies& replies,
         give_up_at -
         std::clamp(retry.vote_duration() * 2, kMinFinalAttemptLead, kMaxFinalAttemptLead);
     if (began_ < final_attempt) next = std::min(next, final_attempt);
-    // The final attempt may be aborted, so an earlier one has to confirm the holder, unless the
-    // attempt that has just ended is still recent enough by then.
+    // Plan an earlier attempt that confirms the holder, because the final one may be aborted. It is
+    // not needed if the replies to the last attempt are still recent enough when the run gives up.
     const Duration max_age = max_evidence_age(context);
     const TimePoint confirmation = give_up_at - max_age / 2;
     if (has_holder && began_ < confirmation - max_age / 4) next = std::min(next, confirmation);

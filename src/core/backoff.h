@@ -21,17 +21,16 @@ class Backoff {
   /// A server that is free or has not replied is skipped, because it would send no notification.
   void join(LeaseContext& context, const AttemptReplies& replies, std::size_t server,
             std::uint64_t ticket);
-  /// Records our place in a queue.
   void set_entry(std::size_t server, const QueueEntry& entry) { queues_[server].entry = entry; }
-  /// Forgets our place after a disconnect. Returns whether a notification was expected from there.
+  /// Forgets our place in the queue of a disconnected `server`. Returns whether we were subscribed.
   bool drop_entry(const LeaseContext& context, std::size_t server);
   /// Makes the next attempt due soon, or after the turns of the waiters ahead of us.
   void on_notified(const LeaseContext& context, const Notified& notification,
                    Duration vote_duration);
   /// Makes the next attempt due now.
   void expedite(TimePoint now) { notified_attempt_at_ = now; }
-  /// Updates end() after the calls above: the next poll, the holder's expiry, or our turn after a
-  /// notification, whichever comes first.
+  /// Sets end() to the next poll, the expiry of the holder's key, or our turn after a notification,
+  /// whichever comes first. Call it after any function that changes this object.
   void plan(const LeaseContext& context, const AttemptReplies& replies, const RetryPolicy& retry);
 
   /// When the next attempt begins, or the run gives up.
@@ -40,7 +39,6 @@ class Backoff {
   std::optional<std::uint32_t> notified_slot() const { return notified_slot_; }
 
  private:
-  /// Our state in the queue of one server.
   struct Queue {
     bool is_requested = false;
     bool has_notified = false;
@@ -52,7 +50,7 @@ class Backoff {
   Duration poll_interval_;
   TimePoint throttled_until_;      ///< no attempt begins before this, even after a notification
   Duration queued_poll_interval_;  ///< applies if a notification is expected
-  Duration jitter_;                ///< spreads the contenders that wait for the same expiry
+  Duration jitter_;                ///< added to the holder's expiry, to spread the attempts
   TimePoint notified_attempt_at_ = TimePoint::never();  ///< after a notification that we are next
   /// When the waiters that were notified ahead of us have had their turns.
   TimePoint standby_until_ = TimePoint::never();

@@ -49,7 +49,7 @@ inline Deadlines deadlines_for(TimePoint valid_until, const Timing& timing) {
   return {.stop = kill - timing.kill_after, .kill = kill};
 }
 
-/// Estimated for a busy host.
+/// The estimated time that a busy host needs to kill one process of the tree.
 inline constexpr Duration kKillTimePerProcess = Duration::microseconds(1'500);
 /// A process that survives SIGKILL for kill_margin plus this time is reported as unkillable.
 inline constexpr Duration kKillTimeout = Duration::seconds(2);
@@ -58,7 +58,7 @@ inline constexpr Duration kGuardTimeout = kKillTimeout + Duration::seconds(1);
 
 /// How much earlier than the kill deadline SIGKILL must start for this many processes.
 inline Duration kill_lead_time_for(std::size_t processes, Duration kill_margin) {
-  // Half of the margin is reserved for scheduling latency.
+  // Only half of the kill margin is available for killing; the rest covers scheduling latency.
   return std::max(kKillTimePerProcess * static_cast<std::int64_t>(processes) - kill_margin / 2,
                   Duration());
 }

@@ -8,7 +8,8 @@ void HolderEvidence::observe(const LeaseContext& context, const AttemptReplies& 
   const bool in_minority = report.reply_code == ReplyCode::held &&
                            replies.holder_count(context, report.holder.id) < context.quorum();
   if (in_minority && replies.max_holder_count(context) >= context.quorum()) return;
-  // Servers may have missed a --pause or --resume, so the more common kind of report is kept.
+  // Keep the report only if it agrees with most servers on whether the job is paused, because some
+  // may have missed a --pause or --resume.
   const std::size_t held = context.count(
       [&](std::size_t i) { return context.servers[i].report.reply_code == ReplyCode::held; });
   const std::size_t paused = paused_count(context);
@@ -50,7 +51,7 @@ bool HolderEvidence::awaits_start(const LeaseContext& context, const AttemptRepl
   const bool may_be_starting = holder.is_running && context.servers.size() > 1;
   if (!is_reservation && !may_be_starting) return false;
   if (had_recent_outage) return true;
-  // The holder needs one node timeout for the records of slow servers, and one to record its start.
+  // Allow the holder two node timeouts: one to read slow servers, and one to record its start.
   const Duration limit = context.config.timing.node_timeout * 2;
   return context.now < first_held_at_ + limit && !replies.has_held_for(holder.id, limit);
 }
@@ -64,7 +65,7 @@ Refusal HolderEvidence::conclude(const LeaseContext& context, const AttemptRepli
   // A running holder renews its key, but a pause or a retained lock ends when its TTL does.
   const bool has_expired = latest_ && (latest_->holder.is_pause || latest_->holder.is_retained) &&
                            !latest_->may_be_held(end);
-  // A split vote after a recent holder only means that the lock was changing hands.
+  // Report a recently confirmed holder even after a split vote: the lock was only changing hands.
   if (is_recent && !has_expired) return was_held() ? Refusal::held : Refusal::contended;
   const bool is_stale = refusal == Refusal::held || refusal == Refusal::contended;
   return is_stale ? Refusal::unavailable : refusal;

@@ -13,10 +13,10 @@ class HolderEvidence {
   friend class model::LeaseText;
 
  public:
-  /// Makes `report` the latest(), unless the other servers describe the holder better.
+  /// Makes `report` the latest(), unless most servers disagree about the holder or a pause.
   void observe(const LeaseContext& context, const AttemptReplies& replies,
                const ServerReport& report);
-  /// Notes the holder, and the time, if a quorum in `replies` reports the same one.
+  /// If a quorum in `replies` reports the same holder, stores that holder and when it was seen.
   void confirm(const LeaseContext& context, const AttemptReplies& replies);
   /// Replaces latest() with the holder that a quorum has confirmed, if latest() is empty or is a
   /// pause that only a minority has reported.
@@ -34,7 +34,7 @@ class HolderEvidence {
   /// without one. Until then it is unknown whether giving up would drop the occurrence.
   bool awaits_start(const LeaseContext& context, const AttemptReplies& replies,
                     const Starts& other_starts, bool had_recent_outage) const;
-  /// The reason to report if the time ends at `give_up_at`. `refusal` is that of the last attempt.
+  /// The reason to report if the run gives up at `give_up_at`. `refusal` is the last attempt's.
   Refusal conclude(const LeaseContext& context, const AttemptReplies& replies, Refusal refusal,
                    TimePoint give_up_at) const;
 
@@ -45,8 +45,8 @@ class HolderEvidence {
   TimePoint first_held_at_ = TimePoint::never();
 };
 
-/// How old a quorum's report of the holder may be when the wait ends, for the result to be `held`.
-/// It is meant to be twice as long as an attempt, which needs up to two round trips.
+/// The maximum age of a quorum's report of the holder at the end of the wait; an older one cannot
+/// make the result `held`. It allows for two attempts, each of up to two round trips.
 Duration max_evidence_age(const LeaseContext& context);
 
 }  // namespace redlock::core

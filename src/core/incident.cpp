@@ -8,7 +8,8 @@ bool is_dropped(const Lease& lease, const Verdict& verdict) {
 
 std::optional<Start> unfinished_last_attempt(const Lease& lease, const Verdict& verdict) {
   if (verdict.ending != Ending::exhausted) return std::nullopt;
-  // Servers list the last updated start first. An earlier one was reported by its successor.
+  // Check only the last updated start, which is listed first; the earlier ones have been reported
+  // by their successors.
   const Starts starts = lease.other_starts();
   if (starts.empty() || starts.front().state != Start::State::running) return std::nullopt;
   return starts.front();

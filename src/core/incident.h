@@ -1,5 +1,5 @@
-// What a run that has given up must report although its own result is routine (is_routine()), and
-// which of the runs that have observed the same incident reports it.
+// Finds the incidents of a run that has given up, which must be reported although its own result is
+// routine (is_routine()). Also selects which of the runs that observe an incident reports it.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@
 
 namespace redlock::core {
 
-/// Whether the run has dropped its occurrence, because Lease::last_held() is not working on it.
+/// Whether the run has given up its occurrence because the lock's holder is doing other work.
 bool is_dropped(const Lease& lease, const Verdict& verdict);
 
 /// The last start of an occurrence that has used up --attempts, if that start has no result.

@@ -44,9 +44,8 @@ void KeyRelease::send_due(LeaseContext& context, const OccurrenceProgress& occur
   }
 }
 
-/// A new acquire does not make a failed release unnecessary: a restarted server may refuse it, and
-/// then gets no release. The earlier attempt would stay in its history, and be reported as a dead
-/// run.
+/// The releases are repeated although a new acquire follows. A restarted server may refuse that and
+/// then get no release, so its history would show the earlier attempt as a dead run.
 void KeyRelease::repeat_failed(LeaseContext& context, const OccurrenceProgress& occurrence) {
   for (ServerState& server : context.servers) server.retry_at = context.now;
   send_due(context, occurrence);
@@ -56,8 +55,8 @@ void KeyRelease::send(LeaseContext& context, const OccurrenceProgress& occurrenc
                       std::size_t server) const {
   const ServerState& state = context.servers[server];
   const bool follows_acquire = state.is_setting_key();
-  // If a slow server executes our acquire late, the release that follows it must notify the next
-  // waiter, because we may have exited by then.
+  // A release that follows a pending acquire must notify the next waiter, because a slow server may
+  // execute both only after we have exited.
   const bool may_have_waiters = state.in_queue || context.servers.size() == 1;
   Request request{.kind = RequestKind::release,
                   .attempt = follows_acquire ? state.pending->attempt : state.key_attempt,
@@ -80,9 +79,9 @@ bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgre
   ServerState& server = context.servers[reply.server];
   Errors& errors = errors_[reply.server];
   const ReplyCode code = reply.code();
-  // Leaving the queue is not retried: the server skips a waiter that is no longer subscribed.
+  // Count the queue as left even after an error: the server skips a waiter that is not subscribed.
   if (reply.request.hand_over) server.in_queue = false;
-  // After a late reply, the server may already have the key of a later attempt.
+  // A late reply may be for an earlier attempt, while the server has the key of a later one.
   const bool is_for_last_key = reply.request.attempt == server.key_attempt;
   if (!is_release_executed(code)) {
     context.record_reply(reply);
@@ -98,8 +97,8 @@ bool KeyRelease::on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgre
   if (is_for_last_key) server.may_have_key = server.in_history = false;
   occurrence.confirm_release(context, reply);
   if (code == ReplyCode::granted || !keys[reply.server].is_ours) return false;
-  // If the reply to an earlier release was lost, that release may have deleted the key, so nothing
-  // is proved. It cannot have done so if the lock is to be kept.
+  // Do not report the key as lost if an earlier release, whose reply was lost, may have deleted it.
+  // A release that keeps the lock taken deletes nothing.
   const bool was_kept = kept_for(context.now) > Duration() && code == ReplyCode::gone;
   const bool may_have_deleted_it = errors.retryable && !was_kept;
   if (may_have_deleted_it) return false;
@@ -125,7 +124,7 @@ bool KeyRelease::is_settled(const LeaseContext& context, const OwnKeys& keys,
   std::size_t released = 0;
   bool is_any_needed = false;
   for (std::size_t i = 0; i < context.servers.size(); ++i) {
-    // A lock that is to be kept counts only the servers that have the key.
+    // If the lock is to stay taken, a server counts as released only if it has our key to keep.
     if (!context.servers[i].may_have_key && (keys[i].is_ours || !is_kept)) ++released;
     if (!is_needed(context, occurrence, i)) continue;
     if (!is_lagging(context, i)) return false;

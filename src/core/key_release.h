@@ -19,23 +19,22 @@ class KeyRelease {
  public:
   explicit KeyRelease(std::size_t servers) : errors_(servers) {}
 
-  /// Makes the releases final: they record `end`, if COMMAND was run, and leave the lock taken
-  /// until `keep_until` (see Release).
+  /// Marks the next releases as the last of the run. They store `end`, if COMMAND was run, in the
+  /// history, and leave the lock taken until `keep_until` (see Release).
   void end_run(const std::optional<RunEnd>& end, TimePoint keep_until);
   void set_hand_over(bool hands_over) { hands_over_ = hands_over; }
   /// Sends the releases, which are awaited until `deadline`. Once the lock is free on a quorum,
   /// lagging servers are awaited only until `linger` has passed.
   void begin(LeaseContext& context, const OccurrenceProgress& occurrence, TimePoint deadline,
              Duration linger);
-  /// Sends, or repeats, the release on each server on which it is needed and due.
+  /// Sends a release to each server that still needs one and whose retry delay has passed.
   void send_due(LeaseContext& context, const OccurrenceProgress& occurrence);
   /// Repeats the releases that have failed during an outage. The next acquires wait for them.
   void repeat_failed(LeaseContext& context, const OccurrenceProgress& occurrence);
   /// Sends the release to `server`, which must not have one pending.
   void send(LeaseContext& context, const OccurrenceProgress& occurrence, std::size_t server) const;
-  /// Handles the reply to a release. After a retryable error it is repeated shortly or, if
-  /// `is_outage`, by repeat_failed(). Returns whether our key was missing, although the server
-  /// should have had it.
+  /// Handles the reply to a release. After a retryable error the release is repeated shortly or, if
+  /// `is_outage`, by repeat_failed(). Returns whether a server that had our key has lost it.
   bool on_reply(LeaseContext& context, OwnKeys& keys, OccurrenceProgress& occurrence,
                 const CompletedRequest& reply, bool is_outage);
 

@@ -79,8 +79,8 @@ void Lease::on_acquire_reply(const CompletedRequest& reply) {
   if (reply.outcome.starts && !is_granted_or_ending()) {
     occurrence_.read_record(context_, reply.server, *reply.outcome.starts);
     if (is_current) current_.replies.add_starts(reply.server, *reply.outcome.starts);
-    // Our queue entry, or a reservation for us, outlives a reconnect. If this record makes us give
-    // up, the rollback must remove them, so that the next waiter is not delayed.
+    // Assume that we are still queued: our entry, or a reservation for us, outlives a reconnect. If
+    // we now give up, the rollback must remove them, so that the next waiter is not delayed.
     if (ticket_ > 0) context_.servers[reply.server].in_queue = true;
   }
   if (!is_current) return;
@@ -112,12 +112,12 @@ void Lease::fail_attempt(const FailedAttempt& failure) {
   const Refusal why = failure.why;
   retry_.on_failure(context_, failure, current_.replies, current_.keys, evidence_);
   occurrence_.set_exhausted(why == Refusal::exhausted);
-  // Notify the next waiter if we had a quorum or stop waiting, but not after a mere minority. After
-  // a permanent error, give_up() does so only if we are in a queue.
+  // The releases notify the next waiter if we had a quorum of keys, or if we stop waiting. After a
+  // permanent error, give_up() sends such releases instead, but only if we are in a queue.
   const bool stops_waiting = retry_.give_up_at() <= now() || why == Refusal::already_done ||
                              why == Refusal::exhausted || why == Refusal::late;
   const bool hands_over = current_.keys.count() >= context_.quorum() || stops_waiting;
-  // The releases get the node timeout, but may exceed --wait only slightly.
+  // Wait for the releases for the node timeout, but only slightly beyond the end of --wait.
   const TimePoint last = std::max(retry_.give_up_at(), now()) + kFinalRollbackTimeout;
   begin_rollback(std::min(now() + config().timing.node_timeout, last), hands_over);
 }
@@ -131,7 +131,7 @@ void Lease::begin_rollback(TimePoint deadline, bool hands_over) {
 
 /// Continues with the next attempt, a backoff or a suspension, or gives up.
 void Lease::finish_rollback() {
-  // Replies may arrive after the attempt has failed, for example if this process was stopped.
+  // Check for a holder only now: replies may follow the failure, as when this process was stopped.
   evidence_.confirm(context_, current_.replies);
   if (std::exchange(is_suspending_, false)) {
     state_ = State::suspended;
@@ -148,7 +148,7 @@ void Lease::finish_rollback() {
   begin_attempt();
 }
 
-/// Emits GaveUp. A waiter first leaves the wait queues, with another rollback that ends here again.
+/// Emits GaveUp. A waiter first leaves the wait queues, with a rollback that calls this again.
 void Lease::give_up(Refusal why) {
   const bool in_queue = std::ranges::any_of(context_.servers, &ServerState::in_queue);
   if (in_queue && !current_.release.hands_over()) {
@@ -156,9 +156,9 @@ void Lease::give_up(Refusal why) {
     return begin_rollback(std::max(now(), deadline), /*hands_over=*/true);
   }
   state_ = State::ended;
-  // A server without the key of the outer run replies with ReplyCode::misconfigured.
+  // For a nested run, `misconfigured` means that the servers do not have the outer run's key.
   if (why == Refusal::misconfigured && config().joins_outer_lease) why = Refusal::not_joined;
-  // The report of a dropped occurrence names the holder.
+  // Make last_held() the confirmed holder, which the report of a dropped occurrence names.
   if (why == Refusal::held || why == Refusal::contended) evidence_.prefer_confirmed();
   const std::optional<ServerReport>& report = last_held();
   context_.effects.emplace_back(GaveUp{.why = why,
@@ -178,8 +178,7 @@ void Lease::on(const TryAgain&) {
     RR_ASSERT(state_ == State::holding || state_ == State::lost);
     return fail_attempt({Refusal::unavailable, Retry::until_timeout, /*was_granted=*/true});
   }
-  // The time for which this process was stopped counts towards --wait, but not towards the timeout
-  // of a run without it.
+  // Without --wait, restart the timeout after a suspension. With it, the suspended time counts.
   if (!retry_.waits()) {
     retry_.start(context_);
     evidence_.restart();
@@ -218,14 +217,15 @@ void Lease::on_queue_reply(const CompletedRequest& reply) {
     evidence_.observe(context_, current_.replies, report);
   if (state_ != State::backing_off) return;
   current_.backoff->set_entry(reply.server, reply.outcome.queue_entry);
-  // The previous holder may have completed the occurrence before we subscribed, so read it again.
+  // Retry now if the holder has changed: the previous one may have completed our occurrence before
+  // we subscribed, and only an attempt reads the record.
   if (config().once && has_new_holder && retry_.refusal() == Refusal::held)
     current_.backoff->expedite(now());
   current_.backoff->plan(context_, current_.replies, retry_);
 }
 
 void Lease::on(const Notified& notification) {
-  // A notification that arrives during an attempt is superseded by the attempt's replies.
+  // Ignore a notification outside a backoff: the replies to the current attempt supersede it.
   if (state_ != State::backing_off) return;
   current_.backoff->on_notified(context_, notification, retry_.vote_duration());
   current_.backoff->plan(context_, current_.replies, retry_);
@@ -253,8 +253,8 @@ void Lease::on(const RenewNow&) {
   current_.renewal.send_due(context_, current_.keys);
 }
 
-/// Backdates the pending requests. A held lease is not shortened, because the clock may only have
-/// been set; an immediate renewal checks it against the servers instead.
+/// Moves the send times of the pending requests back by the missed time. A held lease is not
+/// shortened, because the clock may only have been set; it is renewed at once instead.
 void Lease::on(const ClockJumped& jump) {
   context_.late_at = context_.late_at - jump.missed;
   for (ServerState& server : context_.servers) {
@@ -284,7 +284,7 @@ void Lease::on(const Release& release) {
   }
   state_ = State::releasing;
   current_.release.end_run(end, keep_until);
-  // After a long run, the release can afford to wait slightly longer for slow servers.
+  // Wait for slow servers for up to a tenth of the run time, so that short runs are not delayed.
   const Duration run_time = now() - current_.replies.began();
   current_.release.begin(context_, occurrence_, now() + release.limit,
                          std::min(run_time / 10, config().timing.max_linger()));
@@ -294,16 +294,17 @@ void Lease::on(const Release& release) {
 void Lease::on_release_reply(const CompletedRequest& reply) {
   if (current_.release.on_reply(context_, current_.keys, occurrence_, reply, waits_for_servers()))
     found_key_missing_ = true;
-  // A server that cannot release our other slot gets no acquire, so this error is its vote.
+  // Count a failed release of our previous slot as the server's vote, since it gets no acquire.
   if (state_ == State::acquiring && !is_release_executed(reply.code()) &&
       has_other_slot(reply.server))
     current_.replies.mark_replied(reply.server);
   if (state_ != State::rolling_back || reply.outcome.holder.token.empty()) return;
-  // The reply names the current holder, which is newer information than the last poll.
+  // Update the report from the reply, which names the holder and is newer than the last attempt.
   ServerReport& report = context_.servers[reply.server].report;
   report.received_at = now();
   report.holder.remaining = reply.outcome.holder.remaining;
-  // A release reply has no occurrence record, so a new holder would appear to be doing other work.
+  // Use the reply as evidence only without an occurrence: it has no record of the starts, so a new
+  // holder would appear to be doing other work.
   if (!config().once) evidence_.observe(context_, current_.replies, context_.report_of(reply));
 }
 
@@ -354,7 +355,7 @@ void Lease::on(const ServerReply& server_reply) {
     if (is_release_settled()) finish_rollback();
   } else if (state_ == State::backing_off) {
     if (result()) return fail_attempt({Refusal::already_done, Retry::never});
-    // This request may have been pending when the backoff began, so that we are not queued yet.
+    // Join the queue now if the server was skipped because this request was still pending.
     join_queue(reply.server);
   } else if (state_ == State::holding) {
     current_.renewal.send_due(context_, current_.keys);
@@ -369,7 +370,8 @@ void Lease::on(const Tick&) {
     Vote::mark_overdue(vote_inputs());
     if (now() < current_.vote.deadline(context_, current_.keys, retry_.give_up_at()))
       return evaluate_vote();
-    // An aborted attempt reuses the previous refusal; HolderEvidence checks its age.
+    // The time is up, so abort the attempt, and keep the refusal of the previous one.
+    // HolderEvidence checks whether that is recent enough to be reported.
     fail_attempt({retry_.refusal(), Retry::never});
   } else if (state_ == State::backing_off && current_.backoff->end() <= now()) {
     if (retry_.give_up_at() <= now()) return finish_rollback();

@@ -21,8 +21,9 @@
 // 3. Backing off. Backoff joins the wait queues, and decides when the next attempt begins.
 // 4. Holding. Renewal renews the keys, and restores missing ones. OwnKeys decides how long the
 //    lease is valid. If that time passes, or too many keys are gone, the lease emits Lost.
-// 5. Releasing. KeyRelease deletes the keys. To hand the lock over, each server then reserves its
-//    key for the first waiter in its queue and notifies that waiter, which ends its backoff.
+// 5. Releasing. KeyRelease deletes the keys. Each server then notifies the first waiter in its
+//    queue that is still subscribed, which ends that waiter's backoff. Only if the key was deleted,
+//    rather than kept or missing, does the server also reserve it for that waiter.
 // With an occurrence, OccurrenceProgress makes the same requests read and write its record.
 //
 // Each of these classes owns its state, and its header has its invariants. Lease passes each input
@@ -68,9 +69,9 @@ class Lease {
 
   State state() const { return state_; }
   const LeaseConfig& config() const { return context_.config; }
-  /// The current timeout for connecting or for one reply, after which the connection is replaced.
+  /// How long connecting, or one reply, may take now before the connection is replaced.
   Duration connect_limit() const;
-  /// past() unless a quorum has our key.
+  /// When the lease ends without a further renewal; past() unless a quorum has our key.
   TimePoint valid_until() const { return current_.keys.valid_until(); }
   /// LeaseConfig::late_at, corrected for forward jumps of the wall clock.
   TimePoint late_at() const { return context_.late_at; }
@@ -93,8 +94,8 @@ class Lease {
     return current_.replies.unfinished_run(context_);
   }
 
-  // The occurrence.
-  /// The success of another run, or the end of our own start; nullopt until there is either.
+  // The state of the run's occurrence (--once-for, --schedule).
+  /// The result of the occurrence: another run's success, or our own ended start; else nullopt.
   const std::optional<Start>& result() const { return occurrence_.result(); }
   /// The starts by other runs that count towards --attempts, from the replies to the last attempt.
   Starts other_starts() const { return occurrence_.other_starts(context_, current_.replies); }
@@ -104,7 +105,7 @@ class Lease {
   bool needs_record(ServerIndex server) const;
 
  private:
-  /// Everything that ends with an attempt. begin_attempt() replaces it as a whole.
+  /// The state that belongs to one attempt. begin_attempt() replaces it as a whole.
   struct CurrentAttempt {
     CurrentAttempt(TimePoint began, std::size_t servers)
         : replies(began, servers),

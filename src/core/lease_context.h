@@ -1,5 +1,5 @@
-// What all parts of a lease (core/lease.h) work with: the settings, the time, and the requests to
-// each server. It keeps track of what those requests may have left on the servers.
+// The state that all parts of a lease (core/lease.h) share: the settings, the time, the pending
+// requests to each server, and what the requests may have stored there.
 //
 // Invariant: each server has at most one pending request other than a release, followed by at most
 // one release. An overdue request is not sent again, because its late reply still counts.
@@ -63,8 +63,7 @@ struct ServerState {
 struct LeaseContext {
   /// Gives `request` an ID, records it as pending, and emits Send.
   void send(std::size_t server, Request request);
-  /// Records that a connection was lost, or established; the buffered requests then count as
-  /// written.
+  /// Records a lost or established connection. The latter marks the buffered requests as written.
   void set_link(const ServerLink& link);
   /// Removes the pending request to which `reply` belongs, and returns both.
   CompletedRequest complete(const ServerReply& reply);
@@ -72,14 +71,13 @@ struct LeaseContext {
   ServerReport report_of(const CompletedRequest& reply, ServerReport previous = {}) const;
   /// Makes `reply` the latest report of its server.
   void record_reply(const CompletedRequest& reply);
-  /// Whether another entry of the list is the same server. If so, the report names that entry.
+  /// Whether the server list has `server` twice. If so, sets `duplicate_of` in its report.
   bool detect_duplicate(std::size_t server);
 
   /// The delay after an error or a timeout. It is random, so that contenders do not retry together,
   /// and just long enough to avoid a busy loop during a short outage.
   Duration error_backoff() const;
   bool is_late() const { return now >= late_at; }
-  /// The number of servers that form a majority.
   std::size_t quorum() const { return quorum_of(servers.size()); }
   /// How many servers satisfy `predicate`, which gets the index of each.
   template <class Predicate>

@@ -25,16 +25,15 @@ struct LeaseConfig {
   /// For this long after Begin, an attempt that fails for lack of servers is repeated, even after
   /// `wait` and timing.connect_timeout. Permanent errors are not retried. May be zero or infinite.
   Duration outage_limit = {};
-  /// Whether to use the servers' wait queues. Without them a waiter only polls, which some tests
-  /// use.
+  /// Whether a waiter joins the wait queues. Otherwise it only polls, as in some tests.
   bool use_queue = true;
   /// Whether to reacquire the key if too many servers lose it during a lease.
   bool retakes = false;
   /// The key stays set for at least this long after the grant, even if the holder exits. The
   /// validity of the lease is not affected.
   Duration min_hold = {};
-  /// This run's KeyHolder::id, which breaks the tie after a split vote. If empty, random
-  /// backoff does.
+  /// This run's KeyHolder::id. After a split vote the smallest ID retries first; if this is empty,
+  /// a random backoff decides instead.
   std::string id = {};
   /// The run is for an occurrence (core/occurrence.h). Requires `id` and a single slot.
   bool once = false;
@@ -74,8 +73,8 @@ struct Begin {};
 struct ServerLink {
   ServerIndex server;
   bool up = false;
-  /// This list entry may be a duplicate or otherwise invalid, so the attempt waits for its reply
-  /// even after a quorum has granted.
+  /// The server may be listed twice or be otherwise invalid, so the attempt waits for its reply
+  /// even after a quorum has granted the key.
   bool suspect = false;
 };
 struct ServerReply {
@@ -95,7 +94,7 @@ struct Notified {
 struct Release {
   Duration limit;
   TimePoint keep_until = TimePoint::past();
-  /// Sent to all servers that granted the lock, including those that have since lost the key.
+  /// How the run has ended; sent to each server that granted the key, even one that has lost it.
   std::optional<RunEnd> end = {};
 };
 /// COMMAND could not be started in time: release the lock and begin a new attempt. Also resumes
@@ -131,7 +130,7 @@ struct Granted {
   TimePoint valid_until;
   FencingToken fence;
 };
-/// valid_until has changed. It moves backwards only when servers have lost the key.
+/// The end of the lease has changed. It moves backwards only when servers have lost the key.
 struct Extended {
   TimePoint valid_until;
 };
@@ -146,12 +145,12 @@ struct GaveUp {
   Refusal why;
   /// A server reported a holder whose lease may still be valid.
   bool seen_held = false;
-  /// That holder is a pause.
+  /// The last reported holder is a pause (--pause).
   bool paused = false;
-  /// COMMAND must not start any more, even without the lock.
+  /// --max-delay has passed, so COMMAND must not start any more, even without the lock.
   bool late = false;
 };
-/// Completes a Release.
+/// The lease has finished handling a Release, and has ended.
 struct Released {
   bool everywhere = true;          ///< no server can still have our key
   bool free = true;                ///< a quorum is available to the next run (after `keep_until`)
@@ -160,7 +159,7 @@ struct Released {
   bool recorded = true;  ///< a quorum has stored the result of the occurrence, if there is one
 };
 
-/// Completes a Suspend.
+/// The rollback after a Suspend has finished, so this process may be stopped.
 struct Suspended {};
 
 using LeaseEffect =
@@ -187,7 +186,7 @@ struct ServerReport {
   /// Send time of the first of the consecutive requests that failed or have no reply yet; never()
   /// if there is no such request.
   TimePoint awaiting_since = TimePoint::never();
-  /// Another entry of the list that is the same server.
+  /// Set if the server list names this server twice: the index of the other entry.
   std::optional<ServerIndex> duplicate_of;
 
   /// Whether the holder's lease may still be valid, according to the reported TTL.

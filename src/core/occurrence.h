@@ -31,7 +31,7 @@ struct Start {
   std::string run = {};  ///< as KeyHolder::id
   Attempt attempt = {};
   State state = State::running;
-  /// failed: the result_name() of the verdict, and its value.
+  /// For a failed start: the result_name() of its verdict, and Verdict::value.
   std::string result = {};
   int value = 0;
   /// The run's token, not sanitized. Empty in a request for this run's own start.
@@ -47,7 +47,7 @@ using Starts = std::vector<Start>;
 /// within an attempt the one that has ended.
 void merge(Starts& starts, const Starts& others);
 
-/// Points into `starts`; nullptr if none has succeeded.
+/// Returns a pointer to the start in `starts` that has succeeded, or nullptr.
 const Start* find_success(const Starts& starts);
 
 /// Whether an occurrence has used up --attempts; a `max_starts` of 0 means no limit. `starts` are

@@ -7,7 +7,7 @@ void OccurrenceProgress::add_to_vote(const LeaseContext& context, Request& reque
   const bool is_acquire = request.kind == RequestKind::acquire;
   request.reads_starts = is_acquire;
   request.reads_only = is_acquire && context.is_late();
-  // The server refuses the lock if no start is left. Taking it even briefly would block other runs.
+  // Have the server refuse the lock if --attempts is used up: even a brief hold blocks other runs.
   if (!ignores_server_counts_) request.max_starts = context.config.max_starts;
   const bool records_start = !is_acquire || (context.servers.size() == 1 && !request.reads_only);
   if (records_start) request.start = {.run = context.config.id, .attempt = request.attempt};
@@ -32,7 +32,7 @@ void OccurrenceProgress::read_record(LeaseContext& context, std::size_t server,
   context.servers[server].may_have_start = std::ranges::any_of(starts, [&](const Start& start) {
     return start.run == context.config.id && start.state == Start::State::running;
   });
-  // A success stays true, so one copy is enough, even in the reply to an earlier attempt.
+  // Accept a success from a single server, even in a reply to an earlier attempt: it is final.
   if (const Start* const success = find_success(starts)) {
     has_result_[server] = true;
     if (!result_) result_ = *success;
@@ -50,7 +50,7 @@ void OccurrenceProgress::confirm_release(LeaseContext& context, const CompletedR
 void OccurrenceProgress::finish_start(const LeaseContext& context, const AttemptReplies& replies,
                                       const Verdict& verdict) {
   if (!context.config.once) return;
-  // Another host may be able to execute COMMAND, so the release cancels this start instead.
+  // Set no result if COMMAND was not executed: the start is cancelled, and another host may try.
   if (verdict.ending == Ending::not_executable || verdict.ending == Ending::not_started) return;
   result_ = {.run = context.config.id,
              .attempt = context.attempt,
@@ -68,7 +68,7 @@ Starts OccurrenceProgress::other_starts(const LeaseContext& context,
   return all;
 }
 
-/// A result goes to all servers, which also repairs those that have lost or missed a success.
+/// A result goes to every server that lacks it, which also restores a lost or missed success.
 bool OccurrenceProgress::needs_record(const LeaseContext& context, std::size_t server) const {
   return result_ ? !has_result_[server] : context.servers[server].may_have_start;
 }

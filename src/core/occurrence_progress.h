@@ -24,19 +24,19 @@ class OccurrenceProgress {
   void add_to_vote(const LeaseContext& context, Request& request) const;
   /// Makes a release write the result, or cancel our start.
   void add_to_release(const LeaseContext& context, std::size_t server, Request& request) const;
-  /// Takes the starts that `server` has reported. A success among them becomes result().
+  /// Handles the starts that `server` has reported. A success among them becomes result().
   void read_record(LeaseContext& context, std::size_t server, const Starts& starts);
-  /// Notes that the server has executed a release, and so has stored what that carried.
+  /// Records that a server has executed a release, and so has stored its result or cancellation.
   void confirm_release(LeaseContext& context, const CompletedRequest& reply);
-  /// Stops the servers from refusing the lock because of their own counts of the starts.
+  /// Makes later acquires omit `max_starts`, so that no server refuses the lock by its own count.
   void ignore_server_counts() { ignores_server_counts_ = true; }
   /// Records whether the last attempt has failed because --attempts is used up.
   void set_exhausted(bool exhausted) { is_exhausted_ = exhausted; }
-  /// Makes the end of our start the result, unless COMMAND was not executed.
+  /// Sets result() to our own start, ended with `verdict`, unless COMMAND was not executed.
   void finish_start(const LeaseContext& context, const AttemptReplies& replies,
                     const Verdict& verdict);
 
-  /// The success of another run, or the end of our own start; nullopt until there is either.
+  /// The result of the occurrence: another run's success, or our own ended start; else nullopt.
   const std::optional<Start>& result() const { return result_; }
   /// The starts of other runs that count towards --attempts.
   Starts other_starts(const LeaseContext& context, const AttemptReplies& replies) const;

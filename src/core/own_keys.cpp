@@ -4,11 +4,12 @@ namespace redlock::core {
 
 void OwnKeys::on_acquire_reply(LeaseContext& context, const CompletedRequest& reply) {
   Key& key = keys_[reply.server];
-  // The server does not have our key, and its restart may have erased that of a contender.
+  // Mark the key as missing on a server below minimum uptime, so that Renewal heals it once the
+  // lease is confirmed. An acquire is refused, as the restart may have erased a contender's key.
   if (reply.code() == ReplyCode::below_min_uptime) key.missing_at = reply.request.sent;
   if (reply.code() != ReplyCode::granted) return;
   ServerState& server = context.servers[reply.server];
-  // A pending release would delete the key that was just granted.
+  // No release may be pending, because it would delete the key that was just granted.
   RR_ASSERT(!server.pending_release);
   server.in_history = true;
   key.counter = reply.outcome.fence;
@@ -20,7 +21,7 @@ void OwnKeys::on_renew_reply(LeaseContext& context, const CompletedRequest& repl
   if (reply.code() == ReplyCode::granted) {
     extend(context, reply);
     key.confirmed_at = reply.request.sent;
-    // The counter has reached the number in the request, which may be less than `fence_` by now.
+    // Record the fencing token that was sent, not `fence_`, which may have increased since.
     if (reply.outcome.raised) key.counter = std::max(key.counter, reply.request.fence);
   } else if (lacks_our_key(reply.code())) {
     mark_lost(reply);

@@ -13,7 +13,6 @@ class OwnKeys {
   friend class model::LeaseText;
 
  public:
-  /// Our key on one server.
   struct Key {
     bool is_ours = false;                     ///< the server has the token of this attempt
     bool is_lost = false;                     ///< a renewal or release did not find that token
@@ -49,7 +48,7 @@ class OwnKeys {
   FencingToken fence() const { return fence_; }
   /// How many servers have our key.
   std::size_t count() const;
-  /// past() unless a quorum has our key.
+  /// When the lease ends without a further renewal; past() unless a quorum has our key.
   TimePoint valid_until() const;
   bool is_any_lost() const { return std::ranges::any_of(keys_, &Key::is_lost); }
   /// `foreign` if a server that has lost our key has another holder's key, otherwise `gone`.

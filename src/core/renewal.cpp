@@ -3,8 +3,8 @@
 namespace redlock::core {
 namespace {
 
-/// A contender that has lost the vote releases its keys almost immediately. Those servers get
-/// another acquire after this delay.
+/// After a won vote, a server that had a contender's key gets another acquire after a delay within
+/// these bounds. It is short, because the loser releases its keys almost immediately.
 constexpr Duration kMinContendedRetry = Duration::milliseconds(5);
 constexpr Duration kMaxContendedRetry = Duration::milliseconds(25);
 
@@ -104,8 +104,7 @@ void Renewal::renew_soon(const LeaseContext& context) {
   next_round_at_ = std::min(next_round_at_, earliest);
 }
 
-/// Begins the next round early, unless the renewals of this one are recent enough to confirm a
-/// heal.
+/// Begins the next round early, unless this round's renewals are recent enough to confirm a heal.
 void Renewal::request_confirmations(const LeaseContext& context,
                                     const PendingRequest& found_missing) {
   if (round_ == 0 || round_began_ < found_missing.sent) renew_soon(context);
@@ -117,7 +116,7 @@ void Renewal::on_renew_reply(LeaseContext& context, OwnKeys& keys, const Complet
     progress_[reply.server].errors = 0;
   } else if (lacks_our_key(reply.code())) {
     context.servers[reply.server].retry_at = TimePoint::never();
-    // A retake cannot wait for the next round.
+    // During a retake, make the restore due at once instead of in the next round.
     if (is_retaking()) progress_[reply.server].restored_in = 0;
     request_confirmations(context, reply.request);
   } else {
@@ -131,15 +130,15 @@ void Renewal::on_restore_reply(LeaseContext& context, OwnKeys& keys,
   ServerState& server = context.servers[index];
   if (reply.code() != ReplyCode::granted) {
     keys.on_acquire_reply(context, reply);
-    // Another key is not final, because it may belong to a contender that is about to release it.
+    // Note the other run's key but retry, because it may be a contender's that is released soon.
     if (lacks_our_key(reply.code())) keys.mark_foreign(index);
     if (reply.code() == ReplyCode::below_min_uptime) request_confirmations(context, reply.request);
     schedule_retry(context, keys, index);
   } else if (context.detect_duplicate(index)) {
-    // Both entries are the same server, with one vote and one key; the other entry releases it.
+    // Do not count the key: this server is listed twice, and its other entry votes and releases.
     server.may_have_key = false;
   } else if (is_retaking() && reply.outcome.fence > keys.fence()) {
-    // The counter proves that another run has held the lock since our key was lost.
+    // Give up the retake: the fencing counter shows that another run has held the lock meanwhile.
     keys.mark_foreign(index);
   } else {
     keys.on_acquire_reply(context, reply);
@@ -179,13 +178,13 @@ std::optional<Loss> Renewal::check_validity(LeaseContext& context, OwnKeys& keys
     if (until != before) context.effects.emplace_back(Extended{until});
     return std::nullopt;
   }
-  // If the lease was still valid before this input, it has ended through a lost key instead.
+  // Report an expiry if the lease had ended before this input. Otherwise a lost key has ended it.
   if (before <= context.now && !is_retaking()) return Loss::expired;
   const Loss loss = keys.cause_of_loss();
   if (loss == Loss::foreign || !context.config.retakes) return loss;
   if (!is_retaking()) {
-    // COMMAND keeps running within the previous validity. Setting the key again increments the
-    // fencing counter by one, so a larger increase means that another run held the lock in between.
+    // Begin a retake, which must succeed within the previous validity. It increments the fencing
+    // counter by one, so a larger increase means that another run has held the lock in between.
     retake_until_ = before;
     keys.increment_fence();
     renew_now(context.now);

@@ -29,9 +29,8 @@ class Renewal {
   void start(LeaseContext& context, const OwnKeys& keys, const AttemptReplies& replies);
   /// Sends each idle server the request that is due, if any.
   void send_due(LeaseContext& context, const OwnKeys& keys);
-  /// Makes the next round due immediately.
   void renew_now(TimePoint now) { next_round_at_ = now; }
-  /// Makes the next round due as soon as the rate limit allows.
+  /// Makes the next renewal round due as soon as the minimum interval between rounds allows.
   void renew_soon(const LeaseContext& context);
 
   /// Handles the reply to a renewal of this attempt. The vote also sends renewals, before start().
@@ -46,11 +45,11 @@ class Renewal {
   std::optional<Loss> check_validity(LeaseContext& context, OwnKeys& keys, TimePoint before);
   /// When send_due() or check_validity() has something to do.
   TimePoint wakeup(const LeaseContext& context, const OwnKeys& keys) const;
-  /// The end of --min-hold; past() unless that exceeds the TTL.
+  /// The end of --min-hold, or past() if --min-hold does not exceed the TTL.
   TimePoint hold_until() const { return hold_until_; }
 
  private:
-  /// The requests to one server.
+  /// Which requests one server has been sent, and how many have failed.
   struct Progress {
     std::uint64_t renewed_in = 0;   ///< the last round with a renewal
     std::uint64_t restored_in = 0;  ///< the last round with a request to restore the key

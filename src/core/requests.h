@@ -54,14 +54,13 @@ struct Request {
   std::optional<RunEnd> end = {};
   /// acquire: report the starts of the occurrence, and do not set the key if one has succeeded.
   bool reads_starts = false;
-  /// acquire with `reads_starts`: do not set the key if other runs have this many starts. 0: no
-  /// limit.
+  /// acquire with `reads_starts`: set no key if other runs have this many starts; 0 is no limit.
   std::uint32_t max_starts = 0;
   /// acquire with `reads_starts`: never set the key. A free lock is reported as `finished`.
   bool reads_only = false;
-  /// Merged into the occurrence's record: by acquire and renew if granted, by release always.
+  /// A start to store in the record: by an acquire or renewal if granted, by a release always.
   std::optional<Start> start = {};
-  /// release with `hand_over`: also notify all that wait for this occurrence.
+  /// release with `hand_over`: also notify all runs that wait for this occurrence.
   bool notifies_all = false;
   /// acquire: report a pause (--pause) as the holder. Not set once the lease has been granted.
   /// queue: report the pause instead of the lock.
@@ -89,21 +88,17 @@ enum class ReplyCode {
 constexpr bool lacks_our_key(ReplyCode code) {
   return code == ReplyCode::held || code == ReplyCode::foreign || code == ReplyCode::gone;
 }
-/// Whether the reply to a release shows that it was executed.
 constexpr bool is_release_executed(ReplyCode code) {
   return code == ReplyCode::granted || lacks_our_key(code);
 }
-/// Whether the reply is an error that no retry can change.
 constexpr bool is_permanent_error(ReplyCode code) {
   return code == ReplyCode::refused || code == ReplyCode::misconfigured ||
          code == ReplyCode::invalid_record;
 }
 
-/// Our entry in a server's wait queue.
 struct QueueEntry {
   /// Sort key of the queue; the smallest is served first.
   std::uint64_t ticket = 0;
-  /// Number of waiters ahead of us.
   std::uint64_t ahead = 0;
   /// Whether we can be notified. A server may allow queueing but deny Pub/Sub.
   bool subscribed = false;
@@ -112,11 +107,11 @@ struct QueueEntry {
 /// The latest entry of another run in a server's history.
 struct PastRun {
   std::string id;  ///< a prefix of its KeyHolder::id
-  /// Time since it acquired the lock, by the server's clock.
+  /// The time since the run acquired the lock, by the server's clock.
   Duration age;
-  /// It has recorded no result, and no later run has reported it as dead.
+  /// The run has recorded no result, and no later run has reported it as dead.
   bool unfinished = false;
-  /// Where and when it started, as in its token; empty if that is unknown.
+  /// The host, process ID and time from the run's token; empty if they are unknown.
   std::string origin = {};
 };
 
@@ -132,8 +127,8 @@ struct KeyHolder {
   /// acquire, heal: for a lock with several slots, the `id` of each slot's holder, empty for a free
   /// one. `token` and `remaining` are then those of the slot that expires first.
   std::vector<std::string> slots;
-  /// With `slots`: the `remaining` of the requested slot, to which `is_running` and `is_retained`
-  /// refer.
+  /// For a lock with several slots: the time until the key of the requested slot expires.
+  /// `is_running` and `is_retained` refer to that slot too.
   std::optional<Duration> slot_remaining;
   /// The holder notifies the next waiter when it releases.
   bool notifies_next = false;
@@ -150,19 +145,19 @@ struct Outcome {
   ReplyCode reply_code = ReplyCode::unknown;
   /// acquire or heal, if granted: the resulting fencing counter.
   FencingToken fence;
-  /// renew, if granted: the counter has reached the requested value.
+  /// renew, if granted: the server's fencing counter has reached Request::fence.
   bool raised = false;
   /// held, foreign: what occupies the key.
   KeyHolder holder;
   /// failed, unknown: the cause is usually temporary (a timeout, LOADING, a failover).
   bool transient = false;
-  /// queue: set if the reply is held or gone.
+  /// queue, if the reply is `held` or `gone`: our place in the wait queue.
   QueueEntry queue_entry;
   /// acquire, granted or held: identifies the server; empty if not reported.
   std::string server_id;
   /// acquire with `reads_starts`: the record after the request. Not set if it was not read.
   std::optional<Starts> starts;
-  /// acquire, if granted or with `reads_starts`: not set if the history has no other run.
+  /// acquire, if granted or with `reads_starts`: the latest other run in the history, if any.
   std::optional<PastRun> previous_run;
   /// acquire: the server's clock in seconds since the epoch, if requested and permitted.
   std::optional<std::int64_t> server_time;

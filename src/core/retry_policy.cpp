@@ -98,11 +98,11 @@ void RetryPolicy::on_failure(const LeaseContext& context, const FailedAttempt& f
 NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& replies,
                              const HolderEvidence& evidence, const OccurrenceProgress& occurrence,
                              bool sees_free_slot) {
-  // A reply that arrived during the rollback may have shown a success.
+  // Check for a success of the occurrence again, because a reply may have arrived in the rollback.
   if (occurrence.result() && refusal_ != Refusal::misconfigured) refusal_ = Refusal::already_done;
   if (is_definite(refusal_)) return refusal_;
 
-  // Another holder ends a run without --wait, unless it may be about to start our occurrence.
+  // Without --wait, give up if the lock is held, unless its holder may yet start our occurrence.
   const Starts starts = occurrence.other_starts(context, replies);
   const bool awaits_start =
       evidence.awaits_start(context, replies, starts, had_recent_outage(context.now));
@@ -122,8 +122,7 @@ NextStep RetryPolicy::decide(const LeaseContext& context, const AttemptReplies& 
   const bool is_conclusive = (why == Refusal::held || why == Refusal::contended) && !awaits_start;
   const bool may_continue = (waits_ || may_retry()) && context.now < outage_deadline_;
   if (is_conclusive || !may_continue) return why;
-  // It is still unknown whether the job runs, so continue until the outage limit, as without
-  // --wait.
+  // It is unknown whether the job runs, so retry until the outage limit, as if without --wait.
   waits_ = false;
   give_up_at_ = std::max(give_up_at_, outage_deadline_ + kLastAttemptGrace);
   return RetryNow{};
@@ -151,14 +150,14 @@ Duration RetryPolicy::next_poll_interval(const LeaseContext& context, const Atte
   Duration round_trip = kMinTieRoundTrip;
   for (const ServerState& server : context.servers)
     round_trip = std::clamp(server.report.round_trip, round_trip, kMaxTieRoundTrip);
-  // The loser of a first tie retries while the winner holds the lock, so that it skips the job.
-  // That is from half a round trip, when the winner's acquires arrive, until at least a whole one.
+  // After losing a first tie, retry while the winner holds the lock, and so skip the job. It is
+  // held from half a round trip on, when the winner's acquires arrive, until at least a whole one.
   if (ties_ == 1 && !waits_) return round_trip * 3 / 4;
   return backoff + round_trip * std::min(ties_, kMaxQuickTies);
 }
 
-/// The delay grows with the length of the outage, so a short one delays the job only slightly. It
-/// shrinks again before the limit, so that a server which returns just in time is still tried.
+/// The backoff during an outage. It grows with time, so a short outage delays the job only
+/// slightly, and shrinks before the outage limit, so as to find a server that returns just in time.
 Duration RetryPolicy::outage_backoff(const LeaseContext& context) const {
   const Duration distance = std::min(context.now - began_at_, outage_deadline_ - context.now);
   const Duration longest = std::min(distance / 4, kMaxOutageBackoff);

@@ -1,5 +1,6 @@
-// Decides whether a failed attempt is repeated, after which delay, and when the run gives up. It
-// affects only whether the job runs, never mutual exclusion.
+// Decides whether a failed attempt is repeated, at once or after a backoff, and when the run gives
+// up. Backoff (core/backoff.h) decides how long the wait is; this class only supplies its poll
+// interval and limits. It affects only whether the job runs, never mutual exclusion.
 #pragma once
 
 #include "core/holder_evidence.h"
@@ -25,7 +26,7 @@ struct FailedAttempt {
 
 struct RetryNow {};
 struct BackOff {};
-/// A Refusal means that the run gives up for that reason.
+/// What follows a rollback: another attempt, a backoff, or giving up for the given Refusal.
 using NextStep = std::variant<RetryNow, BackOff, Refusal>;
 
 class RetryPolicy {
@@ -48,8 +49,7 @@ class RetryPolicy {
   NextStep decide(const LeaseContext& context, const AttemptReplies& replies,
                   const HolderEvidence& evidence, const OccurrenceProgress& occurrence,
                   bool sees_free_slot);
-  /// The poll interval of the next Backoff, if that expects no notification. It grows with each
-  /// call.
+  /// How often the next Backoff polls if it expects no notification. Grows with each call.
   Duration next_poll_interval(const LeaseContext& context, const AttemptReplies& replies,
                               const OwnKeys& keys, const HolderEvidence& evidence);
 
@@ -83,7 +83,7 @@ class RetryPolicy {
   TimePoint give_up_at_ = TimePoint::never();
   /// Without --wait: the latest start of the next attempt; never() if there is none.
   TimePoint retry_by_ = TimePoint::never();
-  /// The first of the consecutive Retry::briefly failures; never() after any other failure.
+  /// When the current series of Retry::briefly failures began; never() after any other failure.
   TimePoint failing_since_ = TimePoint::never();
   Refusal refusal_ = Refusal::unavailable;
   Duration vote_duration_;

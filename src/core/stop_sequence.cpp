@@ -8,8 +8,8 @@
 namespace redlock::core {
 namespace {
 
-// A child forked concurrently with SIGKILL appears within microseconds. Processes that remain after
-// many rounds are being torn down by the kernel, which more signals do not speed up.
+// SIGKILL is repeated quickly at first, since a concurrently forked child appears within
+// microseconds, and then slowly, since more signals do not speed up the kernel's teardown.
 constexpr int kQuickRounds = 50;
 constexpr Duration kQuickRound = Duration::microseconds(200);
 constexpr Duration kSlowRound = Duration::milliseconds(5);
@@ -97,7 +97,8 @@ void StopSequence::on(const TreeStatus& status) {
   if (const TimePoint began = std::exchange(round_began_, TimePoint::never()); began <= now_) {
     next_round_ = std::max(next_round_, now_ + (now_ - began));
   }
-  // Once a stop has begun the whole tree must exit; any remaining process could outlive the lease.
+  // Finish once the session is empty. After a stop the whole tree must be empty, because any
+  // remaining process could outlive the lease.
   const bool normal_exit = state_ == State::guarding || state_ == State::ending_leftovers;
   if (normal_exit ? status.main_ended && status.session_empty : status.tree_empty) {
     end_with(StopEffect::finish);

@@ -34,7 +34,7 @@ struct StopTree {
   TimePoint kill;
   bool signal = true;
 };
-/// The process that publishes the deadlines is gone.
+/// The runner has died, so no further deadlines will be published.
 struct RunnerGone {};
 /// Which processes remain. `main_ended`: COMMAND itself has exited.
 struct TreeStatus {
@@ -79,7 +79,7 @@ class StopEffects {
   bool operator==(const StopEffects&) const = default;
 
  private:
-  /// A step has each effect at most once.
+  /// One entry per kind of effect suffices, because a step has each at most once.
   std::array<StopEffect, static_cast<std::size_t>(StopEffect::finish) + 1> effects_{};
   std::size_t size_ = 0;
 };
@@ -104,8 +104,7 @@ class StopSequence {
   TimePoint wakeup(const Deadlines& deadlines) const;
 
   State state() const { return state_; }
-  /// Whether processes that have left the session may keep running, which is so until the whole
-  /// tree has to be stopped.
+  /// Whether only COMMAND's session has to end; false once the whole tree has to be stopped.
   bool ends_session_only() const { return kill_at_.is_never(); }
 
  private:
@@ -135,7 +134,7 @@ class StopSequence {
   /// When leftover processes were first seen after COMMAND exited.
   TimePoint leftovers_since_ = TimePoint::never();
   bool leftovers_reported_ = false;  ///< report_leftovers was emitted, and `leftover_` applied
-  /// ending_leftovers: SIGKILL to the session begins here.
+  /// In state `ending_leftovers`: when the session gets SIGKILL.
   TimePoint leftovers_kill_at_ = TimePoint::never();
   /// Killing begins by this time, regardless of deadlines published later.
   TimePoint kill_at_ = TimePoint::never();

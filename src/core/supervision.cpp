@@ -81,7 +81,7 @@ void Supervision::on(const Granted& granted) {
 }
 
 void Supervision::on(const Extended& extended) {
-  // After a loss the deadlines are frozen; the guard would ignore later ones anyway.
+  // Publish no new deadlines after a loss; the guard would ignore later ones anyway.
   if (!has_command() || lost_) return;
   valid_until_ = extended.valid_until;
   if (!config_.outlives_lease) {
@@ -124,7 +124,7 @@ void Supervision::on(const Released&) {
 void Supervision::on(const Started&) {
   if (!has_command()) return;
   started_ = true;
-  // A stop requested before COMMAND started takes effect in the guard only now.
+  // Move an overdue kill time to now: the guard acts on a stop request only once COMMAND runs.
   if (!requested_kill_at_.is_never()) requested_kill_at_ = std::max(requested_kill_at_, now_);
   max_run_at_ = now_ + config_.max_run;
 }
@@ -140,10 +140,9 @@ void Supervision::on(const StartDeclined&) {
     release({.ending = Ending::interrupted, .value = early_signal_}, kShortReleaseTimeout);
     return;
   }
-  // A start without the lock is declined only if the run has become late. Report why it had no
-  // lock.
+  // A start without the lock is declined only if the run is late. Report why it had no lock.
   if (unlocked_) return finish(verdict_);
-  // Nothing ran, so nothing was lost.
+  // Wait for the lock again. COMMAND has not run, so a lost lease does not count as a loss.
   state_ = State::waiting;
   lost_ = false;
   guard_killed_ = false;
@@ -162,7 +161,7 @@ void Supervision::on(const CommandEnded& ended) {
   // After a hangup of the terminal, send HUP to the processes that COMMAND leaves behind. The
   // kernel would do so when the session leader exits, but if that is the runner, it waits for them.
   if (hung_up_) effects_.emplace_back(Forward{SIGHUP, Recipient::session});
-  // The guard does not apply --leftover during a grace period.
+  // Apply --leftover kill here, because the guard does not do so during a grace period.
   if (config_.leftover_signal != 0 && in_main_grace_period()) {
     effects_.emplace_back(Forward{config_.leftover_signal, Recipient::all});
   }
@@ -215,9 +214,8 @@ void Supervision::on(const Tick&) {
   stop_tree(/*signal=*/true);
 }
 
-/// After the lease's kill deadline the guard has half of the margin to kill the tree; the other
-/// half is for the runner. After a stop for any other reason it has until survivors must be
-/// reported.
+/// The guard gets half of the kill margin after the lease's kill deadline, and the runner the other
+/// half. After any other stop, it gets the time until it would have to report survivors.
 TimePoint Supervision::guard_overdue_at() const {
   if (!has_command() || guard_killed_ || state_ == State::killing) return TimePoint::never();
   if (!started_) return std::min(start_by_, deadlines_.stop);
@@ -274,7 +272,8 @@ TimePoint Supervision::wakeup() const {
 
 void Supervision::on(const CommandStopped& stopped) {
   command_stopped_ = true;
-  // If COMMAND has its own process group, the terminal did not stop it and no shell is waiting.
+  // Stop the runner too if they share the terminal. Otherwise the terminal has not stopped COMMAND,
+  // and no shell is waiting.
   if (config_.shares_terminal) after_renewal(Pending::Action::suspend, stopped.signal);
 }
 
@@ -294,7 +293,7 @@ void Supervision::on(const Resumed&) {
 void Supervision::on(const Suspended&) {
   if (state_ != State::waiting) return;
   const int signal = std::exchange(pending_, {}).signal;
-  // 0: SIGCONT has cancelled the suspension.
+  // Stop the runner, unless a SIGCONT has cancelled the suspension by resetting the signal to 0.
   if (signal != 0) {
     effects_.emplace_back(SuspendSelf{signal});
   } else {
@@ -302,7 +301,8 @@ void Supervision::on(const Suspended&) {
   }
 }
 
-/// Renews first, because the lease must cover the suspension or the resumed COMMAND.
+/// Requests a renewal, and defers `action` until that has succeeded or kMaxRenewalWait has passed,
+/// because the lease must cover the suspension or the resumed COMMAND.
 void Supervision::after_renewal(Pending::Action action, int signal) {
   if (state_ != State::running || lost_) return;
   pending_ = {.action = action, .signal = signal, .until = now_ + kMaxRenewalWait};
@@ -351,7 +351,7 @@ void Supervision::on(const SignalArrived& signal) {
 
 void Supervision::on_signal_while_waiting(int signal) {
   if (signal == SIGTSTP) {
-    // A stopped process must not keep others waiting.
+    // Release our keys and leave the queues before stopping, so that other runs are not blocked.
     pending_ = {.action = Pending::Action::suspend, .signal = signal};
     effects_.emplace_back(Suspend{kShortReleaseTimeout});
   } else if (signal == SIGCONT) {
@@ -361,7 +361,7 @@ void Supervision::on_signal_while_waiting(int signal) {
   }
 }
 
-/// We may have been stopped: renews the lease, then continues COMMAND unless the shell has done so.
+/// Renews the lease, as we may have been stopped, then continues COMMAND unless the shell has.
 void Supervision::handle_sigcont(const SignalArrived& signal) {
   if (command_stopped_ && !signal.from_kernel && !signal.from_tree) {
     after_renewal(Pending::Action::resume, 0);
@@ -376,9 +376,10 @@ void Supervision::forward_signal(const SignalArrived& signal) {
   if (signal.from_tree) return;
   if (requests_termination(signal.number)) stop_requested_ = true;
   if (status_) return forward_to_leftovers(signal);
-  // A signal from a key press is not reported, because interactive programs handle it and continue.
+  // Report the signal in the verdict, unless it comes from a key press, which interactive programs
+  // handle without exiting.
   if (requests_termination(signal.number) && !signal.from_kernel) forwarded_signal_ = signal.number;
-  // Recorded even if the kernel also delivered it to COMMAND: the start may still be declined.
+  // Keep a signal from before the start, even if COMMAND got it: the start may yet be declined.
   if (!started_ && terminates_by_default(signal.number)) early_signal_ = signal.number;
   if (started_ && requests_termination(signal.number)) effects_.emplace_back(AdoptDescendants{});
   if (signal.delivered_to_command) return;
@@ -404,7 +405,7 @@ void Supervision::forward_signal(const SignalArrived& signal) {
     case SIGTTOU:
     case SIGPIPE:
     case SIGURG:
-      // When the kernel sends these, they result from the runner's own I/O.
+      // Forward these only from a process: those from the kernel result from the runner's own I/O.
       if (!signal.from_kernel) effects_.emplace_back(Forward{signal.number, Recipient::main});
       break;
     case SIGCHLD:
@@ -418,8 +419,8 @@ void Supervision::forward_signal(const SignalArrived& signal) {
 void Supervision::forward_termination(int signal) {
   Recipient to = Recipient::session;
   if (config_.kill_after_signal) {
-    // StopTree comes first; otherwise the other processes would escape it if COMMAND exits
-    // immediately. By default, every process that SIGKILL would reach gets the signal.
+    // Send StopTree before the signal, or the other processes would escape it if COMMAND exits at
+    // once. By default, every process that SIGKILL would reach gets the signal.
     stop_tree(/*signal=*/false);
     to = Recipient::all;
   }
@@ -434,8 +435,8 @@ bool Supervision::in_main_grace_period() const {
          now_ < requested_kill_at_;
 }
 
-/// COMMAND has exited, and its leftover processes keep the shell waiting. Forwarding ^C is not
-/// enough, because processes that a shell started in the background ignore INT and QUIT.
+/// Handles a signal after COMMAND has exited. ^C terminates the leftover processes instead of being
+/// forwarded, because those that a shell has started in the background ignore INT and QUIT.
 void Supervision::forward_to_leftovers(const SignalArrived& signal) {
   const bool from_terminal = signal.from_kernel && config_.shares_terminal;
   const bool terminates = requests_termination(signal.number);

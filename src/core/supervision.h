@@ -35,7 +35,7 @@ struct SupervisionConfig {
   Duration max_run = Duration::infinite();
   /// The lock stays taken for at least this long after its acquisition, however COMMAND ends.
   Duration min_hold = {};
-  /// See cooldown_of(). Zero: the lock is released at once.
+  /// The period of --once-per (see cooldown_of()), or zero without that option.
   Duration once_per = {};
   /// COMMAND keeps running if the lease is lost.
   bool outlives_lease = false;
@@ -52,7 +52,7 @@ struct SupervisionConfig {
 };
 
 // Inputs, in addition to the effects of the lease.
-/// COMMAND runs: exec succeeded.
+/// The exec has succeeded, so COMMAND runs.
 struct Started {};
 /// exec failed; `error` is its errno.
 struct ExecFailed {
@@ -72,7 +72,6 @@ struct CommandEnded {
 struct ProcessesEnded {};
 /// The guard reached the stop deadline.
 struct StopDeadlineReached {};
-/// A process survived SIGKILL.
 struct Unkillable {};
 /// The guard exited without reporting the end of the processes.
 struct GuardDied {};
@@ -83,7 +82,6 @@ struct CommandStopped {
 struct CommandContinued {};
 /// The runner continues after SuspendSelf.
 struct Resumed {};
-/// A signal to this process.
 struct SignalArrived {
   int number = 0;
   bool from_kernel = false;           ///< from the terminal, its hang-up, or a timer
@@ -121,20 +119,17 @@ struct Forward {
   int signal = 0;
   Recipient to = Recipient::session;
 };
-/// Adds all current descendants of COMMAND to its session, including those that have called
-/// setsid(), before a termination signal is forwarded. Programs such as su(1) orphan their children
-/// when terminated.
+/// Counts all current descendants of COMMAND as part of its session, even after setsid(). It
+/// precedes a forwarded termination signal, on which programs such as su(1) orphan their children.
 struct AdoptDescendants {};
-/// The guard has failed: it is still blocked between fork and exec at the stop deadline (a hung
-/// file system), or the tree has outlived the kill deadline (the guard was stopped). Killing it
-/// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the other
-/// processes.
+/// Kill the guard, which has failed: it is still blocked between fork and exec at the stop deadline
+/// (a hung file system), or the tree has outlived the kill deadline (the guard was stopped). This
+/// also kills COMMAND, unless that is blocked in the kernel; the runner inherits the rest.
 struct KillGuard {};
-/// The guard has died: the runner kills the process tree itself, until ProcessesEnded or
-/// Unkillable.
+/// The guard has died, so the runner kills the tree itself, until ProcessesEnded or Unkillable.
 struct KillTree {};
-/// Stop the runner with `signal`, mirroring COMMAND, so that the shell regains the terminal. The
-/// caller must follow this with Resumed.
+/// Stop the runner with `signal`, because COMMAND has stopped or the runner got SIGTSTP; the shell
+/// then regains the terminal. Once the runner continues, the caller must pass Resumed to step().
 struct SuspendSelf {
   int signal = 0;
 };
@@ -243,13 +238,14 @@ class Supervision {
   // Signals and job control.
   /// A terminating signal that arrived before exec, when there may have been no process to get it.
   int early_signal_ = 0;
-  int forwarded_signal_ = 0;  ///< see Verdict
+  int forwarded_signal_ = 0;  ///< see Verdict::forwarded_signal
   /// TERM, INT or QUIT arrived while COMMAND ran: the sender is waiting for this process to exit.
   bool stop_requested_ = false;
   bool signalled_in_release_ = false;  ///< the next termination signal abandons the release
   bool hung_up_ = false;  ///< the terminal has hung up, and the kernel has sent HUP only to us
   bool command_stopped_ = false;  ///< between CommandStopped and CommandContinued
-  /// We stopped the whole session, since ^Z does not reach COMMAND's process group.
+  /// After ^Z, which does not reach COMMAND's process group, we have sent SIGSTOP to its whole
+  /// session. SIGCONT must therefore go to all of it.
   bool session_stopped_ = false;
   Pending pending_;
 };

@@ -8,7 +8,7 @@ namespace redlock::core {
 
 inline constexpr Duration kDefaultConnectTimeout = Duration::seconds(15);
 
-/// Start from for_ttl(), override members as needed, then call check().
+/// The durations of a lease. Start from for_ttl(), override members as needed, then call check().
 struct Timing {
   /// How long a server keeps the key after one acquire or renew. At least 500 ms.
   Duration ttl;
@@ -25,14 +25,13 @@ struct Timing {
   Duration kill_margin;
   /// The budget for reaching the servers and getting a definite result, independent of the TTL.
   Duration connect_timeout = kDefaultConnectTimeout;
-  /// --node-timeout was given: a slower reply is a failure. Otherwise the timeout adapts to the
-  /// server.
+  /// --node-timeout was given, so a slower reply is a failure. Otherwise the timeout adapts.
   bool strict_node_timeout = false;
 
   /// The defaults for a TTL; they satisfy check() for every TTL of at least kMinTtl.
   static Timing for_ttl(Duration ttl);
-  /// For recommending a TTL: the defaults for it, but with any node_timeout, kill_after and
-  /// kill_margin that the user has chosen.
+  /// The defaults for the TTL `longer`, but with any node_timeout, kill_after and kill_margin that
+  /// the user has chosen. It is used to recommend a TTL.
   Timing with_longer_ttl(Duration longer) const;
 
   /// Allowance for clock drift and for the server's millisecond resolution: ceil(ttl/100) + 2 ms
@@ -40,17 +39,17 @@ struct Timing {
   Duration drift() const;
   /// Under a lease: how long connecting, or one reply, may take before the connection is replaced.
   Duration connect_limit() const;
-  /// The same before there is a lease. It leaves time to reconnect twice within connect_timeout.
+  /// Replaces connect_limit() until the grant, to allow two reconnects within connect_timeout.
   Duration initial_connect_limit() const;
   /// How long the remaining servers are awaited once a quorum has decided the result.
   Duration max_linger() const;
 };
 
 inline constexpr Duration kMinTtl = Duration::milliseconds(500);
-/// Rejects implausible leases, and keeps sums of durations from saturating.
+/// The longest TTL. It rejects implausible leases, and keeps sums of durations from saturating.
 inline constexpr Duration kMaxTtl = Duration::seconds(30LL * 24 * 3600);
 
-/// The first violated constraint.
+/// The first constraint that check() finds violated.
 enum class TimingError {
   none,
   /// ttl is below kMinTtl or above kMaxTtl.
@@ -64,7 +63,7 @@ enum class TimingError {
 
 TimingError check(const Timing& timing);
 
-/// The left side of the `does_not_fit` inequality, for the error message.
+/// The sum of the durations that must fit into the TTL; see TimingError::does_not_fit.
 Duration required_ttl(const Timing& timing);
 
 }  // namespace redlock::core

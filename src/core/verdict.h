@@ -1,11 +1,10 @@
-// The result of a run, and its name in reports.
+// The result of a run, and its name in reports. config/exit_code.h maps it to the exit status.
 #pragma once
 
 #include "base/time.h"
 
 namespace redlock::core {
 
-/// How COMMAND ended.
 struct CommandStatus {
   bool signalled = false;
   int value = 0;  ///< exit status, or the signal

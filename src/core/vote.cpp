@@ -5,8 +5,8 @@
 namespace redlock::core {
 namespace {
 
-/// Once a quorum has granted, the other servers get 1/kStragglerFraction of the elapsed time. Most
-/// reply within that, which exposes errors in the server list.
+/// Once a quorum has granted the key, the vote waits 1/kStragglerFraction of the elapsed time for
+/// the other servers. Most reply within that, which exposes errors in the server list.
 constexpr std::int64_t kStragglerFraction = 8;
 constexpr Duration kMinStragglerWait = Duration::microseconds(500);
 constexpr Duration kMaxStragglerWait = Duration::milliseconds(20);
@@ -14,7 +14,7 @@ constexpr Duration kMaxStragglerWait = Duration::milliseconds(20);
 /// that have replied, which blocks other runs.
 constexpr Duration kConnectWait = Duration::seconds(1);
 
-/// The attempt has proved nothing, and the next one may succeed.
+/// The failure of an attempt that has proved nothing, so that the next one may succeed.
 constexpr FailedAttempt kInconclusive{Refusal::unavailable, Retry::until_timeout};
 
 void send_for_vote(const Vote::Inputs& in, std::size_t server, RequestKind kind) {
@@ -93,8 +93,8 @@ bool is_free_too_late(const Vote::Inputs& in) {
 std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
   const LeaseContext& context = in.context;
   if (in.occurrence.result()) return {{Refusal::already_done, Retry::never}};
-  // A start without an end may still succeed while its run holds the lock, and a pause hides who
-  // that is.
+  // --attempts counts as used up only if the holders are known, because an unfinished start may
+  // still succeed while its run holds the lock. A pause hides the holder.
   const bool is_free = in.keys.count() >= context.quorum() || is_free_too_late(in);
   const bool knows_holders =
       is_free || (in.replies.record_count() >= context.quorum() && paused_count(context) == 0);
@@ -104,7 +104,7 @@ std::optional<FailedAttempt> check_occurrence(const Vote::Inputs& in) {
   }
   const Starts starts = in.occurrence.other_starts(context, in.replies);
   if (knows_holders && is_exhausted(starts, context.config.max_starts, holders)) {
-    // After an outage, a run whose reply was lost may still cancel its start, or complete it.
+    // Retry after an outage: a run whose reply was lost may still cancel or complete its start.
     const bool has_unfinished =
         std::ranges::count(starts, Start::State::running, &Start::state) > 0;
     if (has_unfinished && in.retry.had_recent_outage(context.now)) return kInconclusive;
@@ -192,11 +192,13 @@ FailedAttempt explain_lost_vote(const Vote::Inputs& in) {
   if (in.keys.count() + count(ReplyCode::held) + finished < context.quorum())
     return {Refusal::unavailable, retry_for_errors(in)};
   if (finished > 0 && !context.is_late()) {
-    // Some servers have counted too many starts, although the merged records permit one.
+    // Some servers count too many starts, although the merged records permit one more. Retry, and
+    // let them grant the key regardless of their counts.
     in.occurrence.ignore_server_counts();
     return {Refusal::split, Retry::until_timeout};
   }
-  // Unlike the key of a contender, even one pause or retained lock is a reason not to run.
+  // The vote is split only if another key may be a contender's. A pause or a retained lock, even on
+  // one server, is a reason not to run.
   const auto may_be_contender = [](const ServerReport& report) {
     return !report.holder.is_retained && !report.holder.is_pause;
   };
@@ -231,8 +233,8 @@ VoteResult Vote::evaluate(const Inputs& in) {
   const Duration elapsed = in.context.now - in.replies.began();
   if (in.keys.count() >= in.context.quorum()) {
     if (holder_outlasts_ttl(in)) return FailedAttempt{Refusal::unconfirmed, Retry::until_timeout};
-    // The run has become late during the vote. The replies may be old, so the next attempt decides
-    // whether the occurrence is dropped.
+    // Fail if the run has become late during the vote. The replies may be old, so the next attempt
+    // decides whether the occurrence is dropped.
     if (in.context.is_late()) return kInconclusive;
     if (waits_for_stragglers(in, elapsed / kStragglerFraction)) return VoteUndecided{};
     return agree_on_fence(in);
@@ -245,10 +247,10 @@ VoteResult Vote::evaluate(const Inputs& in) {
   return explain_lost_vote(in);
 }
 
-/// COMMAND may start once a quorum of the servers that have our key have a counter of at least the
-/// maximum seen on them. The next holder's quorum intersects that quorum, so its fencing token is
-/// larger. Taking the maximum without raising the other counters, or counting servers that do not
-/// have our key, would produce duplicates.
+/// Wins the vote once a quorum of the servers with our key have a fencing counter of at least the
+/// maximum seen on them, and raises lower counters. The next holder's quorum intersects that one,
+/// so its fencing token is larger. Taking the maximum without raising the other counters, or
+/// counting servers without our key, would produce duplicates.
 VoteResult Vote::agree_on_fence(const Inputs& in) {
   const LeaseContext& context = in.context;
   in.keys.adopt_highest_counter();
@@ -276,9 +278,9 @@ VoteResult Vote::agree_on_fence(const Inputs& in) {
   return VoteWon{};
 }
 
-/// Once a quorum has reported the record of the occurrence, the other servers get the node timeout
-/// to report a success, because that quorum may have lost its data. If COMMAND cannot start anyway,
-/// the wait is short and ends well within --wait.
+/// Whether the vote waits for more records of the occurrence. After a quorum has reported one, the
+/// other servers get the node timeout to report a success, as that quorum may have lost its data.
+/// If COMMAND cannot start anyway, the wait is short and ends well within --wait.
 bool Vote::waits_for_records(const Inputs& in) {
   const LeaseContext& context = in.context;
   const bool is_done = in.occurrence.result().has_value();

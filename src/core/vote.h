@@ -27,7 +27,7 @@ class Vote {
  public:
   explicit Vote(std::size_t servers) : raise_targets_(servers) {}
 
-  /// What a vote works with. It changes only the objects that are not const.
+  /// The parts of the lease that a vote uses. It changes only those that are not const.
   struct Inputs {
     LeaseContext& context;
     OwnKeys& keys;
@@ -46,7 +46,7 @@ class Vote {
 
   /// When the attempt is aborted, given that the run gives up at `give_up_at`.
   TimePoint deadline(const LeaseContext& context, const OwnKeys& keys, TimePoint give_up_at) const;
-  /// When the result may change without a reply, apart from deadline().
+  /// When evaluate() must be called again even if no reply arrives. Excludes deadline().
   TimePoint wakeup(const LeaseContext& context, const AttemptReplies& replies) const;
 
  private:
