@@ -36,7 +36,7 @@ std::vector<pid_t> used_entries(std::span<const pid_t> pids) {
 
 Controller::~Controller() {
   link_.reset();
-  // This does not block for long: a finished guard has exited or is about to.
+  // Reap the guard only if it has finished. It is then about to exit, so the wait is short.
   if (finished_) reap();
   if (page_ != nullptr) ::munmap(page_, sizeof(SharedPage));
 }
@@ -57,13 +57,13 @@ int Controller::start(const ExecArguments& command, const core::Deadlines& deadl
   page_->kill_at = deadlines.kill.ns();
   page_->latest_start = latest_start.ns();
   os::set_timer(stop_timer_.get(), deadlines.stop);
-  // If the guard dies, its children are reparented to the runner.
+  // Become a subreaper, so that the guard's children are reparented to the runner if it dies.
   adopts_orphans_ = ::prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0;
-  // The runner is single-threaded, so the atfork handlers of fork(3) are unnecessary.
+  // Use _Fork(), which skips the atfork handlers; the single-threaded runner does not need them.
   pid_ = ::_Fork();
   if (pid_ < 0) return errno;
   if (pid_ == 0) {
-    // With the runner's end open here, the guard would not see EOF when the runner dies.
+    // Close the runner's end of the socket, or the guard would not see EOF when the runner dies.
     link_.reset();
     run_process(spec_, command, {std::move(guard_end), std::move(stop_timer_)}, *page_);
   }
@@ -129,7 +129,7 @@ void Controller::reap_group_leader() {
 }
 
 void Controller::handle_message(const Event& message) {
-  // Reap the leader: by the first message, COMMAND has joined its process group or never will.
+  // Reap the zombie group leader: by the first message, COMMAND has joined its group or never will.
   reap_group_leader();
   switch (message.type) {
     case Event::Type::started:
@@ -194,22 +194,24 @@ void Controller::handle_message(const Event& message) {
 
 pid_t Controller::command_at(int signal) {
   std::array<pid_t, 1> command{command_};
-  // The guard may not have reported the pid yet.
+  // If the guard has not reported COMMAND's pid yet, look it up as the guard's child.
   if (command_ == 0) os::children_of(pid_, command.data(), command.size());
   // Do not track real-time signals, because SIGRTMAX would not fit into the 64-bit masks.
   if (signal >= SIGRTMIN) return command[0];
-  // Only the first signal of each number can have preceded COMMAND. Any later one was sent after
-  // the runner had read the first, and therefore after the fork.
+  // A repeated signal has reached COMMAND: it was sent after the runner had read the first one, and
+  // therefore after the fork. Only the first of each number needs the checks below.
   const std::uint64_t bit = std::uint64_t{1} << signal;
   const bool first = (std::exchange(seen_signals_, seen_signals_ | bit) & bit) == 0;
   if (!first) return command[0];
-  // Report a missed signal as not received, except SIGTSTP, which resend_missed_signals() sends.
+  // Return 0 for a signal that preceded COMMAND, so that it is forwarded. SIGTSTP is left to
+  // resend_missed_signals().
   if ((page_->missed.load() & bit) != 0 && signal != SIGTSTP) return 0;
   if (command_ == 0 && command[0] != 0) assumed_delivered_ |= bit;
   return command[0];
 }
 
-/// Sends the signals that COMMAND has missed. Which ones is known only once it has started.
+/// Sends COMMAND the signals that went to the process group before it was a member. Which ones it
+/// has missed is known only once it has started.
 void Controller::resend_missed_signals() {
   constexpr std::uint64_t kSuspend = std::uint64_t{1} << SIGTSTP;
   // Repeat a ^Z if check_exec() has undone it. A duplicate is harmless, because SIGCONT discards a
@@ -242,7 +244,7 @@ void Controller::publish(const core::Publish& request, TimePoint now) {
   count_tree(now);
   const Duration lead_time = core::kill_lead_time_for(tree_size_, spec_.kill_margin);
   const TimePoint stop = request.deadlines.stop - std::min(lead_time, spec_.max_kill_lead_time);
-  // Write kill_at first: the guard reads it last, so a new stop_at implies a new kill_at.
+  // Write kill_at first. The guard reads it last, so a new stop_at always comes with a new kill_at.
   page_->kill_at = request.deadlines.kill.ns();
   page_->stop_at = stop.ns();
   os::set_timer(stop_timer_.get(), stop);
@@ -254,14 +256,15 @@ void Controller::stop(const core::StopTree& request) {
 }
 
 void Controller::forward(const core::Forward& request) {
-  // Cancel a pending start instead of starting COMMAND only to terminate it.
+  // Before COMMAND has started, a termination signal (one that is not for Recipient::main) cancels
+  // the start: the guard finds that latest_start has passed, and executes nothing.
   if (command_ == 0 && request.to != core::Recipient::main) page_->latest_start = 0;
   send({.type = Request::Type::signal, .number = request.signal, .to = request.to});
 }
 
 bool Controller::alive() const {
   if (!link_) return false;
-  // An exiting process closes its descriptors before its children are reparented.
+  // Check the socket for a hangup: an exiting guard closes it before its children are reparented.
   pollfd link{link_.get(), 0, 0};
   return ::poll(&link, 1, 0) == 0 && os::process_stat(pid_).alive();
 }
@@ -272,11 +275,11 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
       handle_message(event);
   };
   // Find the tree through the runner's children, whose pids cannot be reused. COMMAND's pid and
-  // process group can, because the guard may have reaped it.
+  // process group ID may have been reused, because the guard may have reaped COMMAND.
   enforcer_ = std::make_unique<Enforcer>(os::TreeSpec{.foreign_children = &foreign_children},
                                          SIGKILL, core::StopSequence(Duration(), kTakeoverTimeout),
                                          listener, spec_.cgroup);
-  // There is no grace period, because COMMAND must not run without a guard.
+  // Kill the tree without a grace period, because COMMAND must not run without a guard.
   enforcer_->feed(now, core::StopTree{.kill = now, .signal = false});
 }
 
@@ -284,7 +287,8 @@ void Controller::take_over(TimePoint now, const os::ForeignChildren& foreign_chi
 void Controller::check_exec(TimePoint now) {
   check_exec_at_ = command_ != 0 || finished_ ? TimePoint::never() : now + kExecCheckInterval;
   if (check_exec_at_.is_never()) return;
-  // An unread message may report that COMMAND has started; a stop after that must not be undone.
+  // Send no SIGCONT while the guard has an unread message. It may say that the exec has succeeded,
+  // and a COMMAND that was stopped after its exec must stay stopped.
   pollfd link{link_.get(), POLLIN, 0};
   if (::poll(&link, 1, 0) != 0) return;
   std::array<pid_t, 4> children{};

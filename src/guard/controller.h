@@ -32,11 +32,11 @@ class Controller {
   pid_t pid() const { return pid_; }
   /// The runner's child processes that this object reaps.
   std::vector<pid_t> children() const;
-  /// COMMAND's pid (possibly before its exec) if the process existed when the kernel sent `signal`
+  /// Returns COMMAND's pid if its process existed, even before exec, when the kernel sent `signal`
   /// to the process group; otherwise 0. Call it once for each such signal.
   pid_t command_at(int signal);
 
-  /// Readable when read() has work; -1 once the guard has finished.
+  /// The socket to the guard, readable when read() has work; -1 once the guard has finished.
   int fd() const { return link_.get(); }
   /// The events since the last call, including the guard's death. Does not wait for new ones.
   std::vector<core::RunInput> read();
@@ -63,7 +63,7 @@ class Controller {
   void gather() { send({.type = Request::Type::gather}); }
   void end_leftovers() { send({.type = Request::Type::end_leftovers}); }
 
-  /// False as soon as the guard starts to exit, after which its children may be the runner's.
+  /// False as soon as the guard starts to exit, because the runner may then adopt its children.
   bool alive() const;
   /// After the guard's death, starts to kill the tree: all children of the runner except
   /// `foreign_children`, which must outlive this object.
@@ -89,7 +89,7 @@ class Controller {
   UniqueFd stop_timer_;
   pid_t pid_ = 0;
   const Spec& spec_;
-  /// A zombie child that keeps COMMAND's process group valid until COMMAND joins it, if positive.
+  /// If positive, a zombie child that keeps COMMAND's process group valid until COMMAND joins it.
   pid_t group_leader_ = 0;
   std::size_t tree_size_ = 0;
   TimePoint count_at_;
@@ -98,7 +98,7 @@ class Controller {
   pid_t command_ = 0;
   /// Bit mask of the signals passed to command_at().
   std::uint64_t seen_signals_ = 0;
-  /// The signals that command_at() has assumed to be delivered before COMMAND's start was reported.
+  /// The signals that command_at() has taken as delivered before the guard reported the start.
   std::uint64_t assumed_delivered_ = 0;
   bool reaped_ = false;
   bool leftovers_reported_ = false;

@@ -94,7 +94,7 @@ void Enforcer::feed(TimePoint now, const core::StopInput& input) {
       case core::StopEffect::kill_tree:
         try_raise_priority();
         tree_.kill_all();
-        // This also kills processes that we have no permission to signal.
+        // Kill the cgroup too, which reaches processes that we have no permission to signal.
         if (cgroup_ != nullptr) cgroup_->kill();
         count(os::boot_now());
         break;

@@ -14,8 +14,8 @@ namespace redlock::guard {
 
 class Enforcer {
  public:
-  /// Is called synchronously, and must not re-enter the Enforcer. In the guard it may capture only
-  /// one pointer, because std::function allocates memory for larger objects.
+  /// Receives the events synchronously, and must not re-enter the Enforcer. In the guard it may
+  /// capture only one pointer, because std::function allocates memory for larger objects.
   using Listener = std::function<void(const Event&)>;
 
   /// `cgroup` is COMMAND's, or nullptr. It must outlive this object.

@@ -21,14 +21,14 @@ constexpr std::string_view kPasswords[] = {
     "REDLOCK_RUN_PASSWORD=",
     "REDLOCK_RUN_SENTINEL_PASSWORD=",
 };
-/// Other programs use this variable, too, so COMMAND keeps it.
+/// The one password variable that COMMAND keeps, because other programs use it too.
 constexpr std::string_view kSharedPassword = "REDISCLI_AUTH=";
 constexpr std::string_view kListenPid = "LISTEN_PID=";
 constexpr std::size_t kPidBufferSize = 12;
 /// Identifies the process of LISTEN_PID by its pidfd ID (systemd 259).
 constexpr std::string_view kListenPidfd = "LISTEN_PIDFDID=";
 constexpr std::string_view kWatchdogPid = "WATCHDOG_PID=";
-/// COMMAND does not get these by default, because systemd would reject its notifications.
+/// The variables that COMMAND does not get by default, as systemd would reject its notifications.
 constexpr std::string_view kManagerVariables[] = {
     "NOTIFY_SOCKET=",
     "WATCHDOG_USEC=",

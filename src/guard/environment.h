@@ -15,9 +15,9 @@ inline constexpr std::string_view kOuterSuffix = "_OUTER";
 
 /// The NAME=VALUE entries of `inherited` (null-terminated) that COMMAND inherits. Removes our
 /// passwords, and the variables for systemd notifications unless `notify` is `child`. Pads the
-/// value of a LISTEN_PID that names this process to 12 bytes. The lock variables of outer runs get
-/// kOuterSuffix appended, unless the nearest describe `joined`, the lease that this run has joined;
-/// those are removed instead.
+/// value of a LISTEN_PID that names this process to 12 bytes. Appends kOuterSuffix to the lock
+/// variables of outer runs. If this run has `joined` the lease of the nearest one, that run's
+/// variables are removed instead, and the others keep their names.
 std::vector<std::string> filter_environment(char* const* inherited,
                                             const std::optional<config::LeaseDetails>& joined = {},
                                             config::Notify notify = config::Notify::self);

@@ -82,7 +82,7 @@ config::Config joined_config(config::Config config, const config::LeaseDetails& 
     const bool fits = core::check(wanted) == core::TimingError::none;
     if (config.tree.kill_after_given && fits) config.lock.timing = wanted;
   }
-  // Only the outer run retains or reacquires the lock.
+  // Disable --min-hold, --once-per and retakes: only the outer run keeps or reacquires the lock.
   config.lock.min_hold = Duration();
   config.lock.once_per = Duration();
   if (config.lock.on_lost == config::OnLost::retake) config.lock.on_lost = config::OnLost::stop;

@@ -28,7 +28,7 @@ namespace redlock::guard {
 namespace {
 
 constexpr Duration kRunnerRecheckDelay = Duration::milliseconds(20);
-/// Optional setup waits this long, so that it does not slow COMMAND's startup.
+/// The delay of deferred_setup() after COMMAND's start, so that it does not slow that down.
 constexpr Duration kSetupDelay = Duration::milliseconds(20);
 
 void lock_memory() {
@@ -109,7 +109,7 @@ void Process::run(const ExecArguments& command) {
   ::_exit(0);
 }
 
-/// Returns false and sets errno on failure.
+/// Creates the signalfd for SIGCHLD and the timer. Returns false and sets errno on failure.
 bool Process::open_descriptors() {
   sigset_t child;
   ::sigemptyset(&child);
@@ -130,7 +130,7 @@ pid_t Process::wait_for_start() {
   }
 }
 
-/// Reports the result to the runner. Returns COMMAND's pid, or 0 if it was not started.
+/// Starts COMMAND and tells the runner the result. Returns its pid, or 0 if it was not started.
 pid_t Process::start_command(const ExecArguments& command) {
   // Open the descriptors first, so that nothing can fail once COMMAND is running.
   if (!open_descriptors()) {
@@ -172,7 +172,7 @@ pid_t Process::start_command(const ExecArguments& command) {
 /// receives no terminal or process group signals and keeps no pipe open.
 void Process::detach() {
   ::setsid();
-  // Without a cgroup the last entries are 0, which close_all_except() keeps open anyway.
+  // List the descriptors to keep. Without a cgroup the last entries are 0, which stays open anyway.
   std::array<int, 5 + os::Cgroup::kDescriptors> kept = {
       link_.get(), stop_timer_.get(), sigchld_fd_.get(), timer_.get(), os::private_procfs_fd()};
   if (spec_.cgroup != nullptr) std::ranges::copy_backward(spec_.cgroup->descriptors(), kept.end());
@@ -258,7 +258,8 @@ core::Deadlines Process::deadlines() const {
           .kill = TimePoint::from_ns(page_.kill_at.load())};
 }
 
-/// The deadlines that timer_ must cover: none while stop_timer_, which the runner rearms, does so.
+/// The deadlines for which timer_ must be armed. There are none until stop_timer_ has fired,
+/// because that timer, which the runner rearms, covers them.
 core::Deadlines Process::timer_deadlines() const {
   return stop_timer_fired_ ? deadlines() : core::Deadlines();
 }
@@ -270,7 +271,6 @@ void Process::send(Event message) {
   }
 }
 
-/// Passes an event of the Enforcer on to the runner.
 void Process::report(const Event& event) {
   if (event.type == Event::Type::stop_changed) return report_stop_change(event);
   if (event.type == Event::Type::stop_deadline) page_.stop_deadline_passed.store(true);

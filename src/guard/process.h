@@ -37,7 +37,7 @@ struct SharedPage {
   /// A stop_changed message is unread. Only one is sent at a time, so that these cannot fill the
   /// socket buffer and displace later messages.
   std::atomic<bool> stop_change_pending;
-  /// Bit mask of the signals sent to the process group before COMMAND was a member.
+  /// Bit mask of the signals sent to the runner's process group before COMMAND was a member.
   std::atomic<std::uint64_t> missed;
 
   static_assert(std::atomic<std::int64_t>::is_always_lock_free);
@@ -78,7 +78,7 @@ struct Event {
     unkillable,      ///< pids: processes that survived SIGKILL
     finished,        ///< the session has ended and the guard is about to exit
   };
-  /// Truncated if there are more; unused entries are 0.
+  /// The first 8 process IDs of a list; unused entries are 0.
   using Pids = std::array<pid_t, 8>;
 
   Type type = Type::finished;
@@ -115,7 +115,7 @@ struct Spec {
 struct Link {
   UniqueFd socket;
   /// A CLOCK_BOOTTIME timer set to SharedPage::stop_at. The runner rearms it, so that renewals do
-  /// not wake the guard. If the runner fails to, it fires at an earlier deadline, which is safe.
+  /// not wake the guard. If the runner fails to do so, it fires too early, which is safe.
   UniqueFd stop_timer;
 };
 
