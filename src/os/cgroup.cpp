@@ -81,7 +81,7 @@ Error cgroup_error(const char* action, const std::string& directory, int error,
       fmt::format("cannot {} cgroup '{}': {}; {}", action, directory, ::strerror(error), remedy)};
 }
 
-/// Bounds the recursion, far above any realistic nesting. cgroup.kill has no such limit.
+/// Limits the recursion into child cgroups, far above any real nesting. cgroup.kill has no limit.
 constexpr int kMaxCgroupDepth = 32;
 
 bool is_child_cgroup(const dirent64& entry) {

@@ -19,7 +19,6 @@
 
 namespace redlock::os {
 
-/// The name prefix of the cgroups that redlock-run creates.
 inline constexpr char kCgroupPrefix[] = "redlock-run.";
 
 class Cgroup {
@@ -43,7 +42,7 @@ class Cgroup {
   /// Removes the cgroup and its descendants if empty().
   void remove();
 
-  /// The descriptors that a caller must keep open when it closes all others.
+  /// How many descriptors() there are. A caller must keep those open when it closes all others.
   static constexpr std::size_t kDescriptors = 5;
   std::array<int, kDescriptors> descriptors() const {
     return {parent_.get(), directory_.get(), procs_.get(), events_.get(), kill_.get()};
@@ -61,7 +60,7 @@ class Cgroup {
   UniqueFd events_;
   /// The descriptor of cgroup.kill; invalid before Linux 5.14.
   UniqueFd kill_;
-  /// Empty until the directory has been created.
+  /// The name of the cgroup's directory; empty until that has been created.
   std::string name_;
   std::string path_;
 };

@@ -22,7 +22,7 @@
 namespace redlock::os {
 namespace {
 
-/// Readable while a signal that would end the run is pending; invalid on failure.
+/// Returns a signalfd that is readable while a terminating signal is pending; invalid on failure.
 UniqueFd watch_termination_signals() {
   sigset_t signals;
   ::sigemptyset(&signals);
@@ -35,7 +35,7 @@ UniqueFd watch_termination_signals() {
 /// Discards output until the child exits, and returns its waitpid(2) status. A full pipe would
 /// block the child, and closing the pipe would cause a SIGPIPE, which looks like a failure.
 int drain_and_wait(const PipedChild& child) {
-  // The exit causes no EOF if a background process has inherited the pipe.
+  // Poll for the child's exit, which causes no EOF if a background process has inherited the pipe.
   constexpr Duration kExitPollInterval = Duration::milliseconds(10);
   int status = 0;
   for (std::string rest; ::waitpid(child.pid, &status, WNOHANG) == 0; rest.clear()) {
@@ -90,7 +90,7 @@ std::optional<std::string> call_in_child(const std::function<std::string()>& fun
       close_all_except(kept);
       for (int fd = 0; fd <= 2; ++fd) ::close(fd);
     }
-    // The terminator distinguishes an empty result from the end of the pipe.
+    // Write the trailing NUL too, so that the parent can tell an empty result from EOF.
     const std::string result = function().substr(0, PIPE_BUF - 1);
     if (::write(out, result.c_str(), result.size() + 1) < 0) ::_exit(1);
   });

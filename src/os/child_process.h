@@ -37,10 +37,10 @@ struct PipedChild {
 /// because it would hold the caller's pipes and file locks open.
 enum class ChildDescriptors { kept, closed };
 
-/// Returns the result of `function`, truncated to fit one atomic pipe write. Returns nullopt if the
-/// child cannot be created, dies or throws, if `limit` passes, or if HUP, INT, QUIT or TERM is
-/// pending and not ignored; that signal stays pending. In the last two cases the child is killed
-/// but not reaped. Requires block_signals().
+/// Calls `function` in a child and returns its result, truncated to one atomic pipe write. Returns
+/// nullopt if the child cannot be created, dies or throws, if `limit` passes, or if HUP, INT, QUIT
+/// or TERM is pending and not ignored; that signal stays pending. In the last two cases the child
+/// is killed but not reaped. Requires block_signals().
 std::optional<std::string> call_in_child(const std::function<std::string()>& function,
                                          Duration limit, ChildDescriptors descriptors);
 
@@ -52,9 +52,9 @@ struct Output {
 
 enum class Until { end, line_end };
 
-/// Runs `argv` (null-terminated; searched in PATH) and waits for it to exit. Discards the output
-/// once it has reached `until` or exceeds `max_bytes`; the text may extend beyond either. Returns
-/// nullopt and sets errno if pipe or fork fails.
+/// Runs `argv` (null-terminated; searched in PATH), waits for it, and returns its stdout. Stops
+/// collecting once the text has reached `until` or exceeds `max_bytes`, so it may extend beyond
+/// either. Returns nullopt and sets errno if pipe or fork fails.
 std::optional<Output> capture_output(const char* const* argv, Until until, std::size_t max_bytes);
 
 /// Whether `call` can run without being killed by a seccomp(2) filter, such as systemd's

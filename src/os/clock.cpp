@@ -34,7 +34,7 @@ UniqueFd make_timer() {
 void set_timer(int timer, TimePoint when) {
   itimerspec spec{};
   if (!when.is_never()) {
-    // An absolute time of zero would disarm the timer instead of firing it.
+    // Use at least 1 ns, because an absolute time of zero would disarm the timer.
     const std::int64_t ns = std::max<std::int64_t>(when.ns(), 1);
     spec.it_value.tv_sec = ns / 1'000'000'000;
     spec.it_value.tv_nsec = ns % 1'000'000'000;

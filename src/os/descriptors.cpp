@@ -46,7 +46,7 @@ void close_all_except(std::span<int> kept) {
 }
 
 void detach_cwd() {
-  // Best effort: nothing depends on this succeeding.
+  // Ignore a failure, because nothing depends on the working directory.
   static_cast<void>(::chdir("/") == 0);
 }
 

@@ -61,7 +61,7 @@ Result<Addresses> resolve_with_libc(const std::string& host, std::uint16_t port)
   return Error{error == EAI_SYSTEM ? std::strerror(system) : ::gai_strerror(error)};
 }
 
-/// Returns nullopt if getent is not installed.
+/// Resolves `host` by running `getent ahosts`. Returns nullopt if getent cannot be run.
 std::optional<Result<Addresses>> resolve_with_getent(const std::string& host, std::uint16_t port) {
   const char* const command[] = {"getent", "ahosts", "--", host.c_str(), nullptr};
   const std::optional<Output> output = capture_output(command, Until::end, kMaxTextSize);
@@ -93,7 +93,7 @@ BuiltIn built_in_services(std::string_view file) {
     line = trim_blanks(line.substr(0, line.find('#')));
     if (take_field(line, ": \t") != "hosts") continue;
     line.remove_prefix(std::min(line.find_first_not_of(": \t"), line.size()));
-    // As in glibc, the last line counts.
+    // Discard any earlier `hosts:` line, because glibc uses the last one.
     found = {.services = "", .all = true};
     bool in_action = false;
     for (const std::string_view token : split_words(line)) {

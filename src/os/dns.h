@@ -24,15 +24,16 @@ Result<std::vector<Address>> find_addresses(const std::string& host, std::uint16
 /// In a static build, resolves from /etc/hosts without blocking. Empty if a full lookup is needed.
 std::vector<Address> find_in_hosts_file(const std::string& host, std::uint16_t port);
 
-/// The name services that a static build can use directly.
+/// The name services of nsswitch.conf(5) that a static build can use without shared libraries.
 struct BuiltIn {
-  /// The leading `files` and `dns` entries of the `hosts:` line, with their actions.
+  /// The start of the `hosts:` line, up to the first service other than `files` and `dns`. For
+  /// `files [NOTFOUND=continue] mdns dns`, it is `files [NOTFOUND=continue]`.
   std::string services;
-  /// The line has no other services.
+  /// Whether `services` is the whole `hosts:` line, so that getent(1) is not needed for the rest.
   bool all = false;
 };
 
-/// Extracts them from `file`, the content of an nsswitch.conf(5).
+/// Parses the `hosts:` line of `file`, the content of nsswitch.conf(5). The default is `files dns`.
 BuiltIn built_in_services(std::string_view file);
 
 }  // namespace redlock::os

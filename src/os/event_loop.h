@@ -21,7 +21,7 @@ struct Readiness {
 
 class Alarm;
 
-/// Single-threaded. Callbacks may add or remove any watch, including their own.
+/// A single-threaded event loop. Callbacks may add or remove any watch, including their own.
 class EventLoop {
  public:
   using Callback = std::function<void(Readiness)>;

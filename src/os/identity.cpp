@@ -12,7 +12,8 @@
 namespace redlock::os {
 namespace {
 
-/// Reads /etc/passwd: getpwuid(3) can block on a directory service, and fails in a static build.
+/// The real user's name from /etc/passwd, or empty. getpwuid(3) is avoided, because it can block on
+/// a directory service, and fails in a static build.
 std::string local_user_name() {
   std::FILE* const file = std::fopen("/etc/passwd", "re");
   if (file == nullptr) return {};

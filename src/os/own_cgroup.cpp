@@ -52,7 +52,7 @@ std::string unescaped(std::string_view text) {
 
 Mount parse_mount(std::string_view line) {
   std::vector<std::string_view> fields;
-  // A dash terminates the variable number of optional fields.
+  // Collect the fields up to the dash, which ends the variable number of optional fields.
   while (!line.empty()) {
     const std::string_view field = take_field(line, " ");
     if (field == "-") break;
@@ -119,7 +119,7 @@ double parse_quota(std::string_view time, std::string_view period) {
   return static_cast<double>(*time_us) / static_cast<double>(*period_us);
 }
 
-/// cpu.max contains `TIME PERIOD`; TIME is `max` if there is no limit.
+/// The quota in CPUs from cpu.max, which has `TIME PERIOD`; TIME is `max` if there is no limit.
 double read_v2_quota(const std::string& directory) {
   const std::string line = first_line_of(directory + "/cpu.max");
   std::string_view period = line;
@@ -127,7 +127,7 @@ double read_v2_quota(const std::string& directory) {
   return parse_quota(time, period);
 }
 
-/// cpu.cfs_quota_us is -1 if there is no limit.
+/// The quota in CPUs of a v1 cgroup, whose cpu.cfs_quota_us is -1 if there is no limit.
 double read_v1_quota(const std::string& directory) {
   return parse_quota(first_line_of(directory + "/cpu.cfs_quota_us"),
                      first_line_of(directory + "/cpu.cfs_period_us"));
@@ -174,8 +174,9 @@ std::optional<CgroupLocation> find_own_cgroup(const CgroupProcFiles& files,
 bool is_delegated(const CgroupLocation& location, bool root, bool managed) {
   const std::string directory = location.directory();
   if (!is_writable(directory) || !is_writable(directory + "/cgroup.procs")) return false;
-  // The root of a cgroup namespace is owned by its processes, and a cgroup created by another
-  // redlock-run is owned by that run's COMMAND.
+  // Write permission suffices if systemd does not manage the host. It also does in the root of a
+  // cgroup namespace, which its processes own, and in a cgroup that another redlock-run has
+  // created, which that run's COMMAND owns.
   const std::string_view last = file_name_of(location.name);
   if (!managed || last.empty() || last.starts_with(kCgroupPrefix)) return true;
   // For a non-root user, write permission implies delegation, except under the systemd user

@@ -20,9 +20,9 @@ struct CgroupProcFiles {
 };
 
 struct CgroupLocation {
-  /// The mount point of its hierarchy.
+  /// The mount point of the cgroup hierarchy.
   std::string mount;
-  /// Relative to the mount point: empty or "/a/b".
+  /// The cgroup's path below the mount point: empty, or such as "/a/b".
   std::string subpath;
   /// The path within the cgroup namespace; "/" for the root.
   std::string name;

@@ -44,7 +44,7 @@ bool send_and_continue(int signal, const Send& send) {
 
 }  // namespace
 
-// Foreign children require an inherited child, unless this process is init and adopts all orphans.
+// Foreign children can exist only if one was inherited, or if we are init and adopt all orphans.
 ForeignChildren::ForeignChildren() : possible_(::getpid() == 1 || has_children()) {}
 
 void ForeignChildren::refresh(std::span<const pid_t> ours,
@@ -81,7 +81,7 @@ ProcessTree::ProcessTree(const TreeSpec& spec)
       guard_name_(spec.guard_name),
       listing_(spec.listing),
       main_reaped_(spec.main == 0) {
-  // A PID of 1 or less would turn kill(-pid) into a signal for all processes or for this group.
+  // Reject a PID of 1 or less, for which kill(-pid) would signal all processes or our own group.
   RR_ASSERT(main_ == 0 || main_ > 1);
 }
 
@@ -136,7 +136,7 @@ bool ProcessTree::list_living_children() {
       if (!pinned && member_exited_ == false && process_stat(member.pid).state == 'Z') {
         member_exited_ = in_session(member.pid);
       }
-      // Drop reaped PIDs, which may be reused.
+      // Reap any child but COMMAND, and do not list a reaped one, because its PID may be reused.
       if (pinned || ::waitpid(member.pid, nullptr, WNOHANG) != member.pid) {
         members_[count_++] = member;
       }
@@ -192,7 +192,7 @@ void ProcessTree::add_by_scan() {
   } while (count_ > before);
 }
 
-/// Returns false only if the process exists and permission to signal it is denied.
+/// Sends `signal` to `member`. Returns false only if it exists and permission is denied.
 bool ProcessTree::deliver(const Member& member, int signal) const {
   const auto kill = [&member](int number) { return ::kill(member.pid, number); };
   if (member.pid <= 1) return true;
@@ -208,7 +208,8 @@ bool ProcessTree::deliver(const Member& member, int signal) const {
 }
 
 void ProcessTree::signal_main(int signal) {
-  // Send SIGCONT only in state T, or in Z, which hides a stop if the main thread has exited.
+  // Send SIGCONT only if COMMAND is stopped (state T), or may be: state Z hides a stop if only its
+  // main thread has exited.
   const char state = signal == SIGCONT ? process_stat(main_).state : 'T';
   if (state != 'T' && state != 'Z') return;
   if (!main_reaped_) ::kill(main_, signal);
@@ -240,7 +241,8 @@ void ProcessTree::signal_members(int signal, bool session_only) {
   const pid_t group = own_group();
   // List first, and signal COMMAND last: its exit reparents its children, which a listing may miss.
   list_all();
-  // A nested run forwards signals to its own tree, so skip that, except for these three.
+  // Skip the trees of nested runs, because those runs forward the signal themselves. They cannot do
+  // so for SIGKILL, SIGSTOP and SIGCONT.
   const bool never_forwarded = signal == SIGKILL || signal == SIGSTOP || signal == SIGCONT;
   if (!never_forwarded) exclude_nested_runs();
   for (const Member& member : members()) {
@@ -267,7 +269,7 @@ int ProcessTree::kill_all() {
     list_all();
     while (count_ > 0) deliver(members_[--count_], SIGKILL);
   }
-  // Signalling a process group is atomic with respect to fork.
+  // Kill the process group with one call, which a concurrently forked child cannot escape.
   if (const pid_t group = own_group(); group != 0) ::kill(-group, SIGKILL);
   kill_newest_children();
   int denied = 0;
@@ -359,16 +361,17 @@ TreeStatus ProcessTree::tree_status() {
   if (!others) {
     if (!main_reaped_) main_reaped_ = ::waitpid(main_, nullptr, WNOHANG) == main_;
     const bool has_child = has_children();
-    // Listing children is not atomic, but ECHILD is conclusive.
+    // An empty listing may have missed a child, so confirm the end of the tree with ECHILD.
     if ((!has_child && errno == ECHILD) || only_foreign_children_left()) return kTreeEnded;
-    // A child exists but could not be listed, for example because the system file table is full.
+    // Report the tree as alive if a child could not be listed, as when the file table is full.
     if (has_child && main_reaped_) return status;
   }
   status.session_empty = !is_session_alive();
   return status;
 }
 
-/// Whether several listings find only foreign children. While those exist, ECHILD cannot show that.
+/// Whether several listings find only foreign children. While those exist, waitid(2) cannot confirm
+/// the end of the tree with ECHILD.
 bool ProcessTree::only_foreign_children_left() {
   if (foreign_children_ == nullptr || foreign_children_->empty()) return false;
   constexpr int kListings = 3;
@@ -397,7 +400,7 @@ bool ProcessTree::is_session_alive() {
     const bool complete = walk([&](const Member& member) {
       if (!in_session(member.pid)) return true;
       found = is_alive(member.pid);
-      // A member that exits during the listing may leave a child that the listing misses.
+      // Note a member that has exited during the listing: it may have left a child that was missed.
       if (!found && member.pid != main_ && member.parent == ::getpid()) member_exited_ = true;
       return !found;
     });

@@ -24,7 +24,7 @@ namespace redlock::os {
 /// across exec (such as a shell's background jobs) and orphans adopted as init of a PID namespace.
 class ForeignChildren {
  public:
-  /// Must be constructed before this process forks.
+  /// Construct it before this process forks, so that any existing child is an inherited one.
   ForeignChildren();
 
   /// Whether foreign children can exist. If not, refresh() and reap() do nothing.
@@ -55,9 +55,9 @@ struct TreeSpec {
   pid_t main = 0;
   /// Whether COMMAND is in a different process group than this process.
   bool own_group = false;
-  /// Optional. Children to exclude, along with their descendants. Must outlive the tree.
+  /// Children to leave out of the tree, with their descendants, or nullptr. Must outlive the tree.
   const ForeignChildren* foreign_children = nullptr;
-  /// Processes with this name count as part of COMMAND's session, whatever theirs is.
+  /// Processes with this name count as part of COMMAND's session, even if they have left it.
   const char* member_name = nullptr;
   /// The guard of a nested run has this name or `member_name`. That run forwards signals to its own
   /// tree, so the guard's subtree is skipped to avoid duplicate delivery.
@@ -77,7 +77,7 @@ class ProcessTree {
  public:
   explicit ProcessTree(const TreeSpec& spec);
 
-  /// Signals COMMAND. SIGCONT is sent only if it is stopped, because it may have a handler.
+  /// Signals COMMAND. SIGCONT is sent only if COMMAND is stopped, so as not to trigger its handler.
   void signal_main(int signal);
   /// Send `signal` once to each process of COMMAND's session or of the whole tree, followed by
   /// SIGCONT so that stopped processes can handle it.
@@ -107,12 +107,12 @@ class ProcessTree {
   std::size_t list_alive(pid_t* pids, std::size_t capacity, bool session_only = false);
 
  private:
-  // Without initialisers, so that constructing the array does not touch its pages.
+  // A process of the tree. It has no initializers, so that constructing the array touches no pages.
   struct Member {
     pid_t pid;
     pid_t parent;
   };
-  // Larger trees are handled in several passes.
+  // The most processes in one listing. Larger trees are handled in several passes.
   static constexpr std::size_t kCapacity = 8192;
 
   /// The result of the last listing.
@@ -146,7 +146,7 @@ class ProcessTree {
   const Listing listing_;
   bool main_reaped_ = false;
   bool killed_ = false;
-  /// Set only during is_session_alive(): whether one of its processes has exited during the call.
+  /// Whether a process of the session has exited during is_session_alive(); nullopt outside it.
   std::optional<bool> member_exited_;
   std::optional<ChildExit> main_exit_;
   /// Sessions recorded by gather(); unused entries are 0.

@@ -51,7 +51,7 @@ Root get_root() {
   return private_procfs ? Root{private_procfs.get(), ""} : Root{AT_FDCWD, "/proc/"};
 }
 
-/// `process` is a PID or "self".
+/// The path of /proc/`process`/`file`, where `process` is a PID or "self".
 template <class Process>
 Path path_of(Process process, const char* file) {
   return Path() << get_root().prefix << process << "/" << file;
@@ -69,7 +69,7 @@ std::size_t read_file(const Path& path, char* text, std::size_t size) {
   return length;
 }
 
-/// Returns false if the file is empty or unreadable.
+/// Reads the file into `text`, with a trailing NUL. Returns false if it is empty or unreadable.
 template <std::size_t Size>
 bool read_file(const Path& path, std::array<char, Size>& text) {
   return read_file(path, text.data(), Size) > 0;
@@ -77,7 +77,7 @@ bool read_file(const Path& path, std::array<char, Size>& text) {
 
 /// Parses /proc/PID/stat. Missing fields are zero.
 ProcessStat parse_stat(const char* text) {
-  // The name is in parentheses and may itself contain parentheses.
+  // Skip to the last ')', because the process name is in parentheses and may itself contain some.
   const char* const name_end = std::strrchr(text, ')');
   if (name_end == nullptr || name_end[1] == '\0' || name_end[2] == '\0') return {};
   // Field 3 is the state, 4 the parent and 20 the number of threads.
@@ -99,7 +99,8 @@ bool matches_pid_namespace() {
          parse_stat(text.data()).parent == ::getppid();
 }
 
-/// Uses syscall(2), because glibc has wrappers for these calls only since version 2.36.
+/// Mounts a procfs without a mount point, and returns its descriptor; invalid on failure. Uses
+/// syscall(2), because glibc has wrappers for these calls only since version 2.36.
 UniqueFd mount_procfs() {
   const UniqueFd context(static_cast<int>(::syscall(SYS_fsopen, "proc", FSOPEN_CLOEXEC)));
   if (!context ||

@@ -31,7 +31,7 @@ struct ProcessStat {
 
   int threads = 0;
 
-  /// A process whose main thread has exited is shown as a zombie while other threads still run.
+  /// Whether any thread runs. A process whose main thread has exited is shown as a zombie even so.
   bool alive() const { return state != 0 && state != 'X' && (state != 'Z' || threads > 1); }
 };
 
@@ -85,7 +85,7 @@ std::size_t read_process_file(pid_t pid, const char* file, char* text, std::size
 /// How to list children: from /proc/PID/task/TID/children (CONFIG_PROC_CHILDREN) or by a full scan.
 enum class Listing { by_kernel, by_scan };
 
-/// The best method that this kernel supports.
+/// Listing::by_kernel if this kernel supports it, otherwise Listing::by_scan.
 Listing listing();
 
 /// Reads up to `capacity` whitespace-separated numbers from `path` (relative to `base`, as in

@@ -17,7 +17,7 @@ namespace {
 
 constexpr int kProgramErrorSignals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGABRT};
 
-/// Returns the previous action.
+/// Sets the handler of `signal`, and returns the previous action.
 struct sigaction set_disposition(int signal, void (*handler)(int)) {
   struct sigaction action{};
   struct sigaction previous{};
@@ -26,7 +26,6 @@ struct sigaction set_disposition(int signal, void (*handler)(int)) {
   return previous;
 }
 
-/// The signals that block_signals() blocks.
 sigset_t blockable_signals() {
   sigset_t signals;
   ::sigfillset(&signals);

@@ -41,15 +41,16 @@ void arm_exec_timeout(std::int64_t kill_at_ns) {
 /// The child's code up to exec. It shares the parent's memory (vfork), so it must not call
 /// functions that keep state, and can report a failure through `result` instead of a pipe.
 [[noreturn]] void exec_child(const SpawnSpec& spec, pid_t parent, volatile SpawnResult* result) {
-  // Group signals sent after the fork are pending in both processes. Read the parent's set first,
-  // so that a signal arriving between the two reads is not counted as missed.
+  // Record as missed the signals that are pending only in the parent; those sent to the group after
+  // the fork are pending in both. Read the parent's set first, so that a signal arriving between
+  // the two reads is not counted as missed.
   if (spec.missed != nullptr) {
     const std::uint64_t parents = pending_signals_of(parent);
     *spec.missed |= parents & ~pending_signals();
   }
   if (spec.group > 0) ::setpgid(0, spec.group);
   ::prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
-  // The parent may have died before prctl(). Compare with its PID rather than 1: a subreaper may
+  // Exit if the parent has died before prctl(). Compare with its PID rather than 1: a subreaper may
   // have adopted this process, and the parent may itself be PID 1.
   if (::getppid() != parent) ::_exit(71);
   if (spec.listen_pid != nullptr)

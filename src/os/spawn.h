@@ -11,7 +11,7 @@
 namespace redlock::os {
 
 struct SpawnSpec {
-  /// Both are null-terminated. argv[0] is searched in PATH.
+  /// COMMAND's arguments and environment, both null-terminated. argv[0] is searched in PATH.
   char* const* argv = nullptr;
   char* const* envp = nullptr;
   /// Optional 12-byte buffer within envp that receives the child's PID in decimal.
@@ -26,7 +26,7 @@ struct SpawnSpec {
   int cgroup = -1;
   /// Start deadline in CLOCK_BOOTTIME nanoseconds, checked immediately before exec.
   const std::atomic<std::int64_t>* latest_start = nullptr;
-  /// Optional, same clock, read before exec. The child is killed if exec is still in progress then.
+  /// Optional, in CLOCK_BOOTTIME nanoseconds: the child is killed if its exec still hangs then.
   const std::atomic<std::int64_t>* kill_at = nullptr;
 };
 
@@ -44,8 +44,8 @@ struct SpawnResult {
   int error = 0;
 };
 
-/// Returns once exec has succeeded or failed. The child gets SIGKILL when the caller dies. It
-/// inherits the standard descriptors, working directory and umask, and the state in `signals`.
+/// Starts the child, and returns once exec has succeeded or failed. It gets SIGKILL when the caller
+/// dies, and inherits the standard descriptors, working directory, umask and `spec.signals`.
 SpawnResult spawn(const SpawnSpec& spec);
 
 /// Creates a process group with no live leader, so that every member can call setsid(). Returns its

@@ -28,17 +28,15 @@ class Terminal {
   /// Whether there is a controlling terminal, even if this job is in the background for now.
   bool exists() const { return exists_; }
 
-  /// Call these before stopping together with COMMAND and after continuing. If a descendant of
-  /// `guard` led the foreground group (COMMAND is a shell), after_stop() returns the terminal to
-  /// that group, provided this process has it. It also saves the modes if that was not possible
-  /// earlier.
+  /// Call these before the runner stops together with COMMAND, and after it continues. If a
+  /// descendant of `guard` led the foreground group (COMMAND is a shell), after_stop() returns the
+  /// terminal to that group if this process has it. It also saves the modes if none are saved.
   void before_stop(pid_t guard);
   void after_stop();
 
-  /// Call after COMMAND was killed. Reclaims the foreground only if the foreground group is dead,
+  /// Call after COMMAND was killed. Takes back the foreground only if the foreground group is dead,
   /// as when COMMAND was a shell running a job. Then restores the saved modes if this process is in
-  /// the foreground, no other member of its group may have set them, and its parent is waiting for
-  /// it.
+  /// the foreground, its parent waits for it, and no other group member may have set the modes.
   void restore() const;
 
  private:
