@@ -18,9 +18,9 @@
 namespace redlock::run {
 namespace {
 
-/// After this time the run proceeds without a result. The guard limits an exec that hangs.
+/// The time limit of the check, after which the run proceeds. The guard limits an exec that hangs.
 constexpr Duration kExecCheckTimeout = Duration::seconds(1);
-/// The kernel follows at least this many nested #! lines.
+/// How many nested #! lines are checked. Every kernel follows at least this many.
 constexpr int kMaxInterpreterDepth = 4;
 /// Kernels before 5.1 read only this much of a #! line.
 constexpr std::size_t kInterpreterLineSize = 128;

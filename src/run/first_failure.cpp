@@ -42,7 +42,8 @@ void record_first_failure(const config::Config& config, const job::Job& job, int
   const std::int64_t now = os::wall_ms() / 1000;
   const bool is_scheduled = !occurrence.details.schedule.empty();
   const bool is_monitored = is_scheduled ? job.schedule.has_value() : job.last_run() != nullptr;
-  // Store nothing for a late run or an unavailable lock: such a run would have been skipped anyway.
+  // Store nothing if the servers know the job, the run is late, or the lock is not known to be free
+  // and unpaused. In the last two cases the run would have been skipped anyway.
   const bool is_late = Duration::seconds(now - occurrence.details.due) > occurrence.max_delay;
   if (is_monitored || is_late || job.is_available != job::Answer::yes) return;
 

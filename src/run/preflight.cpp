@@ -45,7 +45,7 @@ bool is_nested(const config::Config& config, const ProcessContext& context) {
   return !leases.empty() && !query_job(config, context, find_lease).empty();
 }
 
-/// resolve_exec_error() runs in a child process, so it returns its decision as text.
+/// The results of resolve_exec_error(). They are text, because it runs in a child process.
 constexpr const char* kProceed = "proceed";
 constexpr const char* kFail = "";
 

@@ -12,7 +12,8 @@ namespace redlock::run {
 /// The result of the run if a step has ended it; nullopt if the run proceeds to the next step.
 using StepResult = std::optional<report::RunResult>;
 
-/// Logs the reason if it ends the run. May set `context.rechecks_command`. Signals must be blocked.
+/// Performs the checks, and logs why if one ends the run. Sets `context.rechecks_command` if
+/// COMMAND may still become executable. Signals must be blocked.
 StepResult preflight(const config::Config& config, ProcessContext& context, Log& log);
 
 }  // namespace redlock::run

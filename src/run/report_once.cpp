@@ -15,7 +15,7 @@
 namespace redlock::run {
 namespace {
 
-/// Records an unfinished run as unknown. If that fails, the next holder reports it again.
+/// Records a dead run's result as unknown. If that fails, the next holder reports the run again.
 class UnfinishedUpdate : public client::Pipeline {
  public:
   UnfinishedUpdate(const LockKey& key, const std::string& run, std::size_t /*index*/)

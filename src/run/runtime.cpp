@@ -197,7 +197,7 @@ Token Runtime::token(core::Attempt attempt) {
                             .note = config_.lock.note.value_or("")});
 }
 
-/// Whether this entry of the list may be connected to the same server as another one.
+/// Whether `server` may be connected to the same Redis server as another URL in the list.
 bool Runtime::may_be_duplicate(ServerIndex server) const {
   const std::optional<redis::Peer>& peer = clients_.at(server.get())->peer();
   return peer && std::any_of(clients_.begin(), clients_.end(), [&](const auto& other) {
@@ -292,7 +292,7 @@ void Runtime::feed_connection_events() {
 }
 
 void Runtime::feed_server_events() {
-  // The queue can grow: a reply may trigger a request that completes synchronously.
+  // Loop until the queue is empty: a reply may trigger a request that completes synchronously.
   while (!server_events_.empty()) {
     const core::RunInput event = std::move(server_events_.front());
     server_events_.pop_front();
@@ -383,8 +383,8 @@ std::vector<std::string> Runtime::command_environment(const core::Spawn& effect)
 
 void Runtime::spawn(const core::Spawn& effect) {
   if (context_.rechecks_command) {
-    // Check before the exec, which succeeds for `#!/usr/bin/env PROGRAM` even if PROGRAM is
-    // missing. Such a start would count for --attempts.
+    // Check COMMAND again. The exec itself succeeds for `#!/usr/bin/env PROGRAM` even if PROGRAM is
+    // missing, and such a start would count for --attempts.
     const int error = predict_exec_error(config_.tree.command.front());
     if (error != 0) return feed(core::ExecFailed{error});
   }
@@ -471,7 +471,8 @@ void Runtime::feed_signals() {
     if (signal->number == SIGCHLD) {
       // Check whether the guard has died. Its socket reports no EOF while COMMAND hangs in exec.
       guard_ready_ = guard_ != nullptr;
-      // If a foreign child has exited, its children may have been reparented to the runner.
+      // Reap the children that are outside the tree, and list them again: if one has exited, its
+      // children may have been reparented to the runner.
       if (foreign_children_.possible()) foreign_children_.reap(own_children());
       record_foreign_children();
       continue;
@@ -490,7 +491,7 @@ void Runtime::feed_signals() {
 void Runtime::suspend_self(int signal) {
   terminal_.before_stop(guard_ ? guard_->pid() : 0);
   os::stop_with_signal(signal);
-  // The rest of this iteration must not use the time from before the suspension.
+  // Read the clock again, so that the rest of this iteration does not use a time before the stop.
   now_ = os::boot_now();
   resumed_ = true;
   terminal_.after_stop();

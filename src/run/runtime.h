@@ -33,7 +33,7 @@
 
 namespace redlock::run {
 
-/// What the steps of a run share: the state that the process has inherited, and what they add.
+/// The state that the steps of a run share: what the process has inherited, and TLS and the cgroup.
 struct ProcessContext {
   os::InheritedSignals signals;
   /// The basis of COMMAND's environment; null-terminated.
@@ -55,7 +55,7 @@ class Runtime {
 
   /// Call once. Returns when COMMAND's processes and the release have finished.
   core::Verdict run();
-  /// nullopt unless a result file or metrics file is configured.
+  /// The data for the result file and the metrics file; nullopt if neither is configured.
   std::optional<report::RunRecord> record() const;
   /// What report_once() and report_break() have to report. Call it after run().
   report::Incidents incidents() const;

@@ -20,20 +20,20 @@ namespace {
 /// The interval of EXTEND_TIMEOUT_USEC messages; each requests at least twice this time.
 constexpr Duration kExtendInterval = Duration::seconds(10);
 
-/// A Type=notify service that exits without READY=1 has failed, even with status 0.
+/// Sent if the occurrence is done. Without READY=1, a Type=notify service fails even with status 0.
 constexpr const char* kAlreadyDone = "READY=1\nSTATUS=already done";
 
 /// The delay from COMMAND's exit to STOPPING=1. Most runs finish sooner and never send it, which
 /// matters in an ExecCondition, where it would stop the unit.
 constexpr Duration kStoppingDelay = Duration::seconds(1);
 
-/// Whether the systemd variable `pid` is unset or names this process. The init process of a pid
-/// namespace may be given its pid in the outer namespace.
+/// Whether `pid`, the value of a systemd variable, is unset or names this process. Always true for
+/// the init of a pid namespace, which may be given its pid in the outer namespace.
 bool applies_to_self(const char* pid) {
   return pid == nullptr || std::atol(pid) == ::getpid() || ::getpid() == 1;
 }
 
-/// The address to notify, or nullptr. By default only the process that systemd has started does so.
+/// NOTIFY_SOCKET, or nullptr if this run must not notify: by default, if systemd did not start it.
 const char* socket_of(const config::TreeConfig& tree, config::GetEnv get_env) {
   const bool enabled = tree.notify_given || applies_to_self(get_env("SYSTEMD_EXEC_PID"));
   return tree.notify == config::Notify::self && enabled ? get_env("NOTIFY_SOCKET") : nullptr;
@@ -45,7 +45,7 @@ Duration watchdog_of(config::GetEnv get_env) {
   if (usec == nullptr || !applies_to_self(get_env("WATCHDOG_PID"))) return Duration();
   const std::int64_t span = std::strtoll(usec, nullptr, 10);
   if (span <= 0) return Duration();
-  // With a shorter timeout the keep-alive messages would crowd out other work.
+  // Use a minimum, because more frequent keep-alive messages would crowd out other work.
   constexpr std::int64_t kMinTimeoutUs = 20'000;
   constexpr std::int64_t kMaxTimeoutUs = 1'000'000LL * 3600 * 24 * 365;
   return Duration::microseconds(std::clamp<std::int64_t>(span, kMinTimeoutUs, kMaxTimeoutUs));
@@ -111,7 +111,7 @@ void ServiceManager::on_effect(const core::RunEffect& effect, TimePoint now) {
       return socket_.send(fmt::format("STATUS=lost the lock {}, COMMAND is still running", name_));
     send_stopping("lease lost, stopping COMMAND", now);
   } else if (const auto* stop = std::get_if<core::StopTree>(&effect)) {
-    // Without the stop signal, another one was only forwarded, and COMMAND may keep running.
+    // Only --max-run sends the stop signal. After a forwarded signal, COMMAND may keep running.
     if (stop->signal) send_stopping("--max-run exceeded, stopping COMMAND", now);
   } else if (const auto* gave_up = std::get_if<core::GaveUp>(&effect)) {
     extend_timeout_at_ = TimePoint::never();
@@ -151,7 +151,7 @@ void ServiceManager::tick(TimePoint now) {
     }
     extend_timeout(fields, now);
   }
-  // Send up to a quarter of the timeout early, to share a wakeup with other events.
+  // Send the keep-alive up to a quarter of the timeout early, to share a wakeup with other events.
   if (!watchdog_at_.is_never() && watchdog_at_ - watchdog_ / 4 <= now) {
     watchdog_at_ = now + watchdog_ / 2;
     socket_.send("WATCHDOG=1");

@@ -63,7 +63,7 @@ class ServiceManager {
   /// STOPPING=1 has been sent; it cannot be revoked.
   bool stopping_ = false;
   TimePoint extend_timeout_at_ = TimePoint::never();
-  /// When to send STOPPING=1 after COMMAND's exit.
+  /// When to send STOPPING=1; set once COMMAND has exited.
   TimePoint send_stopping_at_ = TimePoint::never();
   Duration watchdog_;
   TimePoint watchdog_at_ = TimePoint::never();
