@@ -19,8 +19,8 @@
 namespace redlock {
 namespace {
 
-/// The timeouts for reading. A named pipe may never get a writer. An anonymous one (`<(command)` in
-/// a shell) has one, but that may be slow, for example because it has to authenticate first.
+/// How long a read waits for data; a named pipe may never get a writer. An anonymous pipe, as from
+/// `<(command)`, gets more time: it has a writer, but that may have to authenticate first.
 constexpr Duration kReadTimeout = Duration::seconds(5);
 constexpr Duration kAnonymousPipeTimeout = Duration::seconds(60);
 constexpr std::size_t kMaxLibraryFileBytes = std::size_t{16} << 20U;

@@ -34,7 +34,7 @@ class JsonObject {
   std::string members_;
 };
 
-/// Each element must be serialized JSON.
+/// Joins `elements`, each of which must be serialized JSON, into a JSON array.
 std::string json_array(const std::vector<std::string>& elements);
 /// The array of `to_json(item)`, which returns serialized JSON, for each of the `items`.
 template <class Item, class ToJson>

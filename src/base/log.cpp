@@ -20,7 +20,7 @@
 namespace redlock {
 namespace {
 
-// PIPE_BUF: a writable pipe accepts this many bytes without blocking.
+// The longest log line. It is PIPE_BUF, which a writable pipe accepts without blocking.
 constexpr std::size_t kMaxLineBytes = 4096;
 
 constexpr std::size_t kMaxKeptErrors = 100;
@@ -90,7 +90,7 @@ void Log::enable_json(const std::string& name, const std::string& occurrence) {
   occurrence_ = occurrence;
 }
 
-/// Truncates `text` until the object, after escaping, fits the line limit.
+/// Formats a log line as a JSON object. Halves `text` until the object fits kMaxLineBytes.
 std::string Log::format_json(LogLevel level, std::string_view text) const {
   static constexpr const char* kLevels[] = {"error", "warning", "info", "debug"};
   char time[32] = "";

@@ -46,7 +46,7 @@ class Log {
   void debug(std::string_view text) { write(LogLevel::debug, text); }
 
  private:
-  /// The complete line, with its newline.
+  /// Returns the line to write for `text`: with its prefix or as JSON, and with a newline.
   std::string format_line(LogLevel level, std::string_view text) const;
   /// Writes the kept errors and then the number of dropped lines. Returns whether nothing is left.
   bool write_backlog();
@@ -59,7 +59,7 @@ class Log {
   /// The lock name; set only in JSON mode.
   std::optional<std::string> name_;
   std::string occurrence_;
-  /// Complete lines, the oldest first.
+  /// The formatted error lines that stderr has not accepted yet, the oldest first.
   std::deque<std::string> kept_errors_;
   int dropped_ = 0;
   bool status_shown_ = false;

@@ -29,7 +29,6 @@ Utf8Character first_character(std::string_view text);
 /// bidirectional control or an invisible character.
 bool is_control(std::uint32_t code_point);
 
-/// Formats `byte` as \xNN.
 std::string escaped_byte(char byte);
 
 }  // namespace redlock

@@ -12,7 +12,7 @@
 
 namespace redlock {
 
-/// Unlike their counterparts in <cctype>, these accept any char and ignore the locale.
+/// ASCII character classes. Unlike those in <cctype>, they accept any char and ignore the locale.
 constexpr bool is_digit(char c) {
   return c >= '0' && c <= '9';
 }
@@ -78,7 +78,7 @@ inline std::string backslash_escaped(std::string_view text, std::string_view spe
   return escaped;
 }
 
-/// Converts only ASCII letters, so offsets remain valid.
+/// Converts only ASCII letters to lower case, so offsets into `text` remain valid.
 inline std::string ascii_lower(std::string_view text) {
   std::string lower(text);
   for (char& c : lower) {

@@ -23,7 +23,7 @@ class UniqueFd {
   explicit operator bool() const { return fd_ >= 0; }
   int release() { return std::exchange(fd_, -1); }
   void reset(int fd = -1) {
-    // Never retry: Linux frees the descriptor even if close() fails.
+    // Do not retry close() after an error, because Linux frees the descriptor even then.
     if (fd_ >= 0) ::close(fd_);
     fd_ = fd;
   }
