@@ -30,14 +30,14 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 8> kKeywords
     {"yearly,annually,anually", "01-01"},
 }};
 
-/// Monday comes first, as in the range `Mon..Sun`.
+/// The names of the weekdays. Monday comes first, as in the range `Mon..Sun`.
 constexpr std::array<std::string_view, 7> kWeekdayNames = {
     "monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"};
 
 /// The days after `~`, which are limited to the 28 that every month has.
 constexpr FieldSyntax kDaysFromEnd{"day from the end of the month", 1, 28};
 
-/// Unlike split_words(), this keeps empty parts.
+/// Splits `text` at each of `separators`. Unlike split_words(), it keeps empty parts.
 std::vector<std::string_view> split_at(std::string_view text, std::string_view separators) {
   std::vector<std::string_view> parts;
   while (text.find_first_of(separators) != std::string_view::npos)
@@ -119,7 +119,7 @@ std::optional<Error> parse_component(std::string_view text, FieldIndex index, Fi
   Field& field = fields[index];
   if (text == "*") field.counts_from_end = false;
   const FieldSyntax& syntax = field.counts_from_end ? kDaysFromEnd : kFieldSyntax[index];
-  // `is_wildcard` changes no times here. It makes canonical_text() choose the usual cron spelling.
+  // Set `is_wildcard` only so that canonical_text() uses the usual cron spelling; no time changes.
   field.is_wildcard = text == "*" || text.starts_with("0/") || text.starts_with("00/");
   field.values = text == "*" ? syntax.all_values() : FieldValues();
   if (text == "*") return std::nullopt;
@@ -175,7 +175,7 @@ Result<Expression> parse_words(std::span<const std::string_view> words) {
   };
   const Result<FieldValues> weekdays = parse_weekdays(take(is_letter(words[0][0]), "Mon..Sun"));
   if (!weekdays) return weekdays.error();
-  // The wildcard flag requires both the weekday and the date to match, as systemd does.
+  // Mark the weekday as a wildcard, so that both it and the date must match, as in systemd.
   Fields fields;
   fields[kWeekdayField] = {.values = weekdays.value(), .is_wildcard = true};
   const std::string_view date =

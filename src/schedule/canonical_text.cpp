@@ -44,11 +44,11 @@ class FieldWriter {
     if (is_full()) return "*";
     const std::string start = has_minimum() ? "*" : std::to_string(values_.front());
     if (is_open_range()) return fmt::format("{}/{}", start, progression(0).step);
-    // Otherwise a step as large as the field selects only the first value, as in `*/60,5,7`.
+    // Begin with a step as large as the field, which selects only the first value: `*/60,5,7`.
     return fmt::format("{}/{}{}{}", start, syntax_.size(), values_.size() > 1 ? "," : "", list(1));
   }
 
-  /// The more common spelling, for a field in which a wildcard has no effect.
+  /// The more common of wildcard() and list(), for a field in which both mean the same.
   std::string usual() const {
     const bool is_regular = values_.size() > 2 || syntax_.size() == 2 * progression(0).step;
     return has_minimum() && is_open_range() && is_regular ? wildcard() : list();
@@ -126,7 +126,7 @@ bool has_cron_text(const Expression& expression) {
          fields[kWeekdayField].values[0];
 }
 
-/// Only for an expression that requires both day fields to match.
+/// Spells `fields` as a calendar expression, in which both day fields must match.
 std::string calendar_text(const Fields& fields) {
   constexpr std::array kWeekdays = {"Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"};
   std::string weekdays;

@@ -19,8 +19,7 @@ namespace {
 
 /// One item of a comma-separated list: `*`, `?`, `N` or `N-M`, each with or without `/STEP`.
 struct CronElement {
-  /// Both ends are inclusive. Sunday is 7 if it was written so, or if it ends a range such as
-  /// `sat-sun`.
+  /// The range, including both ends. Sunday is 7 if written so, or at the end, as in `sat-sun`.
   unsigned first;
   unsigned last;
   std::uint64_t step = 1;
@@ -80,7 +79,7 @@ std::string normalize_blanks(std::string_view text) {
   return result;
 }
 
-/// Like Kubernetes, accepts a leading plus sign and numbers of up to 63 bits.
+/// Parses a decimal number. Like Kubernetes, accepts a leading plus sign and up to 63 bits.
 std::optional<std::uint64_t> parse_number(std::string_view text) {
   if (text.starts_with('+')) text.remove_prefix(1);
   const auto number = parse_integer<std::uint64_t>(text);
@@ -150,7 +149,7 @@ Result<CronElement> parse_element(std::string_view text, const FieldSyntax& synt
   return element;
 }
 
-/// Like Kubernetes, ignores empty elements, but requires one that is not.
+/// Parses a comma-separated list. Like Kubernetes, skips empty elements, but fails if all are.
 Result<Elements> parse_field(std::string_view text, const FieldSyntax& syntax) {
   const auto in_field = [&](const Error& error) {
     return Error{fmt::format("{} field {}: {}", syntax.label, quote(text), error.message)};
@@ -172,8 +171,8 @@ bool has_kubernetes_syntax(std::string_view text, const Elements& elements) {
   return contains_any(text, "?") || std::ranges::any_of(elements, &CronElement::is_open_range);
 }
 
-/// cron(8) tests only the first character: `*/2` is a wildcard, and `1-31` is not. In a day field,
-/// Kubernetes instead looks for any `*` or `?` that omits no value.
+/// Whether a field counts as `*`. cron(8) tests only the first character: `*/2` counts, and `1-31`
+/// does not. In a day field, Kubernetes instead looks for any `*` or `?` that omits no value.
 bool is_wildcard(const Elements& elements, std::size_t index, bool is_kubernetes) {
   if (is_kubernetes && (index == kDayField || index == kWeekdayField)) {
     return std::ranges::any_of(

@@ -18,7 +18,7 @@ std::optional<EitherDayTime> find_either_day_time(const Expression& expression,
     return std::nullopt;
   Fields fields = expression.fields();
   for (const FieldIndex i : {kDayField, kWeekdayField}) {
-    // With a plain `*`, every scheduler goes by the other field.
+    // If one day field is a plain `*`, all schedulers agree, because they use only the other.
     if (fields[i].is_wildcard && fields[i].values == kFieldSyntax[i].all_values())
       return std::nullopt;
     fields[i].is_wildcard = false;

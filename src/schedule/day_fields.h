@@ -12,13 +12,13 @@
 
 namespace redlock::schedule {
 
-/// A time at which only one of the day fields matches.
+/// A time at which either the day of the month or the weekday matches, but not both.
 struct EitherDayTime {
-  /// The occurrence ID that it would have if the schedule were `portable_text`.
+  /// The occurrence ID that this time would have if the schedule were `portable_text`.
   std::string id;
-  /// In Unix seconds.
+  /// When a scheduler that accepts either day field starts the job, in Unix seconds.
   std::int64_t due = 0;
-  /// An expression that matches if either day field does, in every scheduler.
+  /// The schedule, rewritten so that every scheduler starts the job if either day field matches.
   std::string portable_text;
 };
 

@@ -30,7 +30,7 @@ struct FieldSyntax {
   unsigned max;
   /// Space-separated names of the values, starting at `min`.
   std::string_view names = {};
-  /// `max + 1` is an alias of `min`, as for Sunday.
+  /// Whether `max + 1` is an alias of `min`, as 7 is for Sunday.
   bool cyclic = false;
 
   constexpr unsigned size() const { return max - min + 1; }
@@ -51,7 +51,7 @@ struct Field {
   /// Whether cron(8) treats the field as `*`, as it does `*/2`. A wildcard minute or hour makes
   /// repeated local times due again, and a wildcard in either day field requires both to match.
   bool is_wildcard = false;
-  /// In the day of the month, 1 is the last day, 2 the one before it, and so on.
+  /// Whether the days count from the end of the month: 1 is the last day, 2 the one before it.
   bool counts_from_end = false;
 };
 
@@ -86,7 +86,7 @@ class Expression {
   bool requires_both_day_fields() const {
     return fields_[kDayField].is_wildcard || fields_[kWeekdayField].is_wildcard;
   }
-  /// True if both match the same civil times. They can still differ when the UTC offset changes.
+  /// Whether `other` matches the same civil times. They can still differ at a change of UTC offset.
   bool has_same_times(const Expression& other) const;
 
   const Fields& fields() const { return fields_; }

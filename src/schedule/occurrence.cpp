@@ -1,5 +1,5 @@
-// A search assumes that the UTC offset changes at most once, near its starting time. If the result
-// is too far away for that to be certain, it searches again from close to that result.
+// A search first *estimates* the match, assuming that the UTC offset changes at most once, near
+// where the search began. If the match is too far away for that, it searches again from near it.
 #include "schedule/occurrence.h"
 
 #include <fmt/format.h>
@@ -14,9 +14,9 @@ using std::chrono::seconds;
 
 /// The largest change of the UTC offset, and therefore the largest error of an estimate.
 constexpr seconds kMaxShift = std::chrono::days(1);
-/// An estimate at most this far from the starting time is exact.
+/// A match this close to where the search began is exact; a farther one is estimated again.
 constexpr seconds kExactDistance = 2 * kMaxShift;
-/// Only a transition at most this far from the starting time can affect an exact estimate.
+/// How far a search looks for a transition; a farther one cannot affect an exact match.
 constexpr seconds kTransitionDistance = kExactDistance + kMaxShift;
 
 struct Match {
@@ -47,7 +47,7 @@ bool is_due_at_transition(const Expression& expression, const Transition& transi
   return local >= to_civil(at, before) && local < to_civil(at, after);
 }
 
-/// The earliest local time that can be due under the new offset.
+/// The earliest local time that can be due after `transition`; repeated times may not be due again.
 CivilTime resume_time(const Expression& expression, const Transition& transition) {
   const auto [at, before, after] = transition;
   const bool repeats = expression.dst_rule == DstRule::cron &&

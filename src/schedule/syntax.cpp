@@ -9,7 +9,8 @@
 namespace redlock::schedule {
 namespace {
 
-/// True for every valid calendar expression. For other texts, it only selects the error message.
+/// Whether `text` looks like a calendar expression, as all valid ones do. For an invalid text, this
+/// selects the error message.
 bool resembles_calendar(std::string_view text) {
   const std::vector<std::string_view> words = split_words(text);
   if (words.empty() || words[0].starts_with('@') || words[0].find("TZ=") != std::string_view::npos)

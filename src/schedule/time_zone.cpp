@@ -50,14 +50,14 @@ bool skip_number(std::string_view& text, unsigned min, unsigned max) {
   return number && *number >= min && *number <= max;
 }
 
-/// `CET` or `<+0530>`
+/// Skips a zone abbreviation, such as `CET` or `<+0530>`.
 bool skip_abbreviation(std::string_view& text) {
   constexpr std::size_t kMinLength = 3;
   if (!skip_char(text, '<')) return take_while(text, is_letter).size() >= kMinLength;
   return take_while(text, is_quotable).size() >= kMinLength && skip_char(text, '>');
 }
 
-/// `[+|-]HH[:MM[:SS]]`
+/// Skips `[+|-]HH[:MM[:SS]]`.
 bool skip_time(std::string_view& text, unsigned max_hours) {
   if (!skip_char(text, '+')) skip_char(text, '-');
   if (!skip_number(text, 0, max_hours)) return false;
@@ -67,7 +67,7 @@ bool skip_time(std::string_view& text, unsigned max_hours) {
   return true;
 }
 
-/// `Jn`, `n` or `Mm.w.d`
+/// Skips the date of a rule: `Jn`, `n` or `Mm.w.d`.
 bool skip_date(std::string_view& text) {
   if (skip_char(text, 'J')) return skip_number(text, 1, 365);
   if (!skip_char(text, 'M')) return skip_number(text, 0, 365);
@@ -75,7 +75,7 @@ bool skip_date(std::string_view& text) {
          skip_char(text, '.') && skip_number(text, 0, 6);
 }
 
-/// `,DATE[/TIME]`
+/// Skips the rule for the start or end of daylight saving time: `,DATE[/TIME]`.
 bool skip_rule(std::string_view& text) {
   return skip_char(text, ',') && skip_date(text) &&
          (!skip_char(text, '/') || skip_time(text, kMaxRuleHours));
@@ -108,7 +108,7 @@ Result<std::string> read_zone_file(const std::string& path) {
   return content;
 }
 
-/// Empty on failure.
+/// The absolute `path` with all symbolic links resolved; empty on failure.
 std::string resolved_path(const std::string& path) {
   std::array<char, PATH_MAX> resolved{};
   return ::realpath(path.c_str(), resolved.data()) != nullptr ? resolved.data() : "";
@@ -161,8 +161,8 @@ UtcOffset utc_zone() {
   return [](std::int64_t) { return std::int64_t{0}; };
 }
 
-/// The C library takes a zone only from TZ. setenv() would modify the array that COMMAND inherits,
-/// so the `environ` pointer is replaced instead.
+/// Returns a function that asks the C library for offsets in the zone `tz`. The library reads only
+/// TZ, so the function swaps `environ`; setenv() would modify the array that COMMAND inherits.
 UtcOffset libc_zone(std::string_view tz) {
   return [variable = fmt::format("TZ={}", tz)](std::int64_t unix_seconds) mutable {
     std::array<char*, 2> temporary = {variable.data(), nullptr};

@@ -27,9 +27,9 @@ struct Transition {
 /// The transition after `low` and not after `high`. Assumes that there is at most one.
 Transition find_transition(const UtcOffset& utc_offset, UtcTime low, UtcTime high);
 
-/// The arguments are the values of CRON_TZ and TZ, or nullptr; they are not retained. Selects
-/// `cron_tz` unless it is empty, then `tz` (empty means UTC), then the system's zone. Fails for an
-/// unknown zone, which the C library would silently treat as UTC.
+/// Returns the zone of a schedule, given the values of CRON_TZ and TZ, or nullptr; they are not
+/// retained. Selects `cron_tz` unless it is empty, then `tz` (empty means UTC), then the system's
+/// zone. Fails for an unknown zone, which the C library would silently treat as UTC.
 ///
 /// The returned function is not thread-safe: each call replaces the environment and the C library's
 /// zone, and restores both before it returns.

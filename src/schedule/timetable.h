@@ -11,7 +11,7 @@
 
 namespace redlock::schedule {
 
-/// All times are in seconds since the epoch, and agree with current_occurrence(), with one
+/// Finds the scheduled times, in Unix seconds. They agree with current_occurrence(), with one
 /// exception: cron(8) does not make up for a skipped local time if the minute or the hour is a
 /// wildcard, so that time is omitted. A run that does start for it still gets its own ID.
 class Timetable {
