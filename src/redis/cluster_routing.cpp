@@ -18,7 +18,7 @@ namespace {
 constexpr std::size_t kMaxNodes = 12;
 constexpr int kMaxRedirects = 5;
 
-/// An empty host or '?' means unknown; the host of the replying node is used instead.
+/// Returns `host` without IPv6 brackets, or the host of `from` if `host` is unknown (empty or '?').
 std::string host_or(std::string host, const Endpoint& from) {
   if (host.size() > 2 && host.front() == '[') host = host.substr(1, host.size() - 2);
   return host.empty() || host == "?" ? from.host : host;
@@ -35,8 +35,8 @@ bool is_partitioned(std::string_view error) {
          error.find("while the cluster is down") != std::string_view::npos;
 }
 
-/// A node in a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata. Returns
-/// nullopt if it has no valid port.
+/// Parses a node of a CLUSTER SLOTS reply: host, port, ID and, since Redis 7, key-value metadata.
+/// Returns nullopt if the node has no valid port.
 std::optional<Endpoint> parse_node(const Reply& node, const Endpoint& from) {
   const std::int64_t port = node.elements.size() >= 2 ? node.elements[1].integer : 0;
   if (port <= 0 || port > 65'535) return std::nullopt;
@@ -50,7 +50,7 @@ std::optional<Endpoint> parse_node(const Reply& node, const Endpoint& from) {
   return Endpoint{.host = host_or(std::move(host), from), .port = static_cast<std::uint16_t>(port)};
 }
 
-/// The first `max` nodes of each slot range.
+/// Returns the first `max` nodes of each slot range in a CLUSTER SLOTS reply; the master is first.
 std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std::size_t max) {
   std::vector<Endpoint> nodes;
   for (const Reply& range : reply.elements) {
@@ -62,7 +62,7 @@ std::vector<Endpoint> parse_nodes(const Reply& reply, const Endpoint& from, std:
   return nodes;
 }
 
-/// HOST:PORT, where HOST may contain colons.
+/// Parses HOST:PORT, where HOST may contain colons. Returns nullopt if there is no valid port.
 std::optional<Endpoint> parse_host_port(std::string_view address, const Endpoint& from) {
   const std::size_t colon = address.rfind(':');
   if (colon == std::string_view::npos) return std::nullopt;
@@ -101,7 +101,7 @@ std::optional<Endpoint> parse_importing_node(const Reply& reply, std::int64_t sl
 
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from) {
   if (reply.kind != Reply::Kind::error) return std::nullopt;
-  // MOVED SLOT HOST:PORT
+  // A redirect has the form "MOVED SLOT HOST:PORT" or "ASK SLOT HOST:PORT".
   std::string_view text = reply.text;
   const std::string_view code = take_field(text, " ");
   if (code != "MOVED" && code != "ASK") return std::nullopt;
@@ -195,7 +195,7 @@ bool needs_fewer_keys(const Reply& reply) {
 }
 
 Command with_single_key(Command eval, std::size_t index) {
-  // EVAL SCRIPT NUMKEYS KEY...
+  // `eval` is EVAL SCRIPT NUMKEYS KEY..., so its keys start at index 3.
   const std::string key = eval[3 + index];
   std::fill_n(eval.begin() + 3, std::stoi(eval[2]), key);
   return eval;

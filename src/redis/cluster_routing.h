@@ -19,30 +19,29 @@ struct Redirect {
   Endpoint to;
   /// ASK: the slot is being migrated, and `to` accepts this one request after ASKING.
   bool is_ask = false;
-  /// `to` was not reported as the slot's owner, but may redirect to it.
+  /// No node has reported `to` as the owner of the hash slot, but `to` may redirect to the owner.
   bool guessed = false;
-  /// The hash slot, if the redirect has the host '?'. `to` is then a guess; see address_request().
+  /// Set to the hash slot if the redirect names the host '?'; address_request() then finds `to`.
   std::optional<std::int64_t> unresolved_slot = {};
 };
 
 /// Parses a MOVED or ASK error; returns nullopt for any other reply.
 std::optional<Redirect> parse_redirect(const Reply& reply, const Endpoint& from);
 
-/// All nodes in a CLUSTER SLOTS reply; none for any other reply.
+/// Returns all nodes in a CLUSTER SLOTS reply, or an empty list for any other reply.
 std::vector<Endpoint> parse_hash_slots(const Reply& reply, const Endpoint& from);
 /// The owner of `slot` in a CLUSTER SLOTS reply, if it has one.
 std::optional<Endpoint> parse_owner(const Reply& reply, std::int64_t slot, const Endpoint& from);
 /// All nodes to which `from` is migrating slots, given its CLUSTER NODES and CLUSTER SLOTS replies.
 std::vector<Endpoint> parse_migration_targets(const Reply& nodes, const Reply& slots,
                                               const Endpoint& from);
-/// Like parse_hash_slots(), but only the masters.
+/// Returns the masters in a CLUSTER SLOTS reply, or an empty list for any other reply.
 std::vector<Endpoint> parse_masters(const Reply& reply, const Endpoint& from);
 
 inline constexpr const char* kTooManyRedirects =
     "too many redirects: the cluster nodes disagree about the owner of the hash slot";
 
-/// The routing policy for one server, shared by runs and inspection. The callers own the
-/// connections and the timeouts.
+/// Decides which node of one server gets a request. The caller owns the connections and timeouts.
 class Router {
  public:
   explicit Router(const Url& url) : kind_(url.kind), seeds_(url.endpoints) {}
@@ -50,7 +49,7 @@ class Router {
   /// The nodes to try: the owner of the hash slot, those of the URL, then the other known ones. If
   /// the owner has failed, any of them can redirect to its successor.
   std::deque<Endpoint> in_order() const;
-  /// Tries a failed node last, until a redirect reports it as the owner.
+  /// Moves a failed node to the end of in_order(), until a redirect reports it as the slot's owner.
   void avoid(const Endpoint& node) { avoided_ = node; }
   void set_nodes(std::vector<Endpoint> nodes) { known_ = std::move(nodes); }
 
@@ -60,7 +59,7 @@ class Router {
   /// Counts `redirect` in the request's `redirects` and records a new slot owner. Returns false if
   /// the request must fail with kTooManyRedirects instead.
   bool follow(const Redirect& redirect, int& redirects);
-  /// Makes the nodes that reported CLUSTERDOWN eligible again.
+  /// Lets redirect_for() choose the nodes that have reported CLUSTERDOWN again.
   void on_request_completed() { partitioned_.clear(); }
 
  private:
@@ -72,9 +71,9 @@ class Router {
   std::vector<Endpoint> partitioned_;
 };
 
-/// For a redirect without a host: the request that gets the address from the redirecting node.
+/// Returns the command that asks the redirecting node for the target of a redirect to the host '?'.
 Command address_request(const Redirect& redirect);
-/// Updates such a redirect if `reply` contains the address.
+/// Sets `redirect.to` from the reply to address_request(), if that contains the address.
 void resolve_address(Redirect& redirect, const Reply& reply, const Endpoint& from);
 
 /// Whether `reply` is TRYAGAIN: during a slot migration, the request's keys are not all on one

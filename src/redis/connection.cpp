@@ -23,7 +23,7 @@ constexpr std::size_t kMaxTotalElements = 1'000'000;
 constexpr int kMaxDepth = 7;
 constexpr std::size_t kMaxReplyBytes = std::size_t{16} << 20U;
 
-/// The function of hiredis that create_array() wraps; it does not limit nested arrays.
+/// The original createArray callback of hiredis, which has no limits; create_array() wraps it.
 void* (*create_any_array)(const redisReadTask*, std::size_t) = nullptr;
 
 void* create_array(const redisReadTask* task, std::size_t elements) {
@@ -225,7 +225,7 @@ void Connection::on_reply(Reply reply) {
   }
 }
 
-/// The TLS handshake bypasses hiredis, so its failure does not set the context's error.
+/// Sets `events_.error` after a hiredis error, or a failed TLS handshake, which bypasses hiredis.
 void Connection::check_error(bool handshake_failed) {
   if ((context_->err == 0 && !handshake_failed) || events_.error) return;
   if (tls_) events_.error = tls_->failure(has_replied_);

@@ -23,9 +23,8 @@ struct redisContext;
 
 namespace redlock::redis {
 
-/// Calls the listener only from the event loop, at most once per iteration and last, so the
-/// listener may destroy the connection. The destructor flushes without blocking, closes the socket
-/// and reports nothing.
+/// The listener is called only from the event loop, at most once per iteration, and may destroy the
+/// connection. The destructor flushes without blocking, closes the socket and reports nothing.
 class Connection {
  public:
   /// The events of one loop iteration, which occurred in the order of the members.
@@ -34,7 +33,7 @@ class Connection {
     std::vector<Reply> replies;
     /// The payloads of Pub/Sub messages.
     std::vector<std::string> messages;
-    std::optional<Failure> error;  ///< nothing follows it
+    std::optional<Failure> error;  ///< if set, there are no further events
   };
   using Listener = std::function<void(Events)>;
 
@@ -45,8 +44,8 @@ class Connection {
                                                   Listener listener);
   ~Connection();
 
-  /// Queues a command; only after `connected`. After a connection error, even an unreported one,
-  /// the command is dropped.
+  /// Queues a command. Must not be called before Events::connected. After a connection error, even
+  /// one that the listener has not seen yet, the command is dropped.
   void command(const std::vector<std::string>& arguments);
   int fd() const { return fd_; }
   /// Whether the server has accepted the socket, even if the connection has failed since.
@@ -72,7 +71,7 @@ class Connection {
   os::EventLoop& loop_;
   Listener listener_;
   int fd_ = -1;
-  /// The socket while it connects; then hiredis owns it.
+  /// Owns the socket until it is connected; after that, hiredis owns it.
   UniqueFd connecting_;
   std::unique_ptr<TlsSession> tls_;
   bool in_handshake_ = false;
@@ -82,7 +81,7 @@ class Connection {
   /// The number of array elements so far in the reply being parsed.
   std::size_t elements_ = 0;
   std::size_t pending_replies_ = 0;
-  /// After a connection error the loop no longer watches the descriptor.
+  /// Set after a connection error, when the event loop has stopped watching the socket.
   bool failed_ = false;
   Events events_;
 };

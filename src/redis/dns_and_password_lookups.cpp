@@ -21,7 +21,7 @@
 namespace redlock::redis {
 namespace {
 
-/// One child process. `done` receives its output, which is empty if it could not be started.
+/// Runs `work` in a child process. `done` receives the result, or "" if the child did not start.
 class ForkedLookup : public Lookups::Lookup {
  public:
   using Work = std::function<std::string()>;
@@ -34,7 +34,7 @@ class ForkedLookup : public Lookups::Lookup {
       child_ = std::move(*child);
       children_.push_back(child_.pid);
     } else {
-      // An immediate EOF reports the failure from the event loop rather than synchronously.
+      // Read /dev/null instead: its EOF makes the event loop, not this call, report the failure.
       child_.pipe.reset(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     }
     if (child_.pipe)
@@ -132,8 +132,8 @@ std::string fetch(const PasswordSource& source, const os::InheritedSignals& sign
   ::signal(SIGCHLD, SIG_DFL);  // required to get the command's exit status
   // Do not let the password command read stdin, which belongs to COMMAND.
   os::detach_stdio(false);
-  // Return to the directory that the runner has left. If that fails, absolute paths still work, but
-  // move out of a deleted directory, because a shell would complain about it.
+  // Change to the runner's original directory. If that fails, stay here, since absolute paths still
+  // work, unless this directory was deleted: a shell would complain about that.
   if (::chdir(source.directory.c_str()) != 0 && current_directory().empty()) os::detach_cwd();
   const Result<std::string> password = read_password(source);
   return password.ok() ? kSuccessTag + password.value() : kErrorTag + password.error().message;
@@ -147,7 +147,7 @@ Result<std::string> parse_password(const std::string& text) {
 
 /// The result of a lookup that takes this long is reused; a faster one is repeated per connection.
 constexpr Duration kSlowLookup = Duration::milliseconds(100);
-/// A result is reused for twice the lookup's duration, but at least this long, to cover a backoff.
+/// A slow lookup's result is reused for twice its duration, and at least this, to span a backoff.
 constexpr Duration kMinReuse = Duration::seconds(1);
 
 }  // namespace

@@ -33,8 +33,7 @@ class Lookups {
 
   virtual ~Lookups() = default;
 
-  /// Resolves `host` (a name, not a numeric address): at least one address, or an error that names
-  /// the host.
+  /// Resolves the name `host`. `done` gets at least one address, or an error that names the host.
   virtual std::unique_ptr<Lookup> resolve(const std::string& host, std::uint16_t port,
                                           Addresses done) = 0;
   /// Fetches the current password. An error never contains any part of it.
@@ -45,12 +44,13 @@ class Lookups {
 /// a slow command cannot block the event loop.
 class ForkedLookups : public Lookups {
  public:
-  /// It must outlive its lookups, and `loop` must outlive it. The password command gets `signals`.
+  /// This object must outlive its lookups, and `loop` must outlive this object. The password
+  /// command starts with the signal state in `signals`.
   ForkedLookups(os::EventLoop& loop, PasswordSource password, const os::InheritedSignals& signals)
       : loop_(loop), password_(std::move(password)), signals_(signals) {}
 
-  /// Both fork, except for names in the hosts file. Destroying a lookup kills the child's process
-  /// group and reaps the child.
+  /// resolve() and fetch_password() fork, except for a name in the hosts file. Destroying a lookup
+  /// kills the child's process group and reaps the child.
   std::unique_ptr<Lookup> resolve(const std::string& host, std::uint16_t port,
                                   Addresses done) override;
   std::unique_ptr<Lookup> fetch_password(Password done) override;
@@ -81,7 +81,7 @@ class SharedLookup {
   [[nodiscard]] Subscription request(Done done);
   /// The result of the last successful lookup.
   const std::optional<T>& last() const { return last_; }
-  /// Whether last() should be used without a new lookup: it was slow to get, and is recent.
+  /// Whether last() should be used instead of a new lookup, because its lookup was slow and recent.
   bool is_reusable() const { return os::EventLoop::now() < reusable_until_; }
 
  private:
@@ -104,7 +104,7 @@ class LookupCache {
   /// `loop` and `lookups` must outlive it. `timeout` limits each lookup.
   LookupCache(os::EventLoop& loop, Lookups& lookups, Duration timeout);
 
-  /// The references stay valid for the life of the cache.
+  /// addresses() and password() return references that stay valid for the life of the cache.
   SharedLookup<std::vector<Address>>& addresses(const Endpoint& endpoint);
   SharedLookup<std::string>& password() { return password_; }
 

@@ -45,7 +45,7 @@ Address socket_address(const std::string& path) {
   return to_address(address);
 }
 
-/// Numeric addresses get their shortest form; names are lowercased and lose a trailing dot.
+/// Normalizes `host` for comparison: lower case, no trailing dot, and IPv6 in its shortest form.
 std::string canonical_host(std::string host) {
   host = ascii_lower(host);
   if (host.size() > 1 && host.back() == '.') host.pop_back();
@@ -113,7 +113,7 @@ bool is_same_server(const Endpoint& a, const Endpoint& b) {
 
 std::deque<Address> known_addresses(const Endpoint& endpoint) {
   if (!endpoint.socket_path.empty()) return {socket_address(endpoint.socket_path)};
-  // RFC 6761: localhost must not be looked up at a name server.
+  // Map localhost to the loopback addresses; RFC 6761 says not to ask a name server for it.
   if (canonical_host(endpoint.host) == "127.0.0.1" && !is_numeric(endpoint.host)) {
     return {*numeric_address("127.0.0.1", endpoint.port), *numeric_address("::1", endpoint.port)};
   }

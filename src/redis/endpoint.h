@@ -34,10 +34,10 @@ bool is_numeric(const std::string& host);
 /// Whether `endpoint` is a socket, localhost or a loopback address. Does not resolve names.
 bool is_local(const Endpoint& endpoint);
 
-/// Whether both are the same server, without resolving names.
+/// Whether `a` and `b` have the same socket path, or the same host and port. Does not use DNS.
 bool is_same_server(const Endpoint& a, const Endpoint& b);
 
-/// The addresses of a socket, a numeric host or localhost; none for other names.
+/// The addresses that need no DNS: of a socket, a numeric host or localhost. Empty for other names.
 std::deque<Address> known_addresses(const Endpoint& endpoint);
 
 /// The remote address of a connection, used to detect a server that is listed twice.
@@ -49,7 +49,7 @@ struct Peer {
   bool is_local = false;
 };
 
-/// `fd` is a connected socket. Returns an empty Peer on error.
+/// Returns the remote address of the connected socket `fd`, or an empty Peer on error.
 Peer peer_of(int fd);
 
 /// Whether both may be the same server: they have the same address and port, or both are local and

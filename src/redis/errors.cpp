@@ -59,7 +59,7 @@ constexpr std::string_view kNestedPasswordRemedy =
 constexpr std::string_view kProtectedRemedy =
     "set requirepass on the server; all of its clients will then need the password";
 
-/// The first match wins. Any other error is `failed`: its text is reported and a retry is safe.
+/// Classifies error replies by the first matching row. Any other is `failed`, and safe to retry.
 constexpr std::array kErrors = {
     transient_row("LOADING"),
     transient_row("BUSY"),
@@ -87,7 +87,7 @@ constexpr std::array kErrors = {
     ErrorRow{"unauthenticated bulk length", Match::phrase, Kind::refused, Cause::other,
              kPasswordRemedy},
     transient_row("while the cluster is down", Match::phrase),
-    // The server rejected UNSUBSCRIBE, so the connection is stuck in subscriber mode.
+    // "Can't execute" means that UNSUBSCRIBE was rejected and the connection is still subscribed.
     ErrorRow{"ERR Can't execute", Match::start, Kind::failed, Cause::stale_connection},
     ErrorRow{"ERR invalid password", Match::start, Kind::refused},
     ErrorRow{"ERR operation not permitted", Match::start, Kind::refused},
@@ -127,7 +127,7 @@ bool matches(const ErrorRow& row, std::string_view error) {
     return !error.starts_with("ERR unknown command") && error.find(row.text) != std::string::npos;
   }
   if (matches_at(error, 0, row.text)) return true;
-  // Some services put ERR before the code.
+  // Also match the code after "ERR ", which some services put before it.
   if (error.starts_with("ERR ") && matches_at(error, 4, row.text)) return true;
   if (!is_script_error(error)) return false;
   for (std::size_t i = error.find(row.text); i != std::string_view::npos;
@@ -137,7 +137,7 @@ bool matches(const ErrorRow& row, std::string_view error) {
   return false;
 }
 
-/// In a script, an error of Dragonfly keeps the '-' that precedes it in the protocol.
+/// Removes the leading '-' of the protocol, which Dragonfly leaves on errors raised in a script.
 std::string_view without_dash(std::string_view error) {
   return error.substr(error.starts_with('-') ? 1 : 0);
 }
@@ -189,7 +189,7 @@ std::string server_error_text(std::string_view error) {
     error.remove_prefix(script + kScript.size());
     error.remove_prefix(std::min(error.find_first_not_of(": 0123456789-"), error.size()));
   }
-  // Redis 8: "ERR ACL failure in script: No permissions to run the 'get' command script: ...".
+  // Remove the prefix of Redis 8 in "ERR ACL failure in script: No permissions to run ...".
   constexpr std::string_view kAclFailure = "ACL failure in script: ";
   const std::size_t acl = error.find(kAclFailure);
   if (acl != std::string_view::npos) error.remove_prefix(acl + kAclFailure.size());
@@ -283,7 +283,7 @@ std::string_view role_name(const Reply& role) {
 std::optional<Failure> check_auth_reply(const Reply& reply) {
   if (reply.kind == Reply::Kind::status) return std::nullopt;
   if (reply.kind != Reply::Kind::error) return unexpected_reply();
-  // Any error rejects the credentials, unless it is about the server's state, such as LOADING.
+  // Treat any error as rejected credentials, unless it is about the server's state, as LOADING is.
   Failure failure = classify_unexpected(reply);
   const bool state_error = failure.kind == Kind::failed && !reply.text.starts_with("ERR ");
   const bool full = reply.text.starts_with("ERR max number of clients");

@@ -14,7 +14,7 @@ namespace redlock::redis {
 inline constexpr std::string_view kReplicaRemedy =
     "unless a failover is in progress, use the address of its master";
 
-/// The reason for a server whose ROLE is `sentinel`.
+/// The error message for a server that replies `sentinel` to ROLE.
 inline constexpr const char* kSentinelStoresNoData =
     "the server is a Sentinel, which stores no data; use redis+sentinel://HOST:PORT/MASTER";
 
@@ -48,10 +48,10 @@ struct Failure {
   bool is_retryable() const { return kind == Kind::no_reply || kind == Kind::failed; }
 };
 
-/// These return a Failure of the kind that they are named after. `reason` must be printable.
+/// failed() and misconfigured() return a Failure of that kind. `reason` must be printable.
 Failure failed(std::string reason);
 Failure misconfigured(std::string reason);
-/// These do the same for any text, which is escaped and truncated.
+/// refused() and no_reply() return a Failure of that kind, with `reason` escaped and truncated.
 Failure refused(std::string_view reason);
 Failure no_reply(std::string_view reason);
 /// Like no_reply(), for a usually temporary cause: a timeout, a connection error, a failover.
@@ -91,22 +91,22 @@ std::string_view role_name(const Reply& role);
 /// has failed.
 bool is_command_unavailable(std::string_view error);
 
-/// The probable reason why AUTH rejected `password` (empty if there was none), as static text;
-/// empty if there is no apparent reason. For `withheld` see Url::password_withheld.
+/// Returns a static hint at why AUTH has rejected `password`, such as trailing white space, or "".
+/// `password` is empty if none was sent. For `withheld` see Url::password_withheld.
 std::string_view rejected_password_hint(std::string_view password, bool withheld);
 
 /// Whether the error is caused only by a missing ACL permission.
 bool is_denied_by_acl(std::string_view error);
-/// Whether it is Dragonfly's ACL error, which is the same for a command, a key and a channel.
+/// Whether `error` is Dragonfly's ACL error, which does not say what was denied.
 bool is_unspecified_denial(std::string_view error);
-/// Whether the ACL denies access to one of the request's keys, or may do so after an unspecified
-/// denial. Redis has then executed nothing, and Dragonfly the script up to the denied command.
+/// Whether `error` says that the ACL denies a key of the request, or is Dragonfly's ACL error,
+/// which may mean that. Redis has then executed nothing; Dragonfly ran up to the denied command.
 bool is_key_denied(std::string_view error);
-/// Whether the connection is not, or no longer, authenticated.
+/// Whether `error` says that the connection is not, or no longer, authenticated.
 bool requires_authentication(std::string_view error);
-/// Whether the keys of the request are in different hash slots: nothing was executed.
+/// Whether `error` says that the request's keys are in different hash slots, so nothing has run.
 bool is_cross_slot(std::string_view error);
-/// Whether a key has a type that the command does not accept.
+/// Whether `error` is WRONGTYPE: a key has a type that the command does not accept.
 bool is_wrong_type(std::string_view error);
 /// Whether a proxy has rejected the text of a script, so that only a simpler one can succeed.
 bool is_script_rejected(std::string_view error);

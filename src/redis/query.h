@@ -32,7 +32,7 @@ class Query {
   void start(Duration timeout, bool allows_stale = false);
   /// Lowers the timeout, also for the current step.
   void limit_to(Duration timeout);
-  /// The timeout message for the current step.
+  /// The error message to report if the current step, such as connecting, times out now.
   std::string pending() const;
   /// Why the query has ended early, if it has.
   const std::optional<Failure>& failure() const { return failure_; }
@@ -52,11 +52,11 @@ class Query {
   const Done done_;
   /// Null once the query has ended.
   std::unique_ptr<Session> session_;
-  /// The timeout of the current batch; after the end of the query, it calls `done_`.
+  /// Fires when the current batch times out, and once more after the end to call `done_`.
   os::Alarm alarm_;
   Duration timeout_;
   TimePoint step_started_;
-  /// The commands whose replies are due.
+  /// The current batch, which is waiting for its replies.
   Batch batch_;
   std::vector<Reply> replies_;
   std::optional<Failure> failure_;

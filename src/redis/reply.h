@@ -15,7 +15,7 @@ struct Reply {
   /// Set for status, error and text.
   std::string text = {};
   std::vector<Reply> elements = {};
-  /// Url::password_withheld of its connection, which selects the remedy for a missing password.
+  /// A copy of Url::password_withheld; it selects the advice in an error about a missing password.
   bool password_withheld = false;
 };
 

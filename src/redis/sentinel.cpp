@@ -14,7 +14,7 @@ namespace {
 
 /// How long to wait for the other Sentinels once one has reported a master.
 constexpr Duration kGracePeriod = Duration::milliseconds(200);
-/// Once a majority agrees, the others get as much time again as that took, but at least this.
+/// Once a majority agrees, wait as long again for the other Sentinels, but at least this long.
 constexpr Duration kMinGracePeriod = Duration::milliseconds(20);
 
 std::optional<Endpoint> parse_master_address(const Reply& reply) {
@@ -118,7 +118,7 @@ void Sentinels::parse_address(Vote& vote, const Reply& reply) const {
 
 void Sentinels::parse_state(Vote& vote, const Reply& state) {
   vote.epoch = parse_integer<std::uint64_t>(master_field(state, "config-epoch")).value_or(0);
-  // In the last two states of a failover, the promotion is over and the new master is reported.
+  // The promotion is over in the states reconf_* and update_config, which report the new master.
   const std::string failover = master_field(state, "failover-state");
   vote.promotes =
       !failover.empty() && !failover.starts_with("reconf_") && failover != "update_config";
@@ -134,7 +134,7 @@ bool Sentinels::is_superseded(const Endpoint& master) const {
   });
 }
 
-/// Orders the masters: the one with the most votes, then the others in the URL's order.
+/// Sums up the replies so far. The master with the most votes is first, the rest in URL order.
 Sentinels::Found Sentinels::found() const {
   Found found;
   for (const Vote& vote : votes_) {

@@ -37,11 +37,11 @@ std::string master_field(const Reply& state, std::string_view name);
 
 class Sentinels {
  public:
-  /// Which replies are waited for.
+  /// How many Sentinels must reply before the query ends. A grace period is a short extra wait.
   enum class Need {
     any,       ///< a majority that agrees, or the first reply and a grace period
     majority,  ///< a majority that agrees and a grace period, or all replies
-    all,       ///< always a grace period, because only the leader knows of a new failover
+    all,       ///< all, or the first and a grace period: only the leader sees a failover early
   };
   struct Found {
     /// The masters that were reported, the one with the most votes first. If empty, see `failure`.
@@ -53,7 +53,7 @@ class Sentinels {
     bool superseded = false;
     Failure failure = {};
   };
-  /// Called from the event loop, after the query has been reset.
+  /// Receives the result, from the event loop. The query has ended by then, so it may call start().
   using Done = std::function<void(const Found&)>;
 
   /// `url` must outlive this object.
@@ -73,7 +73,7 @@ class Sentinels {
     std::unique_ptr<Query> query;
     bool finished = false;
     std::optional<Endpoint> master = {};
-    /// The version of its configuration, and whether it is promoting a replica.
+    /// The Sentinel's config-epoch for the master, and whether it is promoting a replica.
     std::uint64_t epoch = 0;
     bool promotes = false;
     /// Why `master` is not set.

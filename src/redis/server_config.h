@@ -25,7 +25,7 @@ struct ServerConfig {
   /// The number of replicas that must acknowledge a write before the server's vote counts.
   std::int64_t wait_replicas = 0;
 
-  /// Whether any server is a cluster, which determines the keys of slots on all of them.
+  /// Whether any server is a cluster. If so, all servers use the cluster's key names for --slots.
   bool has_cluster() const { return std::ranges::count(urls, Url::Kind::cluster, &Url::kind) > 0; }
   /// Calls Tls::open() if any server uses TLS; otherwise returns nullptr.
   Result<std::unique_ptr<Tls>> open_tls() const {

@@ -12,11 +12,11 @@ namespace redlock::redis {
 class ServerInfo {
  public:
   ServerInfo() = default;
-  /// Empty if `reply` is not a bulk string.
+  /// Parses the reply to INFO. The result is empty() if `reply` is not a bulk string.
   explicit ServerInfo(const Reply& reply);
 
   bool empty() const { return fields_.empty(); }
-  /// The printable value; empty if the field is missing.
+  /// Returns the value of the field `name`, escaped for printing; empty if the field is missing.
   std::string field(const std::string& name) const;
   /// The numeric value of a field; 0 if it is missing.
   std::int64_t number(const std::string& name) const;

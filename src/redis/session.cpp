@@ -109,7 +109,7 @@ void Session::on_connected() {
   if (options_.password && (!options_.refreshes_password || shared.is_reusable()))
     return send_setup();
   fetch_password();
-  // Soon fall back to the previous password, so that a slow command cannot cost the lease.
+  // Use the previous password if the fetch is slow, so that a slow command cannot cost the lease.
   if (options_.password) alarm_.set(os::EventLoop::now() + std::min(timeout_ / 4, kMaxRefreshWait));
 }
 
@@ -139,7 +139,7 @@ void Session::on_setup_failed(SetupStep setup, Failure failure) {
   const bool rejected = setup == SetupStep::auth && failure.kind == Failure::Kind::refused;
   if (!rejected || !options_.password_changes || password_is_current_)
     return end(std::move(failure));
-  // Some servers close the connection after a failed AUTH, so the next one uses a new connection.
+  // Retry with a new password on a new connection, because some servers close it after a bad AUTH.
   connection_.reset();
   setup_steps_.clear();
   rejection_ = std::move(failure);
@@ -158,7 +158,7 @@ void Session::send_setup() {
   };
   if (!options_.on_demand && (options_.password || !options_.user.empty())) {
     std::vector<std::string> auth{"AUTH"};
-    // Redis 5 has only the default user, and its AUTH takes no user name.
+    // Omit the user name "default", because Redis 5 has only that user and its AUTH takes no name.
     const bool is_default = options_.user.empty() || options_.user == "default";
     if (!is_default || !options_.password) auth.push_back(options_.user);
     auth.push_back(options_.password.value_or(""));
@@ -167,12 +167,12 @@ void Session::send_setup() {
   if (options_.db != 0) send(SetupStep::select, {"SELECT", std::to_string(options_.db)});
   if (options_.master) send(SetupStep::role, {"ROLE"});
   if (options_.cluster) {
-    // Both fail outside of a cluster. READWRITE is harmless, and uses up the effect of ASKING.
+    // Test for cluster mode, without which both commands fail. READWRITE also cancels the ASKING.
     send(SetupStep::cluster, {"ASKING"});
     send(SetupStep::cluster, {"READWRITE"});
   }
   if (options_.checks_wait) send(SetupStep::wait, {"WAIT", "0", "0"});
-  // Send no request before these replies: after a failed SELECT it would use the wrong database.
+  // Become ready only after the replies: after a failed SELECT, requests would use database 0.
   if (!setup_steps_.empty()) return connection_->flush();
   become_ready();
   report({.ready = true});
@@ -230,7 +230,7 @@ void Session::on_events(Connection::Events events) {
   if (events.error) {
     if (!connection_->was_established()) return fail_address(*events.error);
     session_events.end = events.error;
-    // A TLS port usually closes a plain-text connection without an error message.
+    // Suggest TLS, because a TLS port usually closes a plain-text connection without a message.
     if (events.error->kind == Failure::Kind::no_reply && !has_replied_ && !options_.tls)
       session_events.end->reason += " before any reply (for a TLS port, use rediss://)";
   }

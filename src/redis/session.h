@@ -40,7 +40,7 @@ struct SessionOptions {
   /// The password comes from a file or a command, and `password` is only its initial value. It is
   /// fetched if there is none yet, or if the server rejects it.
   bool password_changes = false;
-  /// With `password_changes`: a new password is fetched before the first AUTH, too.
+  /// With `password_changes`: fetch a new password before the first AUTH even if one is known.
   bool refreshes_password = false;
   /// A parent process may have removed the password; see Url::password_withheld.
   bool password_withheld = false;
@@ -48,18 +48,18 @@ struct SessionOptions {
   bool on_demand = false;
   std::uint32_t db = 0;
   bool sentinel = false;
-  /// Require a master. The check passes if ROLE is denied.
+  /// Check with ROLE that the server is a master. The check passes if ROLE is denied.
   bool master = false;
   bool cluster = false;
-  /// Require the permission for WAIT.
+  /// Check that the server permits the WAIT command.
   bool checks_wait = false;
 };
 
 /// The options for a node of `url` that stores data, as opposed to a Sentinel.
 SessionOptions session_options(const Url& url);
 
-/// Calls the listener from start() or the event loop, always last, so the listener may destroy the
-/// session. The destructor flushes without blocking, closes the connection and reports nothing.
+/// The listener is called from start() or the event loop, and may destroy the session. The
+/// destructor flushes without blocking, closes the connection and reports nothing.
 class Session {
  public:
   struct Events {
@@ -81,18 +81,18 @@ class Session {
   void start(TimePoint deadline, bool allows_stale = false);
   /// Shortens the deadline of start() to `deadline`, unless it is earlier already.
   void limit_to(TimePoint deadline);
-  /// Whether credentials were withheld (SessionOptions::on_demand).
+  /// Whether there are credentials that authenticate() has yet to send (SessionOptions::on_demand).
   bool can_authenticate() const { return options_.on_demand; }
-  /// Sends the withheld credentials, and reports `ready` again. No reply may be pending.
+  /// Sends the `on_demand` credentials, and reports `ready` again. No reply may be pending.
   void authenticate();
-  /// The timeout message for the current step.
+  /// The error message to report if the current step, such as the DNS lookup, times out now.
   std::string pending() const { return timeout_text(os::EventLoop::now() - started_at_); }
-  /// Queues one command; only when it is ready.
+  /// Queues one command. The session must be ready.
   void command(const std::vector<std::string>& arguments) { connection_->command(arguments); }
   void flush() { connection_->flush(); }
 
   const Endpoint& endpoint() const { return endpoint_; }
-  /// These two require a ready session.
+  /// fd() and certificate_expiry() require a ready session.
   int fd() const { return connection_->fd(); }
   std::optional<std::int64_t> certificate_expiry() const {
     return connection_->certificate_expiry();
@@ -131,24 +131,24 @@ class Session {
 
   State state_ = State::resolving;
   Subscription lookup_;
-  /// Addresses not yet tried, and the first failure of the others.
+  /// The addresses not yet tried, the current one, and the failure of the first one that failed.
   std::deque<Address> addresses_;
   Address address_;
   std::optional<Failure> failure_;
   /// The addresses from an earlier lookup, which are used if the current one fails or is slow.
   std::optional<std::vector<Address>> stale_;
-  /// options_.password was fetched for this session.
+  /// Whether this session has fetched `options_.password`, so that fetching it again cannot help.
   bool password_is_current_ = false;
-  /// Why the server rejected an older password.
+  /// The failure of AUTH with the previous password; reported if the new one is the same.
   std::optional<Failure> rejection_;
   std::unique_ptr<Connection> connection_;
   std::deque<SetupStep> setup_steps_;
   bool has_replied_ = false;
-  /// How long it may take to become ready.
+  /// How long the session may take to become ready.
   Duration timeout_;
   TimePoint started_at_;
   TimePoint deadline_;
-  /// The deadline; while connecting, the time to try the next address.
+  /// Fires at the deadline, or earlier to try the next address, cached addresses or old password.
   os::Alarm alarm_;
 };
 

@@ -75,7 +75,7 @@ std::vector<std::string> hash_links(const std::vector<std::string>& directories)
   return links;
 }
 
-/// An X509_STORE_CTX can be used only once, so this verifies a copy of `handshake`.
+/// Verifies the chain of `handshake` against `store`, on a copy, because a context is single-use.
 int verify_chain(X509_STORE* store, X509_STORE_CTX* handshake) {
   const OpenSslPtr<X509_STORE_CTX> copy(::X509_STORE_CTX_new());
   if (!copy ||
@@ -258,14 +258,14 @@ int TlsSession::on_server_certificate(X509_STORE_CTX* chain, void*) {
       ::X509_STORE_CTX_get_ex_data(chain, ::SSL_get_ex_data_X509_STORE_CTX_idx()));
   TlsSession& session = from(ssl);
   int result = session.trust_.verify(chain);
-  // One match is enough. OpenSSL's own check would require both a host name and an address.
+  // Accept a certificate for any of the names. OpenSSL would require both a name and an address.
   const auto matches = [chain](const std::string& name) {
     return matches_name(::X509_STORE_CTX_get0_cert(chain), name);
   };
   if (result == X509_V_OK && std::ranges::none_of(session.names_, matches)) {
     result = X509_V_ERR_HOSTNAME_MISMATCH;
   }
-  // If --cert has no intermediate certificates, OpenSSL takes them from this store.
+  // Give OpenSSL the trusted CAs, from which it completes a --cert that has no intermediates.
   ::SSL_ctrl(ssl, SSL_CTRL_SET_CHAIN_CERT_STORE, 1, session.trust_.certificates());
   ::ERR_clear_error();
   ::X509_STORE_CTX_set_error(chain, result);
@@ -316,7 +316,7 @@ std::optional<Failure> TlsSession::failure(bool has_replied) const {
         "the server certificate is not trusted: {}; {}", ::X509_verify_cert_error_string(result),
         is_date_error ? "renew it or correct the clock" : "specify its CA with --cacert"));
   }
-  // Assume the missing certificate is the cause: a reset connection can lose the server's alert.
+  // Blame the missing client certificate even without an alert, which a connection reset can lose.
   if (lacks_certificate_ && !has_replied) {
     return refused("the server requires a client certificate; see --cert");
   }
@@ -338,7 +338,7 @@ Tls::Tls(TlsOptions options, TrustStore trust)
 
 Tls::~Tls() = default;
 
-/// Creates the context unless it has the current client certificate and key. A failure, as while
+/// Rebuilds `context_` if the client certificate or key has changed on disk. A failure, as while
 /// the files are being replaced, keeps the previous context.
 std::optional<Error> Tls::update_context() {
   FileStamp stamp = stamp_files({options_.certificate, options_.key});
@@ -389,7 +389,7 @@ std::unique_ptr<TlsSession> Tls::session(std::vector<std::string> names, bool se
   if (!options_.server_name.empty()) names.push_back(options_.server_name);
   SSL* const ssl = ::SSL_new(context_.get());
   if (ssl == nullptr) throw std::bad_alloc();
-  // RFC 6066 does not allow an IP address in SNI.
+  // Send the first host name as SNI; RFC 6066 does not allow an IP address there.
   const auto name = std::find_if_not(names.begin(), names.end(), is_numeric);
   if (name != names.end()) {
     ::SSL_ctrl(ssl, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, name->data());

@@ -52,12 +52,12 @@ class TlsSession {
   bool has_pending_data() const;
   /// Call before each read and write, because all connections share OpenSSL's error queue.
   static void clear_errors();
-  /// Why the last step, read or write failed; nullopt if that was not a TLS error. A certificate
-  /// that either side rejects is `refused`. `has_replied`: a reply was received earlier.
+  /// Why the last handshake step, read or write failed; nullopt if not for a TLS error. A rejected
+  /// certificate, on either side, is `refused`. `has_replied` is true if the server ever replied.
   std::optional<Failure> failure(bool has_replied) const;
 
  private:
-  /// Tls installs the OpenSSL callback below.
+  /// Tls passes the private on_server_certificate() to OpenSSL.
   friend class Tls;
   static TlsSession& from(const ssl_st* ssl);
   static int on_server_certificate(x509_store_ctx_st* chain, void*);
@@ -72,7 +72,7 @@ class TlsSession {
 /// The configuration shared by all connections. Must outlive its sessions.
 class Tls {
  public:
-  /// Loads the files; the error names the one that is invalid.
+  /// Loads the certificates and the key in `options`. The error names the file that is invalid.
   static Result<std::unique_ptr<Tls>> open(TlsOptions options);
   ~Tls();
 

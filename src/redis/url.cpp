@@ -93,7 +93,7 @@ ParseError parse_credentials(std::string_view text, Url& url) {
   const auto user = percent_decoded(take_field(text, ":"));
   if (!user) return kBadPercent;
   url.user = *user;
-  // An empty password usually comes from an unset variable, as in redis://:$PASSWORD@host.
+  // Treat an empty password as none: it usually is an unset variable, as in redis://:$PASS@host.
   if (text.empty()) return std::nullopt;
   url.password = percent_decoded(text);
   if (!url.password) return kBadPercent;
@@ -202,7 +202,7 @@ constexpr std::string_view kTlsParameters =
 constexpr const char* kParameterConflict = "contradicts another part of the URL";
 
 ParseError apply_tls_parameter(std::string_view name, std::string_view value, Url& url) {
-  // For a client, Python's CERT_OPTIONAL has the same meaning as CERT_REQUIRED.
+  // Treat Python's CERT_OPTIONAL as true, because for a client it means the same as CERT_REQUIRED.
   const bool enabled =
       in_comma_list(value, "true,1,yes,on,full,required,cert_required,optional,cert_optional");
   if (!enabled && !in_comma_list(value, "false,0,no,off,none,cert_none")) {
@@ -229,7 +229,7 @@ ParseError apply_query_parameter(std::string_view name, const std::string& value
   if (in_comma_list(name, kTuningParameters)) return std::nullopt;
   if (in_comma_list(name, kTlsParameters))
     return apply_tls_parameter(name, ascii_lower(value), url);
-  // An alias of `password` would also have to be recognized by find_url_passwords().
+  // If you add an alias of `password` here, add it to find_url_passwords(), or it is not hidden.
   if (in_comma_list(name, "user,username,password")) {
     if (value.empty()) return std::nullopt;
     if (name == "password" && !url.password) url.password.emplace();
@@ -261,7 +261,7 @@ ParseError parse_query(std::string_view query, bool has_db, Url& url) {
       if (has_db && url.db != previous) return "it specifies two different databases";
       has_db = true;
     } else if (const ParseError error = apply_query_parameter(name, *value, url)) {
-      // The name is not shown: after a typing error, it could be part of a password.
+      // Show the parameter's position, not its name: after a typo, that could be a password.
       return fmt::format("parameter {} of the query {}", position, *error);
     }
   }
@@ -319,7 +319,7 @@ ParseError parse_unix(std::string_view rest, Url& url) {
   return std::nullopt;
 }
 
-/// The password introduced by the delimiter at the start of `text`, which must not be empty.
+/// The password if `text`, which is not empty, starts with "://USER:PASSWORD@" or "[?&,]password=".
 std::optional<std::string_view> password_after_delimiter(std::string_view text) {
   if (text.starts_with("://")) {
     text.remove_prefix(3);
@@ -370,7 +370,7 @@ std::string with_database(const std::string& name, std::uint32_t db) {
 }
 
 bool is_same_server(const Url& a, const Url& b) {
-  // Compare the kind and the master name, and then look for a common Sentinel or cluster node.
+  // Two URLs are one server if kind and master name are equal, and they share an endpoint.
   if (a.kind != b.kind || a.master != b.master) return false;
   return std::any_of(a.endpoints.begin(), a.endpoints.end(), [&b](const Endpoint& one) {
     return std::any_of(b.endpoints.begin(), b.endpoints.end(),

@@ -52,13 +52,13 @@ struct Url {
 /// Appends the database to the name of a server or node, unless it is 0.
 std::string with_database(const std::string& name, std::uint32_t db);
 
-/// Whether both refer to the same server, without resolving names and ignoring the database.
+/// Whether `a` and `b` refer to the same server, without using DNS and ignoring the database.
 bool is_same_server(const Url& a, const Url& b);
 
 /// Whether `text` starts with a supported scheme; the rest may be invalid.
 bool is_url(std::string_view text);
 
-/// The forms are
+/// Parses the URL of a server, which has one of the forms
 ///   redis://[user[:password]@]host[:port][/db]
 ///   redis+sentinel://[user[:password]@]host[:port][,host[:port]...]/master[/db]
 ///   redis+cluster://[user[:password]@]host[:port][,host[:port]...][/db]
@@ -73,7 +73,7 @@ Result<Url> parse_url(std::string_view text);
 /// scheme, and the value of `password=` in a query or a connection string. A view may be empty.
 std::vector<std::string_view> find_url_passwords(std::string_view text);
 
-/// Replaces each of these passwords with `***`.
+/// Returns `text` with each password that find_url_passwords() finds replaced by `***`.
 std::string redact_url_passwords(std::string_view text);
 
 }  // namespace redlock::redis
