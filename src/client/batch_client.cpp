@@ -100,7 +100,7 @@ class RoutedQuery {
       const std::optional<redis::Redirect> redirect = router_.redirect_for(result, query_->node());
       if (!redirect) continue;
       if (request.route.is_ask && first.kind == Reply::Kind::error) {
-        result = first;  // the rejected ASKING is the root cause
+        result = first;  // report the error of ASKING, which has caused the second redirect
       } else {
         request.route = *redirect;
         resend(request);
@@ -115,7 +115,7 @@ class RoutedQuery {
       replies_[request.index] = {.kind = Reply::Kind::error, .text = redis::kTooManyRedirects};
       return;
     }
-    // Only the last command changes the node: earlier ones may read a history key on another node.
+    // Let only the last command change the handler's node; others may read a history key elsewhere.
     const bool moved = !route.is_ask && request.index + 1 == commands_.size();
     if (moved && handler_.routing == Pipeline::Routing::sticky) handler_.endpoint = route.to;
     unsent_.push_back(std::move(request));
@@ -188,7 +188,7 @@ class ServerQueries {
     }
   }
 
-  /// Asks the Sentinels whether the node is still the master. If it is not, the write will be lost.
+  /// Asks the Sentinels whether the node is still the master; if not, the handler gets a failure.
   void confirm_master() {
     if (url_.kind == Url::Kind::sentinel && succeeded())
       sentinels_.start(timeout_, Sentinels::Need::all);
@@ -246,7 +246,7 @@ class ServerQueries {
     seed_query_->start(seeds_.empty() ? timeout_ : share);
   }
 
-  /// Starts the queries, unless they need the list of masters and the request for it has failed.
+  /// Starts the queries after a seed's CLUSTER SLOTS, unless they need it and it has failed.
   void on_slots(const Reply& reply, const Endpoint& seed) {
     if (scope_ != Scope::masters || redis::is_command_unavailable(reply.text)) return query({seed});
     if (reply.kind == Reply::Kind::array) {
@@ -335,7 +335,7 @@ Query::Batch Pipeline::next(const std::vector<Reply>& replies, Duration took) {
   return std::exchange(batch_, {});
 }
 
-/// Sends ROLE after an unknown command, to report a Sentinel in place of a master as misconfigured.
+/// Sends ROLE, once, after an "unknown command" error, and fails if the node is a Sentinel.
 void Pipeline::check_role() {
   if (std::exchange(has_checked_role_, true)) return;
   send({"ROLE"}, [this](const Reply& role) {
@@ -353,7 +353,7 @@ void Pipeline::read_status(const redis::Command& command, const OnReply& on_repl
   send(command, [this, command, on_reply](const Reply& reply) {
     if (!redis::needs_fewer_keys(reply) && !redis::is_key_denied(reply.text))
       return on_reply(reply);
-    // Key 0, the lock, yields the first two reply elements; each further key yields one more.
+    // Read lock, pause and queue separately. They fill the reply's elements 0-1, 2 and 3.
     constexpr std::size_t kKeys = 3;
     const auto merged = std::make_shared<Reply>();
     for (std::size_t i = 0; i < kKeys; ++i) {

@@ -25,7 +25,7 @@ struct ServerResult {
   /// The index of the URL in ServerConfig::urls.
   std::size_t server_index = 0;
   redis::Endpoint endpoint;
-  /// The name for messages; that of the URL if no node was found.
+  /// The node's name for messages, or the URL's name if no node was found.
   std::string server;
   /// Why the query did not complete.
   std::optional<redis::Failure> failure;
@@ -33,8 +33,8 @@ struct ServerResult {
   std::optional<std::int64_t> certificate_expiry;
 };
 
-/// A query handler: produces the commands for one node, with one callback per command, and stores
-/// the results.
+/// The base class of handlers. A handler produces the commands for one node, with one callback per
+/// command, and stores the results.
 class Pipeline : public ServerResult {
  public:
   enum class Routing {
@@ -59,7 +59,7 @@ class Pipeline : public ServerResult {
   /// Adds `command` to the next batch. Callbacks run in order, receive error replies too, and may
   /// send further commands. They are not called after a connection error.
   void send(redis::Command command, OnReply on_reply);
-  /// Sends a store::status_command(), key by key if a slot migration or the ACL requires it.
+  /// Sends a store::status_command(), split into one per key if a migration or the ACL rejects it.
   void read_status(const redis::Command& command, const OnReply& on_reply);
   /// Called before each batch is sent, so that a handler can add commands at its end.
   virtual void finish_batch() {}
@@ -83,7 +83,7 @@ enum class Scope {
   sentinels,  ///< only the Sentinels
 };
 
-/// Creates a handler, which the caller keeps owning.
+/// Creates the handler for one node of a server. The caller of run() keeps ownership of it.
 using AddHandler = std::function<Pipeline*(std::size_t server_index)>;
 
 class BatchClient {

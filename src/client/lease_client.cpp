@@ -43,7 +43,7 @@ LeaseClient::Notification parse_notification(const std::string& message) {
 
 /// The delay between discovery attempts. It is short, because the connect timeout is only seconds.
 constexpr Duration kRetryDelay = Duration::milliseconds(100);
-/// No failover is faster, so a node that became ready within this time is still the master.
+/// The shortest possible failover. After a faster connect, the Sentinels are not asked again.
 constexpr Duration kMinFailoverTime = Duration::milliseconds(250);
 
 constexpr Duration kFirstWait = Duration::milliseconds(50);
@@ -97,8 +97,8 @@ void LeaseClient::send(const core::Request& request) {
     confirm_until_ = os::EventLoop::now() + lease_.replica_timeout / 2;
     if (!sentinels_.in_progress()) sentinels_.start(timeouts_.connect, Sentinels::Need::any);
   }
-  // Abandon a pending WAIT, and send the release over a new connection. Behind the WAIT, the server
-  // would drop the release if this process exited first.
+  // Abandon a pending WAIT, and send the release over a new connection. A release queued behind the
+  // WAIT would be dropped by the server if this process exited first.
   const bool blocked =
       !pending_replies_.empty() && pending_replies_.front().command == CommandKind::wait;
   if (blocked && request.kind == core::RequestKind::release) {
@@ -127,7 +127,7 @@ void LeaseClient::send_script(const Request& request) {
   const bool long_lived =
       request.kind == core::RequestKind::renew || request.kind == core::RequestKind::queue;
   if (url_.kind == Url::Kind::cluster && long_lived && !std::exchange(knows_hash_slots_, true)) {
-    // Learn fallback nodes in case this one and the seeds fail. Short runs skip the request.
+    // Fetch the cluster's nodes in case this one and the seeds fail. Short runs skip this.
     enqueue(CommandKind::cluster_slots, {"CLUSTER", "SLOTS"});
   }
   if (lease_.checks_eviction && long_lived && !std::exchange(eviction_checked_, true)) {
@@ -365,7 +365,7 @@ bool LeaseClient::wants_new_lock() const {
          });
 }
 
-/// A new lock needs a majority of Sentinels, because a minority may be cut off with an old master.
+/// Requires a majority of Sentinels for a new lock, because a minority may report an old master.
 Sentinels::Need LeaseClient::required_sentinels() const {
   return wants_new_lock() ? Sentinels::Need::majority : Sentinels::Need::any;
 }
@@ -386,7 +386,7 @@ void LeaseClient::confirm_master(const Sentinels::Found& found) {
 }
 
 void LeaseClient::on_found(const Sentinels::Found& found) {
-  // Fail during a failover, because a lock or a release on the old master would be lost.
+  // Fail all requests during a failover, because a lock or release on the old master would be lost.
   if (found.superseded) {
     return fail_all(redis::transient(
         fmt::format("a failover of {} is in progress", found.masters.front().display())));
@@ -404,7 +404,7 @@ void LeaseClient::on_found(const Sentinels::Found& found) {
   if (state_ == State::verifying && found.masters.front() == session_->endpoint()) {
     return become_ready();
   }
-  // Restart the timeout, so that a delay of the Sentinels is not reported as the master's.
+  // Restart the connect timeout, so that slow Sentinels are not reported as a slow master.
   if (failure_.reason.empty()) deadline_ = os::EventLoop::now() + timeouts_.connect;
   session_.reset();
   candidates_.assign(found.masters.begin(), found.masters.end());
@@ -425,11 +425,12 @@ void LeaseClient::open_next() {
   state_ = State::connecting;
   // The remaining candidates get equal shares of the remaining time.
   const auto shares = static_cast<std::int64_t>(candidates_.size()) + 1;
-  // If DNS fails, a lease continues at the cached address; a new lock needs the current one.
+  // Allow cached addresses as a fallback for DNS, except for a new lock, which needs current ones.
   session_->start(opened_at_ + (deadline_ - opened_at_) / shares, !wants_new_lock());
 }
 
-/// After a slow connect, first asks the Sentinels again, because the master may have been replaced.
+/// Starts to send requests. If connecting to a Sentinel's master was slow, first asks the Sentinels
+/// again, because the master may have been replaced meanwhile.
 void LeaseClient::on_ready() {
   const TimePoint now = os::EventLoop::now();
   if (url_.kind != Url::Kind::sentinel || now - opened_at_ <= kMinFailoverTime)
@@ -438,14 +439,14 @@ void LeaseClient::on_ready() {
   sentinels_.start(timeouts_.connect, required_sentinels());
 }
 
-/// Tries the next candidate. If a failover is possible and a lease depends on the result, discovery
-/// repeats until the deadline. Other requests fail, and the lease retries them with a backoff.
+/// Tries the next node. If none is left, a renewal, heal or final release repeats discovery until
+/// the deadline in case of a failover. Other requests fail, and the lease retries them later.
 void LeaseClient::on_connect_failed(Failure failure) {
   if (url_.kind == Url::Kind::server) return fail_all(failure);
   const bool permanent = !failure.is_retryable();
   router_.avoid(session_->endpoint());
   failure.reason = session_->endpoint().display() + ": " + failure.reason;
-  // Unless a node of the cluster has redirected a request, there is no failover to wait for.
+  // In a cluster, wait for a failover only if a node has redirected us to the unreachable one.
   const bool no_failover = url_.kind == Url::Kind::cluster && redirected_.empty();
   if (!no_failover && !permanent) failure.transient = true;
   if (failure.transient) failure_.transient = true;
@@ -488,9 +489,9 @@ void LeaseClient::become_ready() {
 
 // --- the reply to a script: complete the request, simplify it, or follow it with WAIT or ROLE ----
 
-/// Sends one of several short WAITs; a release behind a long one would be lost if this process
-/// exited. The timeouts double, because up to Redis 7.0 each WAIT asks the replicas anew, so one of
-/// them must outlast a round trip to the replicas.
+/// Sends the next WAIT. Several short ones are used, because a release behind a long one would be
+/// lost if this process exited. Their timeouts double, because up to Redis 7.0 each WAIT asks the
+/// replicas anew, so one of them must outlast a round trip to the replicas.
 void LeaseClient::send_wait(PendingReply pending_reply) {
   pending_reply.wait_budget = pending_reply.wait_budget - pending_reply.wait_timeout;
   session_->command({"WAIT", std::to_string(lease_.wait_replicas),
@@ -513,14 +514,14 @@ bool LeaseClient::simplify(Request& request, const Reply& reply) {
       cross_slot && request.history == HistoryKey::standard ? HistoryKey::tagged : HistoryKey::none;
   switch (request.kind) {
     case core::RequestKind::release:
-      // Drop the handover first: the acquire has tested access to the history, but not the queue.
+      // First retry without the handover: the acquire has tested the history key, not the queue.
       if (fallback == HistoryKey::none && std::exchange(request.hand_over, false)) return true;
       if (std::exchange(request.history, fallback) != HistoryKey::none) return true;
       return request.start && std::exchange(request.archives, false);
     case core::RequestKind::acquire:
     case core::RequestKind::heal:
       if (request.reads_starts && request.archives && redis::is_key_denied(reply.text)) {
-        // Drop the archive first. An ACL that lists keys one by one lacks it; a pattern allows all.
+        // First retry without the archive key, which an ACL that lists single keys may well lack.
         archives_ = false;
       } else if (request.history != HistoryKey::none) {
         history_ = fallback;
@@ -530,13 +531,13 @@ bool LeaseClient::simplify(Request& request, const Reply& reply) {
         pause_check_ = store::PauseCheck::skip;
         history_ = HistoryKey::standard;
       } else {
-        // No optional key was the cause, so use them again, and report the error.
+        // Every optional key was dropped in vain, so restore the pause and archive, and give up.
         pause_check_ = store::PauseCheck::read;
         archives_ = true;
         return false;
       }
       request.history = history_;
-      // Resend only if nothing was sent after it: behind a release, it would leave the key set.
+      // Resend only if no request followed: after a release, the acquire would leave the key set.
       return pending_replies_.empty();
     case core::RequestKind::renew:
     case core::RequestKind::queue:
@@ -606,8 +607,8 @@ void LeaseClient::on_script_reply(const Request& request, const Reply& reply) {
 
 // --- Redis Cluster: resend the requests that a node did not execute, in their order --------------
 
-/// Resends a request whose keys have changed. It starts without ASKING, because an earlier ASK does
-/// not apply to these keys.
+/// Queues a request whose keys have changed for resending to this node. It is sent without ASKING,
+/// because an earlier ASK does not apply to the new keys.
 void LeaseClient::reroute(const Request& request) {
   redirect_ = redis::Redirect{.to = session_->endpoint(), .guessed = true};
   redirected_.push_back(request);

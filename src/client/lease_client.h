@@ -35,20 +35,20 @@ struct LeaseTimeouts {
 
 class LeaseClient {
  public:
-  /// The connection state. While it is up, every pending request counts as sent.
+  /// The connection state. While the link is up, the lease treats every pending request as sent.
   enum class Link {
     down,
     up,
     suspect,  ///< up, but the replies suggest that the server cannot hold locks
   };
 
-  /// A wait queue notification: try to acquire `slot` after this many turns.
+  /// A wait queue message: try to acquire `slot` after `turns` times core::kTurnDuration.
   struct Notification {
     std::uint32_t turns = 0;
     std::uint32_t slot = 0;
   };
 
-  /// All must be set. They are called from send() or the event loop, and must not call the client.
+  /// All callbacks must be set. They run in send() or the event loop, and must not call the client.
   struct Sinks {
     std::function<void(core::RequestId, core::Outcome)> outcome;
     std::function<void(Link)> link;
@@ -63,16 +63,16 @@ class LeaseClient {
               LeaseTimeouts timeouts, const redis::IoContext& io,
               const store::LeaseParameters& lease, Sinks sinks);
 
-  /// Queues a request. Requests on one connection execute in order; if it fails, all pending
-  /// requests complete as `unknown`.
+  /// Queues a request. Requests on one connection execute in order; if the connection fails, all
+  /// pending requests complete as `unknown`.
   void send(const core::Request& request);
-  /// Also applies to a pending connection attempt or reply.
+  /// Changes the timeouts, also for a connection attempt or a reply that is already pending.
   void set_timeouts(LeaseTimeouts timeouts);
-  /// The timeout message for the current connection attempt; empty if there is none.
+  /// The error to report if the current connection attempt times out now; empty if there is none.
   std::string pending() const;
-  /// The connection's peer; nullopt without a connection, and if the lock has only one server.
+  /// The remote address; nullopt without a connection, or if the lock has only one server.
   const std::optional<redis::Peer>& peer() const { return peer_; }
-  /// The name for messages; never contains a password.
+  /// The server's name for messages; never contains a password.
   const std::string& name() const { return name_; }
 
  private:
@@ -98,17 +98,17 @@ class LeaseClient {
     CommandKind command = CommandKind::script;
     /// The request whose outcome depends on the reply; only for script, role, wait and subscribe.
     store::Request request = {};
-    /// For role, wait and subscribe, which follow a script: the result according to its reply.
+    /// For a ROLE, WAIT or SUBSCRIBE that follows a script: the parsed reply to that script.
     store::ParsedReply provisional = {};
     TimePoint since = {};
-    /// For subscribe: the script before it was redirected, so the reply is ignored.
+    /// For SUBSCRIBE: the script before it was redirected, so the reply to SUBSCRIBE is ignored.
     bool redirected = false;
     /// For wait: the timeout of the next WAIT, the time left for all of them, and the last reply.
     Duration wait_timeout = {};
     Duration wait_budget = {};
     redis::Reply last_reply = {.kind = redis::Reply::Kind::integer};
 
-    /// Whether its reply is the last one that the outcome of `request` waits for.
+    /// Whether this is the last reply that the outcome of `request` waits for.
     bool completes_request() const;
   };
 
@@ -154,7 +154,7 @@ class LeaseClient {
   redis::Router router_;
 
   State state_ = State::idle;
-  /// The nodes not yet tried, and the first failure.
+  /// The nodes that this connection attempt has not tried yet, and its first failure.
   std::deque<redis::Endpoint> candidates_;
   redis::Failure failure_;
   /// Why the target of a redirect was unreachable; cleared when a request completes.
@@ -171,19 +171,19 @@ class LeaseClient {
   /// Requests that wait for a connection, then replies that are due on it, both oldest first.
   std::deque<store::Request> waiting_;
   std::deque<PendingReply> pending_replies_;
-  /// Sentinel: outcomes of renewals and releases whose node may no longer be the master. They are
-  /// deferred until the Sentinels reply, or until `confirm_until_`.
+  /// With Sentinel: outcomes of renewals and releases that are held back until the Sentinels
+  /// confirm that the node is still the master, or until `confirm_until_`.
   std::vector<std::pair<core::RequestId, core::Outcome>> unconfirmed_;
   TimePoint confirm_until_;
   /// The form of the history key to use: the first one that the server has not rejected.
   store::HistoryKey history_ = store::HistoryKey::standard;
-  /// `skip` once the ACL has denied the pause key.
+  /// Becomes `skip` once the ACL has denied the pause key, so that later requests omit that key.
   store::PauseCheck pause_check_ = store::PauseCheck::read;
-  /// False once the ACL has denied the archive of the occurrence.
+  /// Whether requests include the occurrence's archive key; false once the ACL has denied it.
   bool archives_ = true;
-  /// A subscribed connection accepts no other command before UNSUBSCRIBE.
+  /// Whether the connection is subscribed, so that UNSUBSCRIBE must precede the next command.
   bool subscribed_ = false;
-  /// Set by a reply that makes the connection unusable.
+  /// Why the connection must be closed after the current replies; nullopt if it is usable.
   std::optional<std::string> drop_reason_;
 
   // Redis Cluster.
@@ -191,7 +191,7 @@ class LeaseClient {
   std::optional<redis::Redirect> redirect_;
   std::deque<store::Request> redirected_;
   int redirects_ = 0;
-  /// The connection follows an ASK and is used only for the redirected requests.
+  /// Whether this connection was opened for an ASK, and is used only for the redirected requests.
   bool follows_ask_ = false;
   bool knows_hash_slots_ = false;
 };

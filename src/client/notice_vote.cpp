@@ -61,8 +61,8 @@ std::vector<NoticeVote> vote_on_notices(BatchClient& client,
     if (is_stored && std::cmp_less(failures, core::quorum_of(servers))) votes[i].error.clear();
     const store::Reporter reporter = core::select_reporter(candidate, replies, servers);
     votes[i].is_reporter = reporter == candidate;
-    // A server that has accepted the candidate in vain, as after a restart, now has a quiet period
-    // of its own. If the periods ended at different times, no candidate might get a quorum again.
+    // If another process is the reporter, overwrite our candidate on the servers that took it, as
+    // after a restart. If quiet periods ended at different times, nobody might win a quorum again.
     if (reporter != candidate && std::ranges::count(replies, std::optional(candidate)) > 0)
       corrections.push_back(correction_of(requests[i], reporter));
   }
