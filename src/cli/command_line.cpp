@@ -15,19 +15,19 @@ namespace {
 
 /// Inserted into arguments to hide syntax from CLI11. It cannot occur in a real argument.
 constexpr char kEscape = '\0';
-/// Follows the last argument, so that an option without its value receives this one.
+/// A dummy last argument. An option that receives it as its value is missing its real value.
 constexpr std::string_view kEndOfArguments{"\0end", 4};
 
 bool is_option(std::string_view arg) {
   return arg.size() > 1 && arg.front() == '-' && arg != "--";
 }
 
-/// Disables the syntax in which CLI11 differs from getopt_long(3).
+/// Inserts kEscape into `arg` wherever CLI11 would parse it differently from getopt_long(3).
 std::string escape(std::string arg) {
-  // CLI11 reads `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`, and may treat a value in
-  // brackets as a list.
+  // Append kEscape, or CLI11 would read `--prefix=` as `--prefix` and `--quiet=true` as `--quiet`,
+  // and might treat a value in brackets as a list.
   if (arg.find('=') != std::string::npos || arg.ends_with(']')) arg += kEscape;
-  // CLI11 also reads `-q-json` as `-q --json`.
+  // Escape a later dash in short options, or CLI11 would read `-q-json` as `-q --json`.
   const std::size_t dash = arg.find('-', 1);
   if (is_option(arg) && dash != 1 && dash != std::string::npos) arg.insert(dash, 1, kEscape);
   return arg;
@@ -94,7 +94,7 @@ class OptionParser {
     for (CLI::Option* const parsed : app_.parse_order()) {
       for (const std::string& text : parsed->results())
         add_value(line, *declarations_[parsed], text);
-      parsed->clear();  // parse_order() lists it once per occurrence
+      parsed->clear();  // or a repeated option, which parse_order() lists again, is added twice
     }
   }
 

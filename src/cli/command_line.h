@@ -17,13 +17,14 @@ struct CommandLine {
   /// The operands after NAME, unmodified.
   std::vector<std::string> rest;
   bool has_action = false;
-  /// The first kInformation option, if any.
+  /// The first option that only prints a text (-h, --help or -V), or nullptr.
   const Option* information = nullptr;
   /// Syntax errors. Parsing continues after one, because a later --help takes precedence.
   std::vector<std::string> errors;
 };
 
-/// Options end at NAME, unless an action precedes it. `--` makes the next argument an operand.
+/// Splits `args` into options, NAME and further operands. Options end at NAME, unless an action
+/// precedes it. `--` makes the next argument an operand.
 CommandLine parse_command_line(const std::vector<std::string>& args);
 
 }  // namespace redlock::cli

@@ -22,7 +22,7 @@ namespace {
 constexpr const char* kFileName = "redlock-run.conf";
 constexpr std::size_t kMaxFileSize = std::size_t{1} << 20U;
 
-/// Also trims no-break spaces, which are common in text copied from a web page.
+/// Removes surrounding blanks, including no-break spaces, which text from a web page often has.
 std::string_view trimmed(std::string_view text) {
   constexpr std::string_view kNoBreakSpace = "\xC2\xA0";
   for (;;) {
@@ -52,8 +52,8 @@ struct ConfigLine {
   std::string location;  ///< FILE:LINE, for messages
 };
 
-/// Ignores blank lines, lines that begin with `#`, and whitespace around keys and values. Calls
-/// fail() with a message that names the file and, for a syntax error, the line.
+/// Reads the file's `key = value` lines, skipping blank lines and those that begin with `#`. On
+/// error, calls fail() with a message that names the file and, for a syntax error, the line.
 std::vector<ConfigLine> read_config(const std::string& path) {
   const std::string shown = printable(path);
   const Result<std::string> content = read_small_file(path, kMaxFileSize);
@@ -97,7 +97,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
     const std::string_view rest = trim_blanks(std::string_view(text).substr(end + 1));
     if (rest.empty() || rest.front() == '#') return text.substr(1, end - 1);
   }
-  // In a path, '#' starts no comment, because "job #1" is a valid file name. " # " is ambiguous.
+  // Keep a '#' in a path, because "job #1" is a valid file name, but reject the ambiguous " # ".
   if (in_comma_list(option.value_name, "FILE,DIR") ||
       (option.key() == "cgroup" && text.find('/') < text.find('#'))) {
     if (text.find(" # ") == std::string::npos) return text;
@@ -106,7 +106,7 @@ std::string file_text(const OptionValue& value, const Option& option) {
   }
   for (std::size_t i = 1; i < text.size(); ++i) {
     if ((text[i] != '#' && text[i] != ';') || (text[i - 1] != ' ' && text[i - 1] != '\t')) continue;
-    // After a URL, reject what may be the rest of a password, or a separator before another server.
+    // After a URL, reject a "comment" that may be the rest of a password, or ';' and another URL.
     if (option.value_name == "URL" && (text[i] == ';' || text.find('@', i) < text.find(' ', i)))
       value.reject("put the comment on a line of its own, and separate URLs with spaces");
     return std::string(trim_blanks(std::string_view(text).substr(0, i)));
@@ -168,7 +168,7 @@ OptionValues file_values(const std::string& path) {
     const Option& option = option_for(line);
     OptionValue value{line.value, Origin::file, line.location + ": " + line.key};
     value.text = file_text(value, option);
-    // Reject stray credentials: messages show values such as paths, and the servers see the prefix.
+    // Reject credentials in other settings, because messages and key names would expose them.
     if (!option.has(kMayHavePassword) && has_credentials(value.text))
       value.reject("the value contains credentials; put each setting on a line of its own");
     values[&option].push_back(value);

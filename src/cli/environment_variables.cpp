@@ -33,7 +33,7 @@ bool is_read_variable(std::string_view name) {
 bool is_service_link(std::string_view name, std::string_view value) {
   if (name.ends_with("_SERVICE_HOST") || name.find("_SERVICE_PORT") != std::string_view::npos)
     return true;
-  // Kubernetes sets tcp://HOST:PORT; a bare REDLOCK_RUN_PORT is an attempt to configure the server.
+  // Match NAME_PORT only with a value like tcp://HOST:PORT; a plain number was set by the user.
   if (name.ends_with("_PORT") && in_comma_list(take_field(value, ":"), "tcp,udp,sctp")) return true;
   // Match PORT followed by a number, as in REDLOCK_RUN_PORT_6379_TCP_ADDR.
   for (std::string_view previous; !name.empty();) {
@@ -81,7 +81,7 @@ std::vector<config::Config::Warning> unknown_variables(char* const* environment)
     if (!value.starts_with(kVariablePrefix)) continue;
     const std::string_view name = take_field(value, "=");
     if (is_read_variable(name) || is_service_link(name, value)) continue;
-    // A warning is enough for an empty value, or for the version that a container image records.
+    // Only warn, not log an error, if the variable is empty or is a container image's version.
     const bool is_harmless = value.empty() || name == "REDLOCK_RUN_VERSION";
     const std::string key = normalize_key(name);
     warnings.push_back({is_harmless ? LogLevel::warning : LogLevel::error,

@@ -10,7 +10,7 @@
 namespace redlock::cli {
 namespace {
 
-/// One entry of the help. CLI11's formatter is not used, because it differs between versions.
+/// Formats the help entry of `option`. CLI11's formatter is not used: it differs between versions.
 std::string format_option(const Option& option) {
   constexpr std::size_t kHelpColumn = 30;
   std::string left = fmt::format("  {} {}", option.documented_names(), option.value_name);

@@ -7,8 +7,8 @@
 
 namespace redlock::cli {
 
-/// The short help has the most common options, and fits on an 80x24 screen. The long help has all
-/// options and exit statuses, in 80 columns. The version is one line with the program's name.
+/// Returns the text to print. The short help has the most common options and fits 80x24; the long
+/// help has all options and exit statuses in 80 columns; the version is one line.
 std::string text_of(Information what);
 
 }  // namespace redlock::cli

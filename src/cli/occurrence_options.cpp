@@ -22,7 +22,7 @@ T value_or_fail(Result<T> result) {
 void apply_schedule(config::LockConfig& lock, const std::string& text, config::GetEnv get_env,
                     std::int64_t now_ms) {
   const auto [expression, own_zone] = value_or_fail(schedule::parse_schedule(text));
-  // A zone in the expression takes the place of CRON_TZ.
+  // Use the time zone in the expression if it has one, and otherwise CRON_TZ.
   const char* const cron_tz = own_zone.empty() ? get_env("CRON_TZ") : own_zone.c_str();
   const schedule::UtcOffset zone =
       value_or_fail(own_zone.empty() ? schedule::time_zone(cron_tz, get_env("TZ"))

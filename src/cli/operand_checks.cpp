@@ -16,7 +16,7 @@
 namespace redlock::cli {
 namespace {
 
-/// An action as it would be written for a program with subcommands.
+/// An action that a user may type as a subcommand, such as `status` for `--status`.
 struct Subcommand {
   std::string_view names;
   std::string_view usage;
@@ -46,7 +46,7 @@ bool has_run_option(const CommandLine& line) {
   });
 }
 
-/// Whether the arguments after NAME look like those of the action, and do not begin with a path.
+/// Whether `args`, which follow NAME, are valid for `subcommand` and do not begin with a path.
 bool fits_subcommand(const Subcommand& subcommand, std::vector<std::string> args) {
   args.insert(args.begin(), "--status");  // any action allows options after the operands
   const CommandLine line = parse_command_line(args);
@@ -89,7 +89,8 @@ void check_misplaced_option(const CommandLine& line, const char* search_path) {
                    name_missing ? "; is NAME missing?" : ""));
 }
 
-/// Ordinary names such as `team/report` and `backup` are not paths, even if the latter is a file.
+/// Whether NAME is a relative path: it starts with `./` or `../`, or it is an existing file that
+/// has a slash in its name or that COMMAND passes to a shell.
 bool is_relative_path(const std::string& name, const std::vector<std::string>& args) {
   if (name.starts_with('/')) return false;
   const std::size_t slash = name.find('/');
@@ -112,7 +113,7 @@ enum class Launcher {
 
 constexpr std::string_view kShells = "sh,bash,dash,zsh,ksh,ksh93,mksh,ash,fish,csh,tcsh";
 constexpr std::string_view kInterpreters = "node,nodejs,deno,bun,luajit,java,pwsh,Rscript";
-/// These may have a version suffix, as in python3.13. `node2` is more likely the name of a machine.
+/// Interpreters whose name may end in a version, as in python3.13. `node2` is more likely a host.
 constexpr std::string_view kVersionedInterpreters = "python,pypy,perl,ruby,php,lua,tclsh";
 constexpr std::string_view kWrappers =
     "env,exec,sudo,doas,su,runuser,setpriv,gosu,su-exec,nice,ionice,chrt,taskset,numactl,nocache,"
@@ -121,7 +122,7 @@ constexpr std::string_view kWrappers =
 
 Launcher launcher_of(std::string_view name) {
   const std::string_view program = file_name_of(name);
-  // A path is a program only in a bin directory; `team/php` and `/var/lock/php` are ordinary names.
+  // Treat a path as a program only in a bin directory; `team/php` or `/var/lock/php` is a name.
   if (program != name && !name.substr(0, name.rfind('/')).ends_with("bin")) return Launcher::none;
   if (in_comma_list(program, kShells)) return Launcher::shell;
   if (in_comma_list(program, kWrappers)) return Launcher::wrapper;
@@ -132,7 +133,7 @@ Launcher launcher_of(std::string_view name) {
   return interprets ? Launcher::interpreter : Launcher::none;
 }
 
-/// Whether the operands read better as NAME and COMMAND than as a command that begins with NAME.
+/// Whether NAME, although it looks like a program or URL, seems to be meant as the lock's name.
 bool is_intended_name(Launcher launcher, const CommandLine& line) {
   const std::string& next = line.rest.front();
   if (next == "--" || file_name_of(next) == file_name_of(*line.name)) return true;

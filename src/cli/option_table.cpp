@@ -24,8 +24,8 @@ void store_prefix(Settings& settings, Value value) {
   if (text.size() > kMaxPrefixSize) {
     fail(fmt::format("{} is longer than {} bytes", value.source, kMaxPrefixSize));
   }
-  // Reject a quote or comment: as part of the key, it could give hosts different locks. Stripping
-  // it is not safe either, because older versions on other hosts keep it.
+  // Reject a prefix that seems to include a quote or comment, which could give hosts different
+  // locks. Stripping these is not safe either, because older versions on other hosts keep them.
   const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
   const bool quoted = text.starts_with('"') || text.starts_with('\'') || has(" #");
   const bool suspect = has("\"") || has("'") || has("\u201C") || has("#") || has(" ;");
@@ -49,7 +49,7 @@ void store_occurrence(Settings& settings, Value value) {
   if (value.text.size() > kMaxIdSize) {
     value.reject(fmt::format("the ID is longer than {} bytes; use a hash of it", kMaxIdSize));
   }
-  // Reject an option as the ID, as after an unquoted empty variable: the ID would never change.
+  // Reject an ID that is an option, as after an unquoted empty variable: it would never change.
   if (value.text.starts_with('-') && is_option_name(value.text.substr(0, value.text.find('=')))) {
     value.reject(
         "the ID is missing before the next option; if it comes from a variable, check that it is "
@@ -65,7 +65,7 @@ void store_max_delay(Settings& settings, Value value) {
     value.reject("the duration must be at least 1s; use inf for no limit");
 }
 
-/// A duration of at most the maximum TTL.
+/// Parses a duration, and fails unless it is between `min` and the maximum TTL.
 Duration lease_duration(Value value, Duration min = Duration()) {
   const Duration duration = value.duration();
   if (duration >= min && duration <= core::kMaxTtl) return duration;
@@ -83,7 +83,7 @@ Duration hold_duration(Settings& settings, Value value, const char* name) {
   return duration;
 }
 
-/// Returns the value of a TLS option. Only on the command line does it require a TLS server.
+/// Returns the text of a TLS option. If it is on the command line, records that TLS is required.
 std::string tls_value(Settings& settings, Value value) {
   if (!value.is_preset() && settings.tls_source.empty()) settings.tls_source = value.source;
   return value.text;
@@ -101,7 +101,7 @@ std::string report_path(Value value) {
   return path;
 }
 
-/// A preset is meant for runs, and must not make every --history write to its file.
+/// Sets the metrics file. A preset is meant for runs, so --history takes only the command line's.
 void store_metrics_file(Settings& settings, Value value) {
   settings.output.metrics_file = report_path(value);
   if (!value.is_preset()) settings.inspect.metrics_file = settings.output.metrics_file;

@@ -16,17 +16,17 @@ enum OptionTrait : unsigned {
   kCommon = 1U << 0U,       ///< listed by -h
   kRepeatable = 1U << 1U,   ///< every value is stored, not just the last
   kAction = 1U << 2U,       ///< replaces COMMAND, so options may follow NAME
-  kInformation = 1U << 3U,  ///< prints a text; other options and errors are ignored
-  kNoPreset = 1U << 4U,     ///< not a configuration key or a documented variable
-  kNotInFile = 1U << 5U,    ///< a variable, but not a configuration key
-  kEarly = 1U << 6U,        ///< needed to find the file or to report errors; may be stored twice
+  kInformation = 1U << 3U,  ///< only prints a text, as --help does; the rest is ignored
+  kNoPreset = 1U << 4U,     ///< has no configuration key, and its variable is undocumented
+  kNotInFile = 1U << 5U,    ///< can be set by a variable, but not in the configuration file
+  kEarly = 1U << 6U,        ///< also stored before the configuration file is read, so twice
   kVerbatim = 1U << 7U,     ///< quotes and `#` in a preset are part of the value
   kAllowEmpty = 1U << 8U,   ///< an empty variable is a value, rather than unset
-  kSelectsWork = 1U << 9U,  ///< overriding a different value drops work, so that is reported
-  /// Like kNoPreset, and its variable is an unknown one. Every new option that is valid only on the
-  /// command line needs this, because earlier versions run the job despite that variable.
+  kSelectsWork = 1U << 9U,  ///< selects what runs, so overriding another value is reported
+  /// The option is valid only on the command line, and its variable is reported as unknown. Every
+  /// new option of that kind needs this, because earlier versions run the job despite the variable.
   kNoVariable = 1U << 10U,
-  kRejectsVariable = 1U << 11U,  ///< like kNoPreset, and its variable is an error unless overridden
+  kRejectsVariable = 1U << 11U,  ///< like kNoPreset, but its variable is an error unless overridden
   kSafeguard = 1U << 12U,  ///< the default can weaken the lock, so an empty variable is reported
   kMayHavePassword = 1U << 13U,  ///< messages never show a password in the value
 };
@@ -46,9 +46,9 @@ struct Option {
     return !has(kAction | kInformation | kNoPreset | kNoVariable | kRejectsVariable);
   }
   bool has_variable() const { return !has(kInformation | kNoVariable); }
-  /// `names` without the aliases.
+  /// Returns `names` without the aliases that --help omits.
   std::string_view documented_names() const;
-  /// The last documented name: `--max-run`.
+  /// Returns the long name, such as `--max-run`, or the short one if there is no other.
   std::string name() const;
   /// The configuration key: `max-run`.
   std::string key() const;

@@ -34,7 +34,7 @@ bool OptionValue::boolean() const {
 
 Duration OptionValue::duration(std::string_view hint) const {
   if (const auto parsed = parse_duration(text)) return *parsed;
-  // Tell an overflow from a syntax error: with all digits set to zero, only the latter remains.
+  // Report an overflow if the text becomes valid when all its digits are replaced by zeros.
   std::string zeroed = text;
   std::ranges::replace_if(zeroed, is_digit, '0');
   if (parse_duration(zeroed)) reject(fmt::format("{} is too long", text));

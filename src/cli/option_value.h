@@ -15,17 +15,17 @@ namespace redlock::cli {
 /// Throws a UsageError, which parse_options() catches and returns.
 [[noreturn]] void fail(std::string message, int code = config::kExitUsage);
 
-/// In order of increasing precedence.
+/// Where the value of an option comes from, in order of increasing precedence.
 enum class Origin { none, file, environment, command_line };
 
-/// The conversions call reject() if the text is invalid.
+/// The text given for an option. Its conversions, such as duration(), call reject() on bad text.
 struct OptionValue {
   std::string text;  ///< "1" for a flag on the command line
   Origin origin = Origin::none;
   std::string source;     ///< for messages: `--ttl`, `REDLOCK_RUN_TTL` or `FILE:3: ttl`
   std::size_t count = 1;  ///< occurrences on the command line, up to and including this one
 
-  /// Presets, the values from the environment and the file, also apply to other invocations.
+  /// Whether the value is a preset: from the environment or the file, which other runs share.
   bool is_preset() const { return origin != Origin::command_line; }
   /// Fails with `source` and `reason`. The exit status is 78 for the file, otherwise 64.
   [[noreturn]] void reject(std::string_view reason) const;

@@ -57,8 +57,8 @@ void store_sources(Settings& settings, const std::string& path, config::GetEnv g
   if (!settings.urls.empty()) settings.sources.servers = settings.urls.front().source;
 }
 
-/// Adds the environment and then the file to `given`, and stores all values. merge() keeps existing
-/// entries, so an earlier source takes precedence.
+/// Adds the values from the environment and then from the file to `given`, and stores them all in
+/// `settings`. merge() keeps existing entries, so an earlier source takes precedence.
 void store_with_presets(Settings& settings, OptionValues& given, config::GetEnv get_env) {
   given.merge(environment_values(get_env));
   store_values(settings, given, /*early=*/true);
@@ -175,7 +175,7 @@ std::vector<std::string> extract_command(CommandLine& line, config::GetEnv get_e
   return args;
 }
 
-/// Hides the URL passwords of `args` that `message` quotes, but not those of its own examples.
+/// Hides the URL passwords in any of `args` that `message` quotes. Its example URLs are kept.
 std::string redact_input(std::string message, const std::vector<std::string>& args) {
   for (const std::string& arg : args) {
     const std::string value = arg.starts_with("--") ? arg.substr(arg.find('=') + 1) : arg;
@@ -217,7 +217,7 @@ std::variant<config::Config, Information, UsageError> parse_options(
     settings.lock.outage_limit = outage_limit(settings, now_ms);
     // Check the operands last: if an option took NAME as its value, that is the error to report.
     if (settings.action == config::Action::run) {
-      // An error from here on suggests a wrong NAME, so the report files are not updated for it.
+      // Leave the report files alone after an error from here on, because NAME may be wrong.
       identifies_run = false;
       check_operands(settings, line, get_env);
       settings.tree.command = extract_command(line, get_env);

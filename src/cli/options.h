@@ -19,14 +19,14 @@ struct UsageError {
   int code = config::kExitUsage;
   std::string message;
   bool json = false;
-  /// Set if the options and the NAME of a run were accepted before the error. Only the name, the
-  /// key and `output` are valid, which is enough to update the report files.
+  /// For an error found after the options and NAME of a run were accepted: a Config in which only
+  /// the name, the key and `output` are valid, which is enough to update the report files.
   std::shared_ptr<const config::Config> run = {};
 };
 
-/// Options end at NAME; the rest, after one optional `--`, is COMMAND, unmodified. The command line
-/// overrides the environment, which overrides the configuration file; overridden values are not
-/// validated. Only the first error is returned.
+/// Parses and validates the arguments. Options end at NAME; the rest, after one optional `--`, is
+/// COMMAND. The command line overrides the environment, which overrides the configuration file;
+/// overridden values are not validated. Only the first error is returned.
 std::variant<config::Config, Information, UsageError> parse_options(
     const std::vector<std::string>& args, config::GetEnv get_env);
 

@@ -16,7 +16,7 @@ constexpr Duration kScheduledOutageLimit = Duration::seconds(5LL * 60);
 Duration outage_limit(const Settings& settings, std::int64_t now_ms) {
   const config::LockConfig& lock = settings.lock;
   if (!settings.schedule) {
-    // As in flock(1), -w limits the whole wait.
+    // With -w, add no time beyond it, because -w limits the whole wait, as in flock(1).
     return lock.wait > Duration() ? Duration() : settings.connect_timeout.value_or(Duration());
   }
   const store::StartDetails& times = lock.occurrence.details;

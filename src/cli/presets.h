@@ -12,15 +12,15 @@ namespace redlock::cli {
 /// Converts `Max_Run`, `--max-run` and `export REDLOCK_RUN_MAX_RUN` to `max-run`.
 std::string normalize_key(std::string_view name);
 
-/// The user's file (in `config_home` if set, otherwise in `home`/.config) if it exists, otherwise
-/// the one in /etc. Returns an empty string if neither exists. Both arguments may be nullptr.
+/// Returns the user's configuration file (in `config_home`, or else `home`/.config) if it exists,
+/// otherwise the one in /etc, or "" if neither exists. Both arguments may be nullptr.
 std::string find_default_config(const char* config_home, const char* home);
 
-/// Calls fail() if the file is unreadable or malformed, or has an unknown key. The message
-/// has the line number, but no text from the file, which could be a password.
+/// Reads the option values in the configuration file. Calls fail() if it is unreadable, malformed
+/// or has an unknown key; the message quotes no text from the file, which could be a password.
 OptionValues file_values(const std::string& path);
 
-/// An empty variable counts as unset, except for an option with kAllowEmpty.
+/// Reads the REDLOCK_RUN_* variables. An empty one counts as unset, except with kAllowEmpty.
 OptionValues environment_values(config::GetEnv get_env);
 
 /// A message for each option with kSafeguard whose variable is empty, unless another source has

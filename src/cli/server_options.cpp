@@ -31,7 +31,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
     if (field.find('=') != std::string_view::npos) {
       const std::string name = ascii_lower(trim_blanks(take_field(field, "=")));
       options[name] = trim_blanks(field);
-    } else if (options.empty()) {  // a later field could be the rest of a password
+    } else if (options.empty()) {  // ignore a later field: it may be part of a password
       if (field.find_first_of("@/") != std::string_view::npos) return std::nullopt;
       hosts.push_back(field);
     }
@@ -67,7 +67,7 @@ std::optional<std::string> url_for_connection_string(const OptionValue& value) {
        value.origin == Origin::file ? config::kExitConfig : config::kExitUsage);
 }
 
-/// One value per server. A preset may list several URLs, separated by whitespace.
+/// Returns one value per server URL, splitting presets at whitespace; by default the local server.
 std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
                                     config::GetEnv get_env) {
   constexpr std::size_t kMaxServers = 100;
@@ -96,7 +96,7 @@ std::vector<OptionValue> split_urls(const std::vector<OptionValue>& values,
   return {{"redis://127.0.0.1:6379", Origin::none, "--redis"}};
 }
 
-/// Strips the CR of a Windows line ending. Returns nullopt if the variable is unset or empty.
+/// Returns the variable's `value` without a trailing CR, or nullopt if it is unset or empty.
 std::optional<std::string> password_from_variable(const char* value) {
   std::string text = or_empty(value);
   if (text.ends_with('\r')) text.pop_back();
@@ -104,7 +104,7 @@ std::optional<std::string> password_from_variable(const char* value) {
 }
 
 std::string password_from_file(const OptionValue& path) {
-  // The value may be the password itself, so it is shown only if such a file exists.
+  // Report a missing file without its name, because the value may be the password itself.
   if (path.is_preset() && ::access(path.text.c_str(), F_OK) != 0) {
     fail(fmt::format("{}: cannot read the file: {}", path.source, std::strerror(errno)),
          config::kExitConfig);
@@ -130,7 +130,7 @@ std::optional<std::string> default_password(const Settings& settings, config::Ge
 redis::Url parse_server(const Settings& settings, const OptionValue& value) {
   Result<redis::Url> url = redis::parse_url(value.text);
   if (!url) value.reject(url.error().message);
-  // Only --insecure disables verification, and it does not override a URL that requires it.
+  // Reject a URL whose verification parameter contradicts the presence or absence of --insecure.
   if (const bool insecure = settings.servers.tls.insecure; url.value().verify == insecure) {
     value.reject(insecure
                      ? "a parameter of the URL requires certificate verification, but --insecure "
@@ -167,7 +167,7 @@ void resolve_servers(Settings& settings, config::GetEnv get_env) {
   for (const OptionValue& value : split_urls(settings.urls, get_env)) {
     redis::Url& url = servers.urls.emplace_back(parse_server(settings, value));
     if (url.user.empty()) url.user = settings.user;
-    // REDLOCK_TOKEN indicates an outer run, which has removed the passwords from the environment.
+    // If REDLOCK_TOKEN is set, we are in a nested run, whose password variables have been removed.
     url.password_withheld = get_env("REDLOCK_TOKEN") != nullptr;
     if (url.password) continue;
     url.password = password;

@@ -32,7 +32,7 @@ struct Settings : config::Config {
   std::optional<std::uint32_t> attempts;  ///< 0: no limit
   std::optional<Duration> max_delay;
 
-  /// Where each of these opposing options was enabled.
+  /// Where -w, -n, -v and -q were enabled, which decides between opposing options.
   Origin wait_origin = Origin::none;
   Origin nonblock_origin = Origin::none;
   Origin verbose_origin = Origin::none;
@@ -57,7 +57,7 @@ void resolve_occurrence(Settings& settings, config::GetEnv get_env, std::int64_t
 /// options do not fit into the TTL, and names a TTL into which they do.
 void resolve_timing(Settings& settings);
 
-/// LockConfig::outage_limit at `now_ms`. The servers and the occurrence must be resolved.
+/// Computes LockConfig::outage_limit at `now_ms`. The servers and the occurrence must be resolved.
 Duration outage_limit(const Settings& settings, std::int64_t now_ms);
 
 /// Checks the operands of a run; `line` must have a NAME. Calls fail() only if COMMAND could not be

@@ -11,7 +11,7 @@
 namespace redlock::cli {
 namespace {
 
-/// For options of other tools, and for options in the wrong place.
+/// Advice for options of other tools, and for our own options in the wrong place.
 constexpr std::pair<std::string_view, std::string_view> kHints[] = {
     {"--host,--hostname,--port,-p,--url,--server,--servers",
      "use -r redis://HOST:PORT or REDLOCK_RUN_REDIS"},

@@ -25,8 +25,8 @@ bool is_valid_ttl(const Settings& settings, Duration ttl) {
   return core::check(timing_with_ttl(settings, ttl)) == core::TimingError::none;
 }
 
-/// The shortest valid TTL in whole seconds; the maximum TTL must be valid. The defaults grow with
-/// the TTL, but their sum grows more slowly, so every longer TTL is valid too.
+/// Finds the shortest TTL, in whole seconds, that fits the other options; kMaxTtl must fit them.
+/// Binary search works because the sum of the defaults grows more slowly than the TTL.
 std::int64_t shortest_ttl_seconds(const Settings& settings) {
   std::int64_t invalid = 0;
   std::int64_t valid = core::kMaxTtl.ms() / 1000;
