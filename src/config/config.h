@@ -51,9 +51,9 @@ enum class Action { run, status, list, history, break_lock, check, pause, resume
 
 /// The unit of work that is to succeed only once (--once-for, --schedule).
 struct OccurrenceConfig {
-  /// Empty if there is no occurrence. Not sanitized.
+  /// The occurrence's ID; empty if there is no occurrence. Not sanitized.
   std::string id;
-  /// --attempts; 0: no limit.
+  /// The value of --attempts; 0 means no limit.
   std::uint32_t max_starts = 0;
   /// --max-delay, counted from `details.due`. Infinite without --schedule.
   Duration max_delay = Duration::infinite();
@@ -64,7 +64,7 @@ struct OccurrenceConfig {
   /// The scheduler may start the job more often than it is due: --max-delay is given, even as inf,
   /// or --attempts is not 1.
   bool may_poll = false;
-  /// Set if a scheduler that accepts either day field would start the job now, but cron(8) not.
+  /// Set if now is a scheduled time for schedulers that accept either day field, but not cron(8).
   std::optional<schedule::EitherDayTime> either_day_time = {};
 
   bool exists() const { return !id.empty(); }
@@ -77,7 +77,7 @@ struct LeaseDetails {
   Token token;
   FencingToken fence;
   Duration ttl;
-  /// 1-based; 0 if the lock has a single slot.
+  /// The slot number, counted from 1; 0 if the lock has a single slot.
   std::uint32_t slot = 0;
   /// The ID of the run's occurrence; empty if it has none.
   std::string occurrence = {};
@@ -88,14 +88,14 @@ struct LockConfig {
   /// `name` and `key` are empty if the action is not about a single lock.
   LockName name;
   LockKey key;
-  /// One key for each concurrent holder; just `key` without --slots.
+  /// The key of each slot; without --slots, only `key`.
   std::vector<LockKey> slot_keys;
   /// In a nested run, the lease to join instead of acquiring one.
   std::optional<LeaseDetails> outer_lease;
   core::Timing timing;
   /// Servers started less than this ago do not vote for a new lock.
   Duration min_uptime;
-  /// Zero means do not wait.
+  /// How long to wait for a held lock (-w). Zero means do not wait.
   Duration wait;
   /// How long a run retries unavailable servers, even after `wait`. Zero: only briefly.
   Duration outage_limit;
@@ -104,23 +104,23 @@ struct LockConfig {
   /// Minimum hold times, counted from the acquisition. `once_per` applies only after a success.
   Duration min_hold;
   Duration once_per;
-  /// Which of these two options were given; a nested run cannot honour them.
+  /// A --min-hold or --once-per that was given, so that a nested run can report it as ineffective.
   struct HoldOption {
     std::string name;
-    /// It comes from the environment or the configuration file.
+    /// Whether the option comes from the environment or the configuration file.
     bool is_preset = false;
   };
   std::vector<HoldOption> hold_options;
   OccurrenceConfig occurrence;
-  /// --note; not sanitized. If set, even if empty, a run publishes its user name.
+  /// The --note text, not sanitized. If it is set, even to "", a run also publishes its user name.
   std::optional<std::string> note;
 };
 
 /// How COMMAND and its descendants are started and stopped.
 struct TreeConfig {
-  /// The argument vector, unmodified. Not empty for Action::run.
+  /// COMMAND and its arguments, unmodified. Not empty for Action::run.
   std::vector<std::string> command;
-  /// With an explicit -k, SIGKILL also follows forwarded signals.
+  /// Whether -k was given. Only then does SIGKILL also follow a forwarded signal.
   bool kill_after_given = false;
   int stop_signal = SIGTERM;
   Forward forward = Forward::all;
@@ -129,7 +129,7 @@ struct TreeConfig {
   Group group = Group::automatic;
   Notify notify = Notify::self;
   bool notify_given = false;
-  /// `off`, `auto` or a directory.
+  /// The value of --cgroup: `off`, `auto` or a directory.
   std::string cgroup = "off";
 };
 
@@ -139,13 +139,13 @@ struct OutputConfig {
   bool json = false;
   /// The exit status when the lock is held (-E).
   int held_code = kExitHeld;
-  /// Absolute paths; empty if the file is not requested.
+  /// The absolute paths of --result-file and --metrics-file; empty if the option is not given.
   std::string result_file;
   std::string metrics_file;
 };
 
 struct InspectConfig {
-  /// The names for an action on several jobs, in the syntax of fnmatch(3).
+  /// Selects the jobs of an action such as --list by name, in the syntax of fnmatch(3).
   std::string glob = "*";
   /// --history fails unless there was a success within this time.
   std::optional<Duration> within;
@@ -163,7 +163,7 @@ struct InspectConfig {
 
 /// Where the settings come from, for --check.
 struct Sources {
-  /// The configuration file, and one that would be read without it. Empty if there is none.
+  /// The configuration file that was read, and the next one in the search order; empty if none.
   std::string file;
   std::string hidden_file;
   /// The option, variable or line of the file that has the first server URL.
@@ -177,7 +177,7 @@ struct Config {
   TreeConfig tree;
   OutputConfig output;
   InspectConfig inspect;
-  /// About input that is accepted but suspicious; to be logged before the action.
+  /// A message about input that is accepted but suspicious; it is logged before the action.
   struct Warning {
     /// `error` if the input is evidently a mistake; `warning` if it may be intended.
     LogLevel level = LogLevel::warning;

@@ -6,7 +6,7 @@
 
 namespace redlock::config {
 
-/// As in sysexits(3) for failures before COMMAND starts, and near those of timeout(1) afterwards.
+/// The exit statuses follow sysexits(3) before COMMAND starts, and resemble timeout(1) afterwards.
 enum ExitCode : int {
   kExitUsage = 64,
   kExitUnavailable = 69,
@@ -31,7 +31,7 @@ struct ProcessExit {
 /// The exit status for an exec that failed with errno `error`.
 ExitCode exec_failure_code(int error);
 
-/// `held_code` is the value of -E. With `skip_on_error`, it also replaces statuses 69 and 77.
+/// Maps `verdict` to an exit. `held_code` is -E; with `skip_on_error` it also replaces 69 and 77.
 ProcessExit process_exit(const core::Verdict& verdict, int held_code, bool skip_on_error = false);
 
 }  // namespace redlock::config
