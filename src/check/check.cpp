@@ -31,7 +31,7 @@ using redis::Reply;
 constexpr std::size_t kRoundTrips = 10;
 constexpr int kMaxScratchKeys = 4;
 
-/// The offset of the server's clock from ours, assuming that it was read half a round trip ago.
+/// How far the server's clock is ahead of ours, assuming that TIME ran half a round trip ago.
 std::optional<Duration> parse_clock_offset(const Reply& time, Duration took) {
   if (time.elements.size() != 2) return std::nullopt;
   // Redis replies with strings, and Dragonfly with integers.
@@ -61,7 +61,7 @@ std::vector<std::pair<std::string, Reply>> failed_commands(const Reply& reply) {
   return errors;
 }
 
-/// A script that declares an auxiliary key together with its lock and changes nothing.
+/// Returns a no-op script call that tests whether the server accepts both keys together.
 redis::Command declare_key(const LockKey& key, const std::string& auxiliary_key) {
   return redis::eval_command(store::scripts::kCheckKeys, {key.get(), auxiliary_key});
 }
@@ -75,8 +75,8 @@ std::optional<Duration> parse_milliseconds(std::string_view text) {
   return ms ? std::optional(Duration::milliseconds(*ms)) : std::nullopt;
 }
 
-/// Tests the permissions on a replica, which checks them before it rejects a write, and then reads
-/// its clock: the first reply may be delayed while other connections are made.
+/// Tests a replica's permissions, which it checks before it rejects a write. Reads its clock in a
+/// second batch, because the first reply may be delayed while other connections are made.
 class ReplicaCheck : public client::Pipeline {
  public:
   ReplicaCheck(const LockKey& key, bool needs_record, std::size_t /*server_index*/) {
@@ -167,7 +167,7 @@ class MasterCheck : public client::Pipeline {
     });
   }
 
-  /// The fallbacks that a run would arrive at; see LeaseClient::simplify().
+  /// The optional keys that a real run would still use after LeaseClient::simplify().
   TrialOptions trial_options() const {
     const bool skips_pause = redis::is_key_denied(facts.pause_error);
     return {.key = key,
@@ -201,7 +201,7 @@ class MasterCheck : public client::Pipeline {
     });
   }
 
-  /// A script that declares the keys of an acquire and changes nothing.
+  /// Returns a no-op script call that tests whether the server accepts the keys of an acquire.
   redis::Command declare_keys(store::HistoryKey history) const {
     const std::vector<LockKey> slots = store::slot_keys(
         key, static_cast<std::uint32_t>(config_.lock.slot_keys.size()), facts.in_cluster());
@@ -230,7 +230,7 @@ class MasterCheck : public client::Pipeline {
     if (reply.text.starts_with("NOAUTH")) failure = redis::classify_unexpected(reply);
     for (const auto& [command, error] : failed_commands(reply))
       facts.failures[command] = error.text;
-    // The script's reply starts with its argument.
+    // Only a real Redis executes the script, which echoes the channel name as its first element.
     const bool echoed = !reply.elements.empty() && reply.elements[0].text == scratch_channel(key);
     facts.not_redis = reply.kind != Reply::Kind::error && !echoed;
   }
@@ -252,7 +252,7 @@ class MasterCheck : public client::Pipeline {
     probe("ping", {"PING"}, [this](const Reply&) {
       facts.round_trips.push_back(elapsed());
       if (facts.round_trips.size() < kRoundTrips) return measure_round_trip();
-      // These come last: if UNSUBSCRIBE is denied, the connection accepts no other command.
+      // Test Pub/Sub last: if UNSUBSCRIBE is denied, the connection accepts no other command.
       probe("subscribe", {"SUBSCRIBE", scratch_channel(key)});
       probe("unsubscribe", {"UNSUBSCRIBE", scratch_channel(key)});
     });
@@ -263,7 +263,7 @@ class MasterCheck : public client::Pipeline {
     if (scan.elements.size() != 2 || facts.info.empty() || config_.lock.prefix.empty()) return;
     const std::vector<Reply>& keys = scan.elements[1].elements;
     const bool uses_other_databases = facts.info.has_keys_outside(facts.url.db);
-    // Leave the result unknown for an empty server, which may be a cache that has restarted.
+    // Leave `has_other_keys` unknown for an empty server, which may be a cache that has restarted.
     if (keys.empty() && !uses_other_databases) return;
     const auto is_lock = [&prefix = config_.lock.prefix](const Reply& sample) {
       return sample.text.starts_with(prefix) || sample.text.starts_with("{" + prefix);
@@ -342,8 +342,8 @@ ServerFindings evaluate_master(const config::Config& config, const MasterCheck& 
   return entry;
 }
 
-/// Adds the result of a trial run to `findings`, unless they have a failure already: the scripts
-/// would only repeat it, and might leave their keys behind.
+/// Adds the result of a trial run to `findings`. Skips the trial if they have a failure already,
+/// because it would only repeat that failure, and might leave its keys behind.
 void check_scripts(const config::Config& config, const MasterCheck& node,
                    client::BatchClient& client, std::vector<Finding>& findings) {
   if (!node.facts.tried || std::ranges::count(findings, Severity::bad, &Finding::severity) > 0)
@@ -392,8 +392,8 @@ std::vector<Finding> evaluate_list(const config::Config& config,
   return findings;
 }
 
-/// Fails a URL unless most of its Sentinels report a master. One is enough for this inspection, but
-/// a run needs a majority to acquire a lock.
+/// Adds a failure for each URL of which no majority of Sentinels reports a master. One Sentinel is
+/// enough for --check, but a run needs a majority to acquire a lock.
 void check_sentinel_majority(const config::Config& config,
                              const std::list<SentinelCheck>& sentinels,
                              std::vector<Finding>& findings) {
@@ -455,7 +455,7 @@ int check_servers(const config::Config& config, client::BatchClient& client, Log
       check_pauses(config, client, usable_masters(config, masters), log);
   list.insert(list.end(), pauses.begin(), pauses.end());
   print_findings(config, servers, list);
-  // A cluster counts if any of its masters has replied.
+  // Count a cluster as usable if any of its masters has replied.
   job::Problems problems = job::problems_of(masters);
   for (const MasterCheck& node : masters) {
     if (node.failure) continue;

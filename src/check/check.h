@@ -16,9 +16,8 @@ namespace redlock::check {
 /// servers.
 int check_servers(const config::Config& config, client::BatchClient& client, Log& log);
 
-/// Searches `masters`, a list of reachable masters for each URL, with a bounded number of requests.
-/// Returns a warning for each job that is paused on only some servers, and for each master whose
-/// search is incomplete.
+/// Warns of each job that is paused on only some servers, and of each master on which the bounded
+/// search is incomplete. `masters` lists the reachable masters for each URL.
 std::vector<Finding> check_pauses(const config::Config& config, client::BatchClient& client,
                                   const std::vector<std::vector<redis::Endpoint>>& masters,
                                   Log& log);
@@ -30,7 +29,7 @@ struct ServerFindings {
   std::vector<Finding> findings = {};
 };
 
-/// Writes to stdout. `list`: the findings about the list of servers as a whole.
+/// Prints the findings to stdout. `list` has those about the list of servers as a whole.
 void print_findings(const config::Config& config, const std::vector<ServerFindings>& servers,
                     const std::vector<Finding>& list);
 

@@ -49,8 +49,7 @@ std::string server_json(const ServerFindings& one) {
       .done();
 }
 
-/// The address and the database of each server, sorted so that the outputs of hosts can be
-/// compared.
+/// Each server's address and database, sorted so that the output of two hosts can be compared.
 std::vector<std::pair<std::string, std::uint32_t>> databases_of(const config::Config& config) {
   std::vector<std::pair<std::string, std::uint32_t>> databases;
   databases.reserve(config.servers.urls.size());

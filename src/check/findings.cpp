@@ -86,7 +86,7 @@ class ServerChecks {
 
   std::string user() const { return facts_.url.user.empty() ? "default" : facts_.url.user; }
 
-  /// Empty if the command has succeeded.
+  /// The server's error for the tested `command`; empty if it has succeeded.
   std::string error_of(const std::string& command) const {
     const auto failure = facts_.failures.find(command);
     return failure == facts_.failures.end() ? "" : failure->second;
@@ -105,7 +105,8 @@ class ServerChecks {
         fmt::format("{} {}: cannot check {}; {}", ascii_upper(command), cause, subject, remedy));
   }
 
-  /// Reports each distinct error once. check_permissions() reports those of required commands.
+  /// Adds an "incomplete" finding for each distinct error, such as LOADING, that has prevented a
+  /// test. Errors of commands that locking requires are left to check_permissions().
   void check_requests() {
     std::set<std::string> reported;
     for (const auto& [command, error] : facts_.failures) {
@@ -163,7 +164,7 @@ class ServerChecks {
     const std::string channels = fmt::format(" &{{{}*", locks);
     const std::string keys = fmt::format(" ~{0}* ~{{{0}*", locks);
     if (redis::is_unspecified_denial(error)) {
-      // A denied key or channel affects at least one of these commands.
+      // Dragonfly does not say what was denied, so guess keys or channels from the command.
       if (command == "get" || command == "zadd") add_rule(keys);
       if (command == "publish") add_rule(channels);
     } else if (error.find("channel") != std::string::npos) {
@@ -171,7 +172,7 @@ class ServerChecks {
     } else if (error.find(" key") != std::string::npos) {
       return add_rule(keys);
     }
-    // Without EVAL none of the others could be tried.
+    // If EVAL is denied, suggest all required commands, because none of them could be tested.
     add_rule(command == "eval" ? " +eval +get +set +pttl +pexpire +del"
                                : " " + command_rule(command));
   }
@@ -260,7 +261,7 @@ class ServerChecks {
         std::move(text));
   }
 
-  /// Returns whether all of the commands have succeeded.
+  /// Warns if a command of `permission` is denied or unsupported. Returns whether all succeeded.
   bool check_optional(const OptionalPermission& permission) {
     bool succeeded = true;
     std::string missing;
@@ -297,8 +298,8 @@ class ServerChecks {
         "add --{} to the server's command line, because it has no configuration file", setting);
   }
 
-  /// AOF must be enabled at run time. If it is first enabled at startup, the server loads an empty
-  /// AOF instead of its snapshot.
+  /// The advice for enabling AOF. It uses CONFIG SET, because a server that first enables AOF at
+  /// startup loads an empty AOF instead of its snapshot.
   std::string aof_remedy() const {
     return fmt::format(
         "in redis-cli: CONFIG SET appendonly yes; then, as soon as INFO persistence shows "
@@ -361,8 +362,8 @@ class ServerChecks {
                                 : facts_.snapshots ? "none"
                                                    : "AOF disabled, snapshot setting unknown";
     const Duration ttl = config_.lock.timing.ttl;
-    // --min-uptime protects only a lease. The options of this invocation do not show whether other
-    // jobs depend on the remaining data.
+    // Warn even with --min-uptime, which protects only a lease, and even without --schedule or the
+    // like, because other jobs may depend on the server's data.
     const std::string lease =
         config_.lock.min_uptime >= ttl
             ? "--min-uptime protects only running jobs"
@@ -416,7 +417,7 @@ class ServerChecks {
     }
   }
 
-  /// Warns about an offset, because each replica compares the expiry time with its own clock.
+  /// Warns if a replica's clock differs from its master's, because it expires keys by its own.
   void check_replica_clocks() {
     for (const auto& [replica, ahead] : facts_.replica_offsets) {
       const Duration offset = std::max(ahead, Duration() - ahead);
@@ -470,9 +471,9 @@ class ServerChecks {
   std::vector<Finding> findings_;
 };
 
-/// From the detection of a failure until the new master is announced.
+/// The assumed time from the detection of a master's failure until the new one is announced.
 constexpr Duration kElection = Duration::seconds(3);
-/// The defaults of Redis and Valkey.
+/// The defaults of down-after-milliseconds and cluster-node-timeout in Redis and Valkey.
 constexpr Duration kDefaultDownAfter = Duration::seconds(30);
 constexpr Duration kDefaultNodeTimeout = Duration::seconds(15);
 /// The recommended ttl is a multiple of this.
@@ -534,7 +535,7 @@ std::string summary_of(const ServerFacts& facts) {
   const Duration up = Duration::seconds(facts.info.number("uptime_in_seconds"));
   if (!facts.info.field("uptime_in_seconds").empty())
     parts.push_back("up for " + format_duration(up));
-  // One host name can lead to different servers on different hosts.
+  // Show the run_id, because one host name can lead to different servers on different hosts.
   const std::string id = facts.info.field("run_id");
   if (!id.empty()) parts.push_back("run_id " + id.substr(0, 8));
   return report::comma_separated(parts);
@@ -546,7 +547,7 @@ Finding check_sentinel_failover(std::optional<Duration> down_after, const core::
 }
 
 Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing) {
-  // The timeout counts from a ping, which may be sent up to half of it after the failure.
+  // Add 50 %: the timeout counts from a ping, which may be sent half a timeout after the failure.
   const Duration detection = node_timeout.value_or(kDefaultNodeTimeout) * 3 / 2;
   return check_failover("cluster-node-timeout", node_timeout.has_value(), detection, timing);
 }

@@ -21,20 +21,20 @@ using report::Severity;
 struct ServerFacts {
   /// The configured URL through which the server was reached.
   redis::Url url;
-  /// Empty if INFO has failed.
+  /// The server's reply to INFO; empty if that has failed.
   redis::ServerInfo info;
-  /// From ROLE; empty if that has failed.
+  /// The server's role according to ROLE; empty if that has failed.
   std::string role;
-  /// From CONFIG GET save; nullopt if that has failed.
+  /// The snapshot setting from CONFIG GET save; nullopt if that has failed.
   std::optional<std::string> snapshots;
   /// Whether the server stores keys other than locks; nullopt if unknown.
   std::optional<bool> has_other_keys;
   /// The error for each tested command that failed.
   std::map<std::string, std::string> failures;
-  /// The errors for the keys of a run without and with the history key; empty if accepted.
+  /// The server's error for a script with a run's keys, without and with the history key, or "".
   std::string keys_error;
   std::string history_error;
-  /// The same for the keys of the occurrence record, the pause and an archive.
+  /// The server's error for a script with the record, pause or archive key; empty if accepted.
   std::string record_error;
   std::string pause_error;
   std::string archive_error;
@@ -42,18 +42,18 @@ struct ServerFacts {
   bool not_redis = false;
   /// Whether the commands were tested. In a cluster, only the owner of the scratch key can.
   bool tried = true;
-  /// How far its clock is ahead of ours.
+  /// How far the server's clock is ahead of ours; nullopt if TIME has failed.
   std::optional<Duration> ahead;
-  /// Its replicas, and how far their clocks are ahead of its own.
+  /// Each replica, and how far its clock is ahead of this server's.
   std::vector<std::pair<std::string, Duration>> replica_offsets;
   /// The replicas that could not be used after a failover, and why.
   std::vector<std::pair<std::string, redis::Failure>> unusable_replicas;
-  /// The other replicas whose checks could not be completed, and why.
+  /// The replicas that are not known to be unusable, but could not be checked fully, and why.
   std::vector<std::pair<std::string, std::string>> unchecked_replicas;
   /// The replicas that deny access to the pause key.
   std::vector<std::string> replicas_without_pause;
   std::vector<Duration> round_trips;
-  /// In seconds since the epoch; nullopt without TLS.
+  /// When the server's certificate expires, in seconds since the epoch; nullopt without TLS.
   std::optional<std::int64_t> certificate_expiry;
 
   bool in_cluster() const { return url.kind == redis::Url::Kind::cluster; }
@@ -61,7 +61,7 @@ struct ServerFacts {
 
 struct Finding {
   Severity severity = Severity::good;
-  /// The category. These values are part of the JSON output.
+  /// What the finding is about, such as "eviction". These values are part of the JSON output.
   std::string category;
   /// The result and, for a warning or failure, the remedy.
   std::string text;
@@ -77,18 +77,18 @@ bool is_request_failure(std::string_view error);
 /// Whether locking requires this command, given in lower case.
 bool is_required(std::string_view command);
 
-/// `now`: seconds since the epoch.
+/// Evaluates the `facts` about one server. `now` is in seconds since the epoch.
 std::vector<Finding> findings_of(const ServerFacts& facts, const config::Config& config,
                                  std::int64_t now);
 
-/// Whether a running job outlasts a failover. `down_after`: the Sentinel's down-after-milliseconds;
-/// nullopt if it could not be read.
+/// Checks whether the lease outlasts a Sentinel failover. `down_after` is the Sentinel's
+/// down-after-milliseconds; nullopt if it could not be read.
 Finding check_sentinel_failover(std::optional<Duration> down_after, const core::Timing& timing);
-/// The same for a cluster. `node_timeout`: the node's cluster-node-timeout; nullopt if it could not
-/// be read.
+/// Checks whether the lease outlasts a cluster failover. `node_timeout` is the node's
+/// cluster-node-timeout; nullopt if it could not be read.
 Finding check_cluster_failover(std::optional<Duration> node_timeout, const core::Timing& timing);
 
-/// `redis 7.0.15, master, up for 12d01h, run_id 0a1b2c3d`, as far as known.
+/// Describes the server, as far as known: `redis 7.0.15, master, up for 12d01h, run_id 0a1b2c3d`.
 std::string summary_of(const ServerFacts& facts);
 
 }  // namespace redlock::check

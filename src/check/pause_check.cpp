@@ -42,7 +42,7 @@ class PauseScan : public job::KeyScan {
   const std::string prefix_;
 };
 
-/// Reads the pause keys. A scan may be incomplete, so only this shows that a server lacks one.
+/// Reads each job's pause key on one server. A scan may be incomplete, so it proves no absence.
 class PauseRead : public client::Pipeline {
  public:
   PauseRead(const PauseKeys& keys, std::size_t /*index*/) : Pipeline(Routing::follow) {
@@ -58,7 +58,7 @@ class PauseRead : public client::Pipeline {
     }
   }
 
-  /// By name; omits the jobs that could not be read.
+  /// Whether each job, by name, is paused here. Omits the jobs that could not be read.
   std::map<std::string, bool> is_paused;
   std::optional<redis::Failure> error;
 };

@@ -20,7 +20,7 @@
 namespace redlock::check {
 namespace {
 
-/// Independent of --ttl, so that the lock cannot expire during a trial.
+/// The TTL of the trial's locks. It ignores --ttl, so that they cannot expire during the trial.
 constexpr Duration kTrialTtl = Duration::seconds(600);
 
 /// Continues the checksum from which Redis Cluster derives a hash slot (CRC-16/XMODEM).
@@ -45,8 +45,8 @@ LockKey unique_key_beside(const LockKey& key) {
   return LockKey(stem + std::to_string(number));
 }
 
-/// Whether nothing was executed, because the keys or the script are not accepted. A run then
-/// continues without the wait queue; see LeaseClient::simplify().
+/// Whether the server has rejected the script or its keys without executing anything. A real run
+/// then continues without the wait queue; see LeaseClient::simplify().
 bool is_rejected(const redis::Reply& reply) {
   return reply.kind == redis::Reply::Kind::error &&
          (redis::is_key_denied(reply.text) || redis::is_cross_slot(reply.text) ||
@@ -64,7 +64,7 @@ class KeyRemoval : public client::Pipeline {
  protected:
   KeyRemoval() : Pipeline(Routing::follow) {}
 
-  /// One script for each key: some proxies accept only EVAL, and the ACL may deny some keys.
+  /// Deletes `keys`, with a script each: some proxies accept only EVAL, and the ACL may deny a key.
   void remove(const std::set<std::string>& keys) {
     for (const std::string& key : keys) {
       send(redis::eval_command("return redis.call('DEL', KEYS[1])", {key}),
@@ -78,8 +78,8 @@ class KeyRemoval : public client::Pipeline {
   bool has_failed_ = false;
 };
 
-/// All requests, including the deletions, form one batch. The keys therefore exist only briefly,
-/// and their removal does not depend on this process surviving a round trip.
+/// Sends the requests of the trial runs, and then deletes their keys, all in one batch. The keys
+/// therefore exist only briefly, and are deleted even if this process dies before the replies.
 class Trial : public KeyRemoval {
  public:
   Trial(const config::Config& config, TrialOptions options, std::size_t index)
@@ -108,7 +108,7 @@ class Trial : public KeyRemoval {
  private:
   static constexpr core::Attempt kAttempt{1};
 
-  /// One run fails while another waits, which then succeeds. `occurrence` may be empty.
+  /// Simulates a run that fails while a second waits and then succeeds. `occurrence` may be empty.
   void fail_and_retry(const std::string& occurrence) {
     const store::LeaseParameters first = new_run(occurrence);
     const store::LeaseParameters second = new_run(occurrence);
@@ -138,7 +138,7 @@ class Trial : public KeyRemoval {
     // This makes the script read the uptime as for --min-uptime, but without refusing the lock.
     run.multiple_servers = reads_info_;
     run.occurrence = occurrence;
-    // With a schedule, the script also reads the server's clock.
+    // Set a schedule, so that the script also reads the server's clock.
     run.details.schedule = "* * * * *";
     return run;
   }
@@ -162,7 +162,7 @@ class Trial : public KeyRemoval {
     return request;
   }
 
-  /// Also notes the result that the history must show.
+  /// Returns the release request, and adds the result that the history must show to `results_`.
   store::Request release(const store::LeaseParameters& run, int exit_status) {
     const core::Verdict verdict{.ending = core::Ending::command_exited, .value = exit_status};
     store::Request request = request_for(run, core::RequestKind::release);
@@ -180,14 +180,14 @@ class Trial : public KeyRemoval {
 
   void queue(const store::LeaseParameters& run) {
     const store::Request request = request_for(run, core::RequestKind::queue);
-    // With several slots, another one is free.
+    // Expect `gone` with --slots, because the first run holds only one slot and another is free.
     const auto expected = slots_.size() > 1 ? core::ReplyCode::gone : core::ReplyCode::held;
     execute(run, request, [this, request, expected](const redis::Reply& reply) {
       if (!is_rejected(reply)) verify("joining the wait queue", request, reply, expected);
     });
   }
 
-  /// The fallback without notifications is always sent, because a repeated release is harmless.
+  /// Releases with a handover, then with `fallback` in case that is rejected; a repeat is harmless.
   void hand_over(const store::LeaseParameters& run, const store::Request& fallback) {
     store::Request request = fallback;
     request.hand_over = true;
@@ -238,14 +238,14 @@ class Trial : public KeyRemoval {
     if (!intact) report("reading back the history", reply);
   }
 
-  /// Keeps the first problem, because the later requests depend on the earlier ones.
+  /// Makes the failure of `step` the finding, unless there is one: later steps depend on earlier.
   void report(const std::string& step, const redis::Reply& reply) {
     if (finding) return;
     const bool is_error = reply.kind == redis::Reply::Kind::error;
     const redis::Failure error = redis::classify_unexpected(reply);
     const std::string text = step + " failed: " + (is_error ? error.reason : "unexpected result");
     if (is_error && redis::is_key_denied(reply.text)) {
-      // The ACL covers the name kScratchName, so it lists the locks one by one.
+      // Only warn: the ACL has allowed kScratchName, so it must be listing the locks one by one.
       finding = {Severity::warning, kIncomplete,
                  fmt::format("{}; to test the scripts, allow all keys of the locks '{}*'", text,
                              store::kScratchName)};

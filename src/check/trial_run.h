@@ -11,7 +11,7 @@
 
 namespace redlock::check {
 
-/// What one master is known to accept for the scratch lock `key`.
+/// The scratch lock `key` of a trial, and the optional keys that the master is known to accept.
 struct TrialOptions {
   LockKey key;
   store::HistoryKey history = store::HistoryKey::standard;
@@ -21,9 +21,9 @@ struct TrialOptions {
   bool archives = true;
 };
 
-/// Blocks until the runs on `master`, which must own `options.key`, have ended. They use new keys
-/// in the same hash slot, so concurrent trials are independent. Returns the first problem, or
-/// nullopt. The keys are deleted; the finding says so if that has failed.
+/// Performs trial runs on `master`, which must own `options.key`, and returns the first problem or
+/// nullopt. Each trial uses new keys in that hash slot, so concurrent trials are independent. The
+/// keys are deleted afterwards; the finding says so if that has failed.
 std::optional<Finding> run_trial(const config::Config& config, client::BatchClient& client,
                                  const client::ServerResult& master, TrialOptions options);
 
