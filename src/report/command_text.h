@@ -11,21 +11,19 @@
 
 namespace redlock::report {
 
-/// `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
+/// Formats `pids` as `pid 12 (rsync), 13 (sh, uninterruptible), 14 (su, no permission to kill)`.
 std::string list_processes(const std::vector<pid_t>& pids);
 
 const char* leftover_action_text(core::Leftover policy);
 
 std::string unkillable_hint(const std::vector<pid_t>& pids);
 
-/// The message for an exec that failed with the errno `error`. If `name` is itself a program, it
-/// suggests that NAME was omitted. The value in a `command` of the form VARIABLE=VALUE is not
-/// shown.
+/// The message for an exec that failed with the errno `error`. It suggests that NAME was omitted if
+/// `name` is itself a program, and hides the value if `command` is VARIABLE=VALUE.
 std::string exec_error_text(const std::string& command, int error, const LockName& name);
 
-/// A warning if `command` runs a program that is known to delegate its work to a daemon or another
-/// host; otherwise empty. That work is outside the process tree, so stopping COMMAND does not stop
-/// it.
+/// A warning if `command` runs a program known to delegate its work to a daemon or another host,
+/// where stopping COMMAND does not stop it; otherwise empty.
 std::string remote_command_warning(const std::vector<std::string>& command);
 
 }  // namespace redlock::report

@@ -15,7 +15,7 @@
 namespace redlock::report {
 namespace {
 
-/// The note ends a message, so that it cannot be mistaken for any other part.
+/// Returns "; note: TEXT" or "". It ends a message, so that TEXT cannot pass for another part.
 std::string note_suffix(const store::Holder& holder) {
   return holder.note.empty() ? "" : "; note: " + holder.note;
 }
@@ -24,7 +24,7 @@ std::string user_and_host(const store::Holder& holder) {
   return holder.user.empty() ? holder.host : holder.user + " on " + holder.host;
 }
 
-/// In seconds since the epoch.
+/// When `pause` ends, in seconds since the epoch.
 std::int64_t end_time(const store::Pause& pause) {
   return (os::wall_ms() + pause.remaining.ms()) / 1000;
 }
@@ -92,8 +92,8 @@ std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& sl
   const Duration left = holder.remaining.is_infinite()
                             ? holder.remaining
                             : std::max(report->received_at + holder.remaining - now, Duration());
-  // The text names the key only if it has no TTL. `report->slot` is then the right slot, because a
-  // report describes the holder of another slot only if that one expires earlier.
+  // Pass the key of `report->slot`, although `holder` may be that of a slot that expires earlier.
+  // The text names the key only if it has no TTL, and then no other slot expires earlier.
   const std::string text = holder_text(holder.token, store::parse_holder(holder.token), left,
                                        slot_keys.at(report->slot));
   return slots == 1 || holder.is_pause

@@ -17,15 +17,14 @@ namespace redlock::report {
 /// lease ends in 21.3s". With several slots, describes the one that expires first.
 std::string holder_text(const core::Lease& lease, const std::vector<LockKey>& slot_keys,
                         TimePoint now);
-/// The same for the value `token` of `key`, which expires in `left`. `holder` is the parsed token,
-/// in which the caller may have corrected the time; nullopt for any other value.
+/// Describes the holder whose `token` is in `key`, which expires in `left`. `holder` is the parsed
+/// token, in which the caller may have corrected the time; nullopt if it is not a run's token.
 std::string holder_text(const std::string& token, const std::optional<store::Holder>& holder,
                         Duration left, const LockKey& key);
 
-/// "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
+/// Returns "paused by alice on web-07 until 2026-12-25 06:00:00 (7h59m left); note: maintenance".
 std::string pause_text(const store::Pause& pause);
-/// The same as a JSON object: user, host, since, until, ends_in_ms and note; the last three may be
-/// null.
+/// `pause` as a JSON object: user, host, since, and the nullable until, ends_in_ms and note.
 std::string pause_json(const store::Pause& pause);
 
 /// `removed with --break by USER@HOST`. `by` must be printable, and is empty if unknown.

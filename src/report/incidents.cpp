@@ -27,7 +27,7 @@ namespace {
 
 using Kind = store::Notice::Kind;
 
-/// The cause of all occurrences that were blocked or too late, so that a job reports them at most
+/// The Notice::cause shared by all blocked or late occurrences, so that a job reports them at most
 /// once in a quiet period. It has no colon, so that add_notice.lua reports each ID only once.
 constexpr const char* kSkipCause = "skipped";
 
@@ -138,7 +138,7 @@ Incidents IncidentFinder::find(const core::Verdict& verdict, TimePoint now) cons
   if (has_lost_key_ && !config_.lock.outer_lease)
     found.servers_after_loss = responsive_servers(now);
   if (!occurrence_.exists()) return found;
-  // Several of these can explain one skipped start. The most specific one is reported.
+  // Report only the most specific of the three incidents that can explain one skipped start.
   std::optional<Incident> mismatch = other_schedule(verdict);
   if (!mismatch) mismatch = either_day(verdict);
   if (!mismatch) mismatch = repeated_start(verdict);
@@ -176,7 +176,7 @@ Incident IncidentFinder::dropped(Kind kind, std::string cause, std::string detai
 std::optional<Incident> IncidentFinder::blocked(const core::Verdict& verdict, TimePoint now) const {
   if (!began_in_time_ || !drops_occurrence(config_.lock, lease_, verdict)) return std::nullopt;
   const core::KeyHolder& holder = lease_.last_held()->holder;
-  // Another program's lock value is not stored, because it may be long or a secret.
+  // Store the holder's token only for a run: another program's value may be long or a secret.
   const bool is_run = holder.is_running || holder.is_retained;
   Incident incident =
       dropped(Kind::held, kSkipCause, is_run ? store::without_note(holder.token) : "",
@@ -215,7 +215,7 @@ bool IncidentFinder::is_preempted(const core::Verdict& verdict) const {
 std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verdict) const {
   if (!is_preempted(verdict)) return std::nullopt;
   const core::Starts starts = lease_.other_starts();
-  // Compares with the successful start if there is one, because that is sorted first.
+  // Compare our schedule with that of the first start, which is the successful one, if any.
   const std::string other = store::details_of(starts.front()).schedule;
   const std::string& own = occurrence_.details.schedule;
   if (schedule::compare_schedules(own, other) != schedule::Comparison::different_times)
@@ -227,7 +227,7 @@ std::optional<Incident> IncidentFinder::other_schedule(const core::Verdict& verd
                   origin_text(starts.front()), printable(other), own));
 }
 
-/// Finds an earlier run without a result. If this run gets the lock, RunLogger reports that one.
+/// Finds an earlier run without a result, unless this run got the lock: RunLogger then reports it.
 std::optional<Incident> IncidentFinder::unfinished(const core::Verdict& verdict) const {
   Incident incident;
   if (const std::optional<core::Start> last = core::unfinished_last_attempt(lease_, verdict)) {
@@ -248,7 +248,7 @@ std::optional<Incident> IncidentFinder::wrong_clock(const core::Verdict& verdict
       "scheduled jobs may run at the wrong time or be skipped; synchronize the clocks";
   const std::optional<std::int64_t> offset = clocks_.server_offset();
   if (offset && std::abs(*offset) > kMaxClockOffset) {
-    // The cause is the offset in hours, so that all hosts share one report if the server is wrong.
+    // Put the offset in hours into the cause, so that a wrong server is reported by only one host.
     return Incident{{.cause = fmt::format("clock:{}", (*offset + kHour / 3) / kHour)},
                     fmt::format("the clock of this host is {} that of the server: {}",
                                 offset_text(*offset), kAdvice)};
@@ -275,7 +275,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
   } else if (peer && success.run.starts_with(peer->run.id)) {
     ahead = peer->offset;
   }
-  // Requires a wrong clock as well as an early start, which a host in another zone may also have.
+  // Report only if the clock was ahead and the start early: another time zone also starts early.
   const std::int64_t started = start_time(success) - ahead;
   if (ahead <= kMaxClockOffset || started >= occurrence_.details.due - kMaxClockOffset)
     return std::nullopt;
@@ -289,7 +289,7 @@ std::optional<Incident> IncidentFinder::early_success(const core::Verdict& verdi
 
 std::optional<Incident> IncidentFinder::either_day(const core::Verdict& verdict) const {
   const std::optional<schedule::EitherDayTime>& time = occurrence_.either_day_time;
-  // A crontab line that polls starts at such times on purpose, and is not reported. With -w,
+  // Do not report a job that polls, because it starts at unscheduled times on purpose. With -w,
   // several attempts are meant for the waiting hosts and do not indicate polling.
   const bool polls = occurrence_.may_poll && config_.lock.wait == Duration();
   if (!time || polls || !is_skipped(verdict)) return std::nullopt;

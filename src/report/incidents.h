@@ -24,21 +24,21 @@ inline constexpr std::int64_t kMaxClockOffset = 60;
 /// All times and offsets are in seconds.
 class ClockCheck {
  public:
-  /// `now` is this host's wall clock.
+  /// Notes when an acquire was sent. `now`, here and in on_reply(), is this host's wall clock.
   void on_request(const core::Send& send, std::int64_t now);
   void on_reply(const core::ServerReply& reply, std::int64_t now);
 
-  /// How far this host is ahead of the server that is closest to it; nullopt if none has reported
-  /// its time.
+  /// How far this host's clock is ahead of the server clock that differs least from it; nullopt if
+  /// no server has reported its time.
   std::optional<std::int64_t> server_offset() const;
 
   struct Peer {
     core::PastRun run;
-    /// How far its host was ahead of this one, derived from the age of its history entry.
+    /// How far the clock of `run`'s host was ahead of ours, judging by its history entry's age.
     std::int64_t offset = 0;
   };
-  /// The previous run, if a server has reported one with a result. This needs no permission for
-  /// TIME, but does not show which of the two hosts is wrong.
+  /// The previous run and its clock offset, if a server has reported one with a result. This needs
+  /// no permission for TIME, but does not show which of the two hosts is wrong.
   const std::optional<Peer>& peer() const { return peer_; }
 
  private:
@@ -53,11 +53,11 @@ inline constexpr Duration kQuietPeriod = Duration::seconds(12LL * 3600);
 
 struct Incident {
   store::Notice notice;
-  /// Printable. Empty if the notice only keeps other runs from reporting its subject.
+  /// The printable text to log. Empty if the notice only keeps other runs from reporting.
   std::string message;
-  /// The run that has recorded no result, if that is the incident. A prefix of its ID is enough.
+  /// For an incident about a run without a result: that run's ID, or a prefix of it.
   std::string unfinished_run = {};
-  /// The ID of the run that has held the lock, if that is the incident.
+  /// For an occurrence that was skipped because another run held the lock: that run's ID.
   std::string holder = {};
 };
 
@@ -65,7 +65,7 @@ struct Incidents {
   std::vector<Incident> all = {};
   /// The ID of this run.
   std::string run = {};
-  /// The indexes of the servers that are worth asking, because they have just replied.
+  /// The indexes of the servers that vote on who reports: those that have just replied.
   std::vector<std::size_t> servers = {};
   /// The servers to ask whether --break was used. Empty unless the run has lost its key.
   std::vector<std::size_t> servers_after_loss = {};
@@ -81,7 +81,7 @@ class IncidentFinder {
   void on_effect(const core::RunEffect& effect);
 
   const ClockCheck& clocks() const { return clocks_; }
-  /// Call when the run has ended with `verdict`. A run without an occurrence has no incidents.
+  /// Returns the incidents of a run that has ended with `verdict`; none without an occurrence.
   Incidents find(const core::Verdict& verdict, TimePoint now) const;
 
  private:

@@ -44,10 +44,10 @@ constexpr Metric kMetrics[] = {
 /// The characters that need a backslash in a label value, once printable() has escaped newlines.
 constexpr std::string_view kSpecialInLabel = R"(\")";
 
-/// Keyed by series: `name{labels}`.
+/// Maps each series of the metrics file, written as `name{labels}`, to its value.
 using Values = std::map<std::string, std::string>;
 
-/// Returns the values of kMetrics and appends the lines of other programs to `others`.
+/// Parses a metrics file: returns our series, and appends the lines of other programs to `others`.
 Values parse(std::string_view text, std::string& others) {
   Values values;
   for (const std::string_view line : split_words(text, "\n")) {
@@ -97,7 +97,7 @@ std::string_view metric_name(std::string_view line) {
 }
 
 std::string metric_label(std::string_view label, std::string_view value) {
-  // The longest NAME, if every byte is escaped.
+  // The limit fits the longest NAME even if every byte is escaped.
   constexpr std::size_t kMaxBytes = 4096;
   return fmt::format(
       R"({}="{}")", label,
@@ -143,7 +143,7 @@ std::string metrics_text(const config::LockConfig& lock, const RunRecord& record
     if (record.min_remaining)
       set("redlock_run_last_least_left_seconds", seconds(*record.min_remaining));
     if (verdict.is_success()) set("redlock_run_last_success_timestamp_seconds", ended);
-    // Only a host that has run the job exports 0, so that an alert detects that it never succeeds.
+    // Export 0 if COMMAND has run here but never succeeded, so that an alert can detect that.
     values.try_emplace(fmt::format("redlock_run_last_success_timestamp_seconds{{{}}}", label), "0");
   }
   for (const Metric& metric : kMetrics) {

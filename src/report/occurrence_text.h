@@ -22,7 +22,7 @@ std::string origin_text(const core::Start& start);
 std::string origin_text(std::string_view origin);
 /// How a run ended, given that it no longer holds the lock: "exited with status 3".
 std::string ending_text(const core::Start& start);
-/// In seconds since the epoch, by the clock of the run's host; 0 if unknown.
+/// When `start` began, in seconds since the epoch by the clock of its host; 0 if unknown.
 std::int64_t start_time(const core::Start& start);
 
 /// The arguments that let the occurrence `id` run again, quoted for a shell: "--forget NAME
@@ -35,8 +35,8 @@ std::string exhausted_text(const LockName& name, std::string_view id, const core
 /// The message for a previous holder without a result, given its core::PastRun::origin.
 std::string unfinished_text(std::string_view origin);
 
-/// An object with host, pid, began, outcome, exit_status and signal, and with forwarded_signal,
-/// schedule and time_zone if they are stored. The outcome is `unfinished` if no end is recorded.
+/// Formats `start` as JSON: host, pid, began, outcome, exit_status, signal and, if stored,
+/// forwarded_signal, schedule and time_zone. The outcome is `unfinished` if no end is recorded.
 std::string start_json(const core::Start& start);
 
 }  // namespace redlock::report

@@ -7,10 +7,10 @@
 
 namespace redlock::report {
 
-/// Returns 71 for a std::system_error, which means a lack of resources, and otherwise 70.
+/// Logs `error`. Returns 71 for a std::system_error, which means a lack of resources, or else 70.
 int log_exception(const std::exception& error, Log& log);
 
-/// Returns `code`, or 71 if a write to stdout has failed with an error other than EPIPE.
+/// Flushes stdout. Returns `code`, or 71 if a write has failed with an error other than EPIPE.
 int flush_stdout(int code, Log& log);
 
 }  // namespace redlock::report

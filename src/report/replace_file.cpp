@@ -56,15 +56,15 @@ int write_in_place(const std::string& path, int flags, std::string_view text) {
   return file && write_all(file.get(), text) ? 0 : errno;
 }
 
-/// The file that a path leads to. The rename must replace it, rather than a symbolic link.
+/// The file that a path leads to after following symbolic links, which a rename must not replace.
 struct Target {
   std::string path;
   /// Holds the flock of a shared file. Invalid, with errno set, if the file cannot be opened.
   UniqueFd file;
 };
 
-/// Opens `path` or creates it. The kernel follows the links, so that its rules apply, such as
-/// fs.protected_symlinks. This is repeated if the file has been replaced in the meantime.
+/// Opens or creates `path`, locks it if shared, and retries if it was replaced meanwhile. The
+/// kernel follows the links, so that its rules apply, such as fs.protected_symlinks.
 Target open_target(const std::string& path, WriteMode mode, int parent) {
   for (bool has_waited = false;;) {
     UniqueFd file(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0666));
@@ -104,9 +104,9 @@ bool copy_access_rights(const std::string& path, int copy) {
   return has_group || (file.st_mode & S_IRGRP) == 0 || (file.st_mode & S_IROTH) != 0;
 }
 
-/// Returns 0 or an errno.
+/// Replaces `path` with `text` through a temporary file. Returns 0 or an errno.
 int write_and_rename(const std::string& path, std::string_view text) {
-  // Not derived from the target's name, because that could exceed NAME_MAX.
+  // Give the temporary file a short name of its own: extending the target's could exceed NAME_MAX.
   const std::string temporary = fmt::format(
       "{}.redlock-run.{:08x}", path.substr(0, path.rfind('/') + 1), os::random_bits() & 0xffffffff);
   const UniqueFd out(::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666));
@@ -116,11 +116,11 @@ int write_and_rename(const std::string& path, std::string_view text) {
     return 0;
   const int error = errno;
   ::unlink(temporary.c_str());
-  // EBUSY: a bind-mounted file, as in a container, cannot be replaced by a rename.
+  // Overwrite in place if the group would lose access, or if the file is a bind mount (EBUSY).
   return !keeps_group || error == EBUSY ? write_in_place(path, O_TRUNC, text) : error;
 }
 
-/// Returns 0 or an errno.
+/// Does the work of replace_file() in the child process. Returns 0 or an errno.
 int update(const std::string& path, WriteMode mode, const ContentBuilder& build_content,
            int parent) {
   struct stat file{};
@@ -129,7 +129,7 @@ int update(const std::string& path, WriteMode mode, const ContentBuilder& build_
   // Skips open_target(), which creates an empty file, if there is nothing to lock or to follow.
   if (mode == WriteMode::exclusive && read_symlink(path).empty())
     return write_and_rename(path, build_content(""));
-  // A shared file must be readable by collectors that run as other users.
+  // Create a shared file world-readable, for metrics collectors that run as other users.
   if (mode == WriteMode::shared) ::umask(022);
   const Target target = open_target(path, mode, parent);
   if (!target.file) return errno;
@@ -145,7 +145,7 @@ std::optional<Error> replace_file(const std::string& path, WriteMode mode,
   const auto failure = [&path](const char* why) {
     return Error{fmt::format("cannot write {}: {}", printable(path), why)};
   };
-  // A path is still relative if the working directory was deleted. It would now resolve from "/".
+  // Reject a path that a deleted working directory has left relative; it would resolve from "/".
   if (!path.starts_with('/'))
     return failure("the working directory has been deleted; use an absolute path");
   const std::optional<os::PipedChild> child = os::PipedChild::start(

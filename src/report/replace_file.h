@@ -13,7 +13,8 @@ namespace redlock::report {
 /// Updates of a `shared` file are serialized between runs, and each sees the previous content.
 enum class WriteMode { exclusive, shared };
 
-/// Returns the new content. `before` is the previous content of a shared file, otherwise empty.
+/// The callback that produces the text which replace_file() writes. With WriteMode::shared,
+/// `before` is what the file contains now; with WriteMode::exclusive it is empty.
 using ContentBuilder = std::function<std::string(const std::string& before)>;
 
 /// Replaces `path`, or appends to it if it is not a regular file. `path` must be the result of

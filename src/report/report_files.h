@@ -20,8 +20,8 @@ struct RunResult {
   Incidents incidents = {};
 };
 
-/// Updates the files that `config` names, each with a time limit. Call after the release. A failure
-/// is logged as an error, and must not change the exit status.
+/// Writes the result and metrics files that `config` names, each with a time limit. Call after the
+/// release. A failure is logged as an error, and must not change the exit status.
 void write_report_files(const config::Config& config, const RunResult& result, Log& log);
 
 }  // namespace redlock::report

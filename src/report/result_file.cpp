@@ -108,7 +108,7 @@ RunRecord Recorder::record(TimePoint now) const {
   record.other_starts = run_.lease().other_starts();
   for (std::size_t i = 0; i < urls_.size(); ++i) {
     const core::ServerReport& report = run_.lease().report(ServerIndex(i));
-    // The report files name the servers without their database, because programs compare the names.
+    // Name the servers without their database, because other programs compare these names.
     record.servers.push_back({urls_[i].display(), report.reply_code, report.reason});
   }
   return record;

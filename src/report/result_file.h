@@ -17,12 +17,12 @@
 namespace redlock::report {
 
 struct RunRecord {
-  /// Milliseconds since the epoch.
+  /// When the run began and ended, in milliseconds since the epoch.
   std::int64_t began_ms = 0;
   std::int64_t ended_ms = 0;
-  /// Until the lock was acquired or the run gave up.
+  /// The time until the lock was acquired or the run gave up.
   Duration waited;
-  /// From the acquisition to the end of the run; zero without a lock.
+  /// The time from acquiring the lock to the end of the run; zero without a lock.
   Duration held;
   /// COMMAND's run time and status; `command` is nullopt if it did not run.
   Duration ran;
@@ -58,7 +58,7 @@ class Recorder {
   /// Call before the run processes `input`.
   void on_input(const core::RunInput& input, TimePoint now);
   void on_effect(const core::RunEffect& effect, TimePoint now);
-  /// Call when the run has finished.
+  /// Returns the completed record. Call when the run has finished.
   RunRecord record(TimePoint now) const;
 
  private:

@@ -48,7 +48,7 @@ bool is_full_screen() {
   return ::tcgetattr(STDERR_FILENO, &modes) == 0 && (modes.c_lflag & ICANON) == 0;
 }
 
-/// `why` is `foreign` or `gone`.
+/// Explains how `key` was lost. `why` must be `foreign` or `gone`.
 std::string lost_key_text(core::Loss why, const LockKey& key) {
   if (why == core::Loss::foreign)
     return fmt::format("another client holds the key '{}' now", key.get());
@@ -283,7 +283,7 @@ void RunLogger::warn_about_long_wait() {
 
 void RunLogger::log_ignored_options() {
   for (const config::LockConfig::HoldOption& option : config_.lock.hold_options) {
-    // A value from the environment or a file is only a warning: the outer run usually has it too.
+    // Only warn about a preset, because the outer run usually has the same one.
     log_.write(option.is_preset ? LogLevel::warning : LogLevel::error,
                fmt::format("--{} has no effect in a nested run; pass it to the outer redlock-run, "
                            "which holds the lock",
@@ -319,12 +319,12 @@ void RunLogger::log_gave_up(const core::GaveUp& gave_up, TimePoint now) {
   switch (gave_up.why) {
     case core::Refusal::held:
     case core::Refusal::contended: {
-      // A dropped occurrence is an incident, which has its own message.
+      // Leave the error for a dropped occurrence to IncidentFinder, so that only one run logs it.
       if (!gave_up.paused && drops_occurrence(config_.lock, run_.lease(), {core::Ending::held})) {
         if (config_.lock.wait > Duration()) log_.warning(timeout_prefix(now) + "the lock is held");
         break;
       }
-      // A key without a TTL is an error, because it blocks the job indefinitely.
+      // Log an error, not a warning, for a key without a TTL, which blocks the job indefinitely.
       const std::optional<core::ServerReport>& report = run_.lease().last_held();
       const bool lacks_ttl =
           report && !report->holder.is_pause && report->holder.remaining.is_infinite();
@@ -423,7 +423,7 @@ void RunLogger::log_unlocked() {
              " may already be done, and this run will not be recorded");
 }
 
-/// Not a warning: without notifications the wait is slower but still correct.
+/// Logs once that a server cannot notify waiters. That only slows the wait, so it is no warning.
 void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
   const core::Outcome& outcome = reply.outcome;
   const bool held =
@@ -435,7 +435,7 @@ void RunLogger::log_polling_fallback(const core::ServerReply& reply) {
       servers_[reply.server.get()], outcome.reason));
 }
 
-/// Logs at info level. As a warning, every run would print it if the ACL is older than --pause.
+/// Logs that the ACL denies the pause key, at info level: with an old ACL, every run would warn.
 void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
   if (!reply.outcome.pause_hidden || reply.outcome.reply_code != core::ReplyCode::granted) return;
   log_.info(fmt::format("{}: the ACL denies the key '{}', so this user may ignore --pause",
@@ -444,7 +444,8 @@ void RunLogger::log_hidden_pause(const core::ServerReply& reply) {
 }
 
 void RunLogger::schedule_progress(TimePoint now) {
-  // Only CI and terminals get an early first line: cron would send mail for every short wait.
+  // Log the first line after 1 s in CI, and without -w (which shows progress only on a terminal).
+  // Otherwise wait 30 s, or cron would mail every short wait. A status line is updated every 1 s.
   const bool early = progress_at_.is_never() && (in_ci_ || config_.lock.wait == Duration());
   progress_at_ = now + (on_terminal_ || early ? kStatusInterval : kWaitLogInterval);
 }
@@ -482,8 +483,8 @@ void RunLogger::log_already_done() {
                         origin_text(success) + (signalled ? " and " + ending_text(success) : "")));
 }
 
-/// Logs only a warning, because the failed run has reported its own failure. If that run has died,
-/// logs nothing, because that is an incident, which has its own message.
+/// Warns that no attempts are left; that is no error, because the failed run has logged its own. If
+/// the last attempt died without a result, logs nothing: IncidentFinder reports that.
 void RunLogger::log_exhausted() {
   if (core::unfinished_last_attempt(run_.lease(), {core::Ending::exhausted})) return;
   log_.warning(
@@ -595,8 +596,8 @@ void RunLogger::log_signal(const core::Verdict& verdict) {
   const bool exited = verdict.ending == core::Ending::command_exited;
   const int number = exited ? verdict.forwarded_signal : verdict.value;
   const std::string signal = os::signal_name(number);
-  // Like a shell, does not report Ctrl-C on a terminal, or SIGPIPE as from head(1). SIGPIPE is an
-  // error only in an unattended run with an occurrence, because it uses up an attempt.
+  // Like a shell, log Ctrl-C on a terminal and SIGPIPE, as from head(1), only at info level.
+  // SIGPIPE is an error in an unattended run with an occurrence, because it uses up an attempt.
   const bool is_attended = ::isatty(STDERR_FILENO) == 1;
   const bool expected = (number == SIGINT && is_attended) ||
                         (number == SIGPIPE && (is_attended || !config_.lock.occurrence.exists()));
@@ -642,7 +643,7 @@ void RunLogger::on_leftovers(const std::vector<pid_t>& pids) {
                            list_processes(pids), leftover_action_text(config_.tree.leftover)));
 }
 
-/// Not a warning, because many jobs start a daemon on purpose.
+/// Logs the daemons that outlive COMMAND, only at info level: many jobs start one on purpose.
 void RunLogger::on_daemons(const std::vector<pid_t>& pids) {
   if (pids.empty() || !log_.is_enabled(LogLevel::info)) return;
   log_.info(
@@ -652,7 +653,7 @@ void RunLogger::on_daemons(const std::vector<pid_t>& pids) {
 }
 
 void RunLogger::on_survivors(const std::vector<pid_t>& pids) {
-  loss_logged_ = true;  // supersedes later messages about the lease
+  loss_logged_ = true;  // suppresses later messages about a lost lease
   const std::string processes = pids.empty() ? "all processes of COMMAND" : list_processes(pids);
   log_.error(fmt::format(
       "could not kill {}; the lock is not released and expires automatically within {}: {}",

@@ -37,7 +37,7 @@ class RunLogger {
   /// COMMAND's session has ended; `pids`, which may be empty, have left it and are still running.
   void on_daemons(const std::vector<pid_t>& pids);
   void on_survivors(const std::vector<pid_t>& pids);
-  /// Call before the run processes the corresponding StartFailed.
+  /// Notes that COMMAND could not enter `cgroup`. Call before the run processes the StartFailed.
   void on_cgroup_refused(const std::string& cgroup) { failed_cgroup_ = cgroup; }
   /// Warns once if the TTL may be too short to kill this many processes.
   void on_tree_size(std::size_t processes);
@@ -51,7 +51,7 @@ class RunLogger {
   TimePoint wakeup() const;
 
  private:
-  /// A timer that fires this late shows that this host is the cause of a timeout.
+  /// If a timer fires this late, a timeout is blamed on this host rather than on the servers.
   static constexpr Duration kHostDelay = Duration::milliseconds(500);
 
   void log_request(const core::Send& send);
@@ -128,7 +128,7 @@ class RunLogger {
   std::set<std::string> logged_warnings_;
   /// The retention time in the last release request.
   Duration retention_;
-  /// Logged at the end of the run, because a full-screen COMMAND would erase it.
+  /// An error to log at the end of the run, because a full-screen COMMAND would erase it now.
   std::string deferred_error_;
   /// The runner was suspended and has not renewed the lease since.
   bool suspended_ = false;

@@ -122,7 +122,7 @@ TimePoint ServerWarnings::wakeup() const {
   return when;
 }
 
-/// Empty if no problem is known for this server.
+/// Why `server` has not granted the lock; empty if no problem is known.
 std::string FailureReasons::of_server(std::size_t server, bool include_held, TimePoint now) const {
   const core::ServerReport& report = lease_.report(ServerIndex(server));
   if (report.duplicate_of) {

@@ -20,7 +20,7 @@ std::string server_count_warning(std::size_t servers);
 /// a terminal, this is logged as an error, so that -q does not hide it.
 void warn_about_default_server(Log& log);
 
-/// Problems that do not prevent a run: duplicates, unknown uptimes and unavailable servers.
+/// Warns of problems that do not prevent a run: duplicate, unavailable or uptime-hiding servers.
 class ServerWarnings {
  public:
   /// `lease` must outlive this object; `names` holds the server names by ServerIndex.
@@ -52,7 +52,7 @@ class ServerWarnings {
 /// "SERVER: reason; SERVER: reason".
 class FailureReasons {
  public:
-  /// The timeout message for a server's current connection attempt; empty if there is none.
+  /// Returns the error to report if a server's connection attempt times out now; "" if it has none.
   using Pending = std::function<std::string(std::size_t server)>;
 
   /// `servers` holds the names by ServerIndex. It and `lease` must outlive this object.
@@ -62,7 +62,7 @@ class FailureReasons {
   /// Why servers did not grant the lock; may be empty. `include_held` includes servers on which
   /// another client holds it.
   std::string of_servers(bool include_held, TimePoint now) const;
-  /// As of_servers(), but says that the replies came too late if no server has failed.
+  /// Why the lock was refused: the text of of_servers() or, if empty, that the replies were late.
   std::string of_refusal(bool include_held, TimePoint now) const;
   /// The servers that have not confirmed the renewal or no longer have our key. May be empty.
   std::string of_renewal(TimePoint now) const;

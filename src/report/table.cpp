@@ -16,7 +16,7 @@ namespace redlock::report {
 std::size_t display_width(std::string_view text) {
   if (std::ranges::all_of(text, [](char c) { return static_cast<unsigned char>(c) < 0x80; }))
     return text.size();
-  // The user's locale is not used, because the text is UTF-8 in any case.
+  // Measure in C.UTF-8, not the user's locale, because the text is always UTF-8.
   static locale_t utf8 = ::newlocale(LC_CTYPE_MASK, "C.UTF-8", nullptr);
   locale_t previous = ::uselocale(utf8);
   std::size_t columns = 0;
@@ -79,7 +79,7 @@ bool use_colours() {
 
 std::string colourize(std::string text, Severity severity, bool coloured) {
   if (!coloured) return text;
-  // These are legible on both dark and light backgrounds.
+  // Green, yellow and red, which are legible on both dark and light backgrounds.
   static constexpr const char* kColours[] = {"\x1b[32m", "\x1b[33m", "\x1b[31m"};
   return kColours[static_cast<std::size_t>(severity)] + std::move(text) + "\x1b[0m";
 }
